@@ -10,11 +10,11 @@ t.setTimeout(600_000)
 const cluster = await clusterFor(t, 'killed', { hosts: 3, managers: 1 })
 const [h2, h3] = [cluster.lab.host('h2'), cluster.lab.host('h3')]
 const skein = (line: string) => cluster.run(cluster.firstHost(), ...line.split(' '))
-const untilShows = (node: string, pattern: RegExp): Promise<unknown> =>
+const untilWhy = (service: string, isSo: (text: string) => boolean): Promise<unknown> =>
   until(
-    async () => pattern.test(await skein(`node inspect --format json ${node}`)),
+    async () => isSo(await skein(`why ${service}`)),
     240_000,
-    () => skein(`node inspect --format json ${node}`),
+    () => skein(`why ${service}`),
   )
 
 for (const { name } of [h2, h3]) {
@@ -31,8 +31,7 @@ await cluster.stopDaemon(h2, 'SIGKILL')
 await cluster.stopDaemon(h3, 'SIGKILL')
 process.kill(-Number(watchdog), 'SIGKILL')
 
-await untilShows('h2', /"fenced": ?true/i)
-t.equal(await h2.docker('ps', '-q'), '')
-await untilShows('h3', /"has_?watchdog": ?false/i)
-t.notMatch(await skein('node inspect --format json h3'), /"fenced": ?true/i)
+await untilWhy('h3-db', text => /exclusive volume .* where the Skein daemon has stopped/.test(text))
 t.not(await h3.docker('ps', '-q'), '')
+await untilWhy('h2-db', text => text.includes('node is down') && !text.includes('exclusive volume'))
+t.equal(await h2.docker('ps', '-q'), '')
