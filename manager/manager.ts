@@ -303,6 +303,8 @@ export class Manager {
   }
 
   #leadershipChanged(): void {
+    // Loops may take long to stop on a stalled disk, and calls must not wait for that.
+    if (!this.#member.leadership.leader) this.#changes.notify()
     // A leader without its control loops would block the cluster, so a failure here is fatal.
     this.#inTurn(() => this.#followLeadership()).catch(this.#options.onFatal)
   }
@@ -379,6 +381,7 @@ export class Manager {
           markBytes: this.#options.minFreeBytes ?? 0,
           isLow: this.#disk.isLow,
           fsyncP99Seconds: this.#disk.syncs.p99(),
+          writeMs: this.#member.diskWriteMs?.() ?? 0,
         }),
       fetchFacts: this.#options.ask,
     }

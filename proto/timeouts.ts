@@ -3,7 +3,9 @@
 
 /** How long the leader waits for a backup repository while it handles a call. */
 export const REPOSITORY_TIMEOUT_MS = 25_000
+/** How long the leader waits for a transaction to commit, for example during a disk stall. */
+export const COMMIT_TIMEOUT_MS = 25_000
 /** How long a follower waits for the leader's response to a forwarded call. */
-export const FORWARD_TIMEOUT_MS = REPOSITORY_TIMEOUT_MS + 3_000
+export const FORWARD_TIMEOUT_MS = Math.max(REPOSITORY_TIMEOUT_MS, COMMIT_TIMEOUT_MS) + 3_000
 /** How long the CLI waits for a write, or for a read from a backup repository. */
 export const CALL_TIMEOUT_MS = FORWARD_TIMEOUT_MS + 2_000

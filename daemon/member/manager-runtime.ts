@@ -21,6 +21,7 @@ import type { AuditEntry, ManagerFacts, ListAuditRequest } from '../../proto/ind
 import type { Caller, HandlersOf } from '../../proto/service.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { withTimeout } from '../../runtime/deadline.ts'
 import { isHostReachable, readGreeting } from '../../runtime/reachability.ts'
 import { ResumedLogs } from '../api/rpc/resumed-logs.ts'
 import { Dialer } from './dialer.ts'
@@ -54,6 +55,8 @@ import { stateLister } from './state-repository.ts'
 const PEER_REQUEST_TIMEOUT_MS = 3_000
 /** Timeout for a TCP probe. A host that accepts or refuses the connection is considered up. */
 const PROBE_TIMEOUT_MS = 1_000
+/** How long status waits for the leader. The rest of the CLI's timeout is for a local response. */
+const LEADER_STATUS_MS = 6_000
 
 export interface ManagerRuntimeOptions extends NodeDeps {
   readonly registry: Registry
@@ -104,6 +107,7 @@ export class ManagerRuntime {
     this.#credentials = new ReplaceableCredentials(options.identity())
     this.#proxy = new LeaderProxy({
       leadership: manager,
+      expectsLeader: () => manager.member.expectsLeader?.() ?? false,
       relayAddress: options.relayAddress,
       credentials: clientCredentials,
       registry: options.registry,
@@ -140,9 +144,12 @@ export class ManagerRuntime {
         listProblems: (request, caller) =>
           manager.leaderAddress() === undefined
             ? local.listProblems(request, caller)
-            : control
-                .listProblems(request, caller)
-                .catch(() => local.listProblems(request, caller)),
+            : withTimeout(
+                clock,
+                LEADER_STATUS_MS,
+                'status',
+                control.listProblems(request, caller),
+              ).catch(() => local.listProblems(request, caller)),
       }),
       Logs: observedHandlers('Logs', this.#logs.handlers),
     }

@@ -36,7 +36,7 @@ export function leaderlessOutage({
       ? `has no leader; ${effect}`
       : `has no leader that ${own} can reach, and no response from ${names(lost)}; unless only the network to ${own} has failed, quorum is lost: ${effect}`
   return {
-    finding: { ...noLeaderFinding(oneSuffices), message },
+    finding: { ...noLeaderFinding(oneSuffices, managers), message },
     isSender: peers.every(each => each.raftId > raftId),
   }
 }

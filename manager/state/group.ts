@@ -62,6 +62,10 @@ export interface ManagerGroupMember {
   readonly store: MemoryStore
   readonly leadership: LeadershipState
   status(): MemberStatus
+  /** Raft only: how long a write to the log currently takes, or 0 if unknown. */
+  diskWriteMs?(): number
+  /** Raft only: whether a quorum has elected a leader or is electing one. */
+  expectsLeader?(): boolean
   /** Calls `listener` on every leadership change. Returns a function that unsubscribes. */
   onLeadership(listener: (state: LeadershipState) => void): () => void
   /**

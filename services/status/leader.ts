@@ -1,4 +1,6 @@
 // The problems that keep the cluster from storing anything.
+import type { ManagerReport } from '../../proto/index.ts'
+import { quorumOf } from '../model/quorum.ts'
 import { type Finding, type Problem, problemOf } from './problem.ts'
 import { CLUSTER_NAME } from './problems.ts'
 
@@ -8,15 +10,21 @@ export const DISK_FULL: Finding = {
   remedy: 'free up disk space on the leader, which skein manager status shows',
 }
 
-export function noLeaderFinding(isEtcd = false): Finding {
+export function noLeaderFinding(isEtcd = false, managers: readonly ManagerReport[] = []): Finding {
   return {
     code: 'no-leader',
     message:
       'has no leader that this manager can reach; containers keep running, but nothing can be changed or rescheduled, and other problems are unknown',
-    remedy: isEtcd
-      ? "restore the managers' access to etcd"
-      : 'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help',
+    remedy: isEtcd ? "restore the managers' access to etcd" : electionRemedy(managers),
   }
+}
+
+/** Recovery discards the other managers, so it is never suggested while a quorum responds. */
+function electionRemedy(managers: readonly ManagerReport[]): string {
+  const voters = managers.filter(({ learner }) => !learner)
+  return voters.filter(({ facts }) => facts).length >= quorumOf(voters.length)
+    ? 'a majority of the managers is reachable, so wait for the election; if it does not finish, check their disks and the network between them: skein manager status'
+    : 'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help'
 }
 
 export function clusterProblem(id: string, finding: Finding): Problem {

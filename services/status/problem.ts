@@ -27,6 +27,7 @@ export const PROBLEM_CODES = {
   'ca-failing': 'critical',
   drill: 'warning',
   'manager-unreachable': 'warning',
+  'manager-disk-slow': 'warning',
   'node-down': 'critical',
   'node-unresponsive': 'warning',
   'node-unable': 'critical',

@@ -22,6 +22,7 @@ const facts = (init: Partial<ManagerFacts> = {}): ManagerFacts => ({
     diskFreeBytes: 30 * 1024 * MIB,
     diskTotalBytes: 40 * 1024 * MIB,
     fsyncP99Us: 2140,
+    diskWriteMs: 0,
   }),
   ...init,
 })

@@ -9,6 +9,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { FORWARDED_ADDRESS, FORWARDED_FOR, FORWARDED_USER, encodeUserClaim } from './peer.ts'
 import { currentTrace } from './trace.ts'
 
+const HEALTH_CHECK = '/skein.v1.Health/Check'
 const PAUSE_MS = 50
 /** Maximum number of messages in a forwarded stream that may be queued for the reader. */
 const MAX_BACKLOG = 16
@@ -83,4 +84,26 @@ export function send(
     call.on('status', status => trace?.merge(status.metadata))
     const done = orCancel(() => cancelCall(call))
   })
+}
+
+/** Reports whether the server responds to a health check in time, even if it rejects the call. */
+export function probeServer(
+  client: grpc.Client,
+  deadlineMs: number,
+  done: (responds: boolean) => void,
+): void {
+  if (client.getChannel().getConnectivityState(false) === grpc.connectivityState.SHUTDOWN) {
+    done(false)
+    return
+  }
+  const { DEADLINE_EXCEEDED, UNAVAILABLE } = grpc.status
+  const same = (bytes: Buffer): Buffer => bytes
+  client.makeUnaryRequest(
+    HEALTH_CHECK,
+    same,
+    same,
+    Buffer.alloc(0),
+    { deadline: deadlineMs },
+    error => done(error?.code !== DEADLINE_EXCEEDED && error?.code !== UNAVAILABLE),
+  )
 }

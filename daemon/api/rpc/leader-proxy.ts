@@ -16,7 +16,7 @@ import type { Log } from '../../../runtime/log.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { ClientCache } from './client-cache.ts'
 import { EncodedResponse, decodeLongList } from './long-list.ts'
-import { metadataFor, relay, send } from './forward.ts'
+import { probeServer, metadataFor, relay, send } from './forward.ts'
 import { WANTS_RELAY } from './peer.ts'
 import { SERVER_ERROR_TRAILER } from './status.ts'
 import { currentTrace } from './trace.ts'
@@ -47,18 +47,27 @@ export interface LeaderProxyOptions {
   readonly registry: Registry
   /** How long a call waits for a leader. Default 5,000 ms. */
   readonly waitMs?: number
+  /** Whether a quorum has elected a leader or is electing one. Calls then wait longer. */
+  readonly expectsLeader?: () => boolean
+  /** Checks whether a former leader still responds. Default `probeServer`. */
+  readonly probe?: typeof probeServer
   /** Timeout for one forwarded call. Default FORWARD_TIMEOUT_MS. */
   readonly timeoutMs?: number
 }
 
 const WAIT_MS = 5_000
+/** The waits while a leader is expected. Both end before the CLI's timeout for such a call. */
+const ELECTION_READ_MS = 9_000
+const ELECTION_WRITE_MS = 20_000
 const CONNECT_MS = 1_000
 const PAUSE_MS = 50
 /**
- * How long to keep waiting for a response from a manager that is no longer the leader. A reachable
+ * How long a read waits for a response from a manager that is no longer the leader. A reachable
  * former leader rejects the call within this time, and an unreachable one never responds.
  */
 const REPLACED_MS = 250
+/** Interval and maximum timeout of the probes that a write sends to a former leader. */
+const PROBE_MS = 1_000
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
 /**
@@ -74,6 +83,10 @@ export class LeaderProxy {
   readonly #options: LeaderProxyOptions
   readonly #forwarded: ResourcePool
   readonly #clients = new ClientCache()
+  /** The number of open unary calls by address. Their clients are needed for probes. */
+  readonly #open = new Map<string, number>()
+  /** The duration of the fastest forwarded call, as an estimate of the round-trip time. */
+  #roundTripMs = PROBE_MS
 
   constructor(options: LeaderProxyOptions) {
     this.#options = options
@@ -95,7 +108,7 @@ export class LeaderProxy {
       unary: (method, request, caller, next) =>
         isHere(method)
           ? next()
-          : this.#route(caller, {
+          : this.#route(method, caller, {
               here: next,
               there: (address, waitDeadlineMs) => {
                 const release = this.#forwarded.acquire()
@@ -140,16 +153,18 @@ export class LeaderProxy {
       call.on('error', (error: grpc.ServiceError) => trace?.merge(error.metadata))
       relay(call, outlet, this.#options.clock)
     }
-    this.#route(caller, {
+    this.#route(method, caller, {
       here: async () => next(),
       there: async (address, waitDeadlineMs) =>
         open(await this.#connect(address, waitDeadlineMs), address),
     }).catch((thrown: unknown) => outlet.end(toStatusError(thrown)))
   }
 
-  async #route<T>(caller: Caller, response: CallRoutes<T>): Promise<T> {
+  async #route<T>(method: GrpcMethod, caller: Caller, response: CallRoutes<T>): Promise<T> {
     const { leadership, clock } = this.#options
-    const waitDeadlineMs = clock.monotonic() + (this.#options.waitMs ?? WAIT_MS)
+    const startMs = clock.monotonic()
+    const latestMs = startMs + (isRead(method.path) ? ELECTION_READ_MS : ELECTION_WRITE_MS)
+    let waitDeadlineMs = startMs + (this.#options.waitMs ?? WAIT_MS)
     let failure: StatusError | undefined
     for (;;) {
       const address =
@@ -166,6 +181,11 @@ export class LeaderProxy {
         if (!hasCode(thrown, 'Unavailable') || caller.forwardedFrom !== undefined) throw thrown
         failure = thrown
       }
+      if (failure?.reason !== 'busy' && this.#options.expectsLeader?.())
+        waitDeadlineMs = Math.max(
+          waitDeadlineMs,
+          Math.min(clock.monotonic() + CONNECT_MS, latestMs),
+        )
       const leftMs = waitDeadlineMs - clock.monotonic()
       if (leftMs <= 0) throw failure?.reason === 'busy' ? failure : noLeader(failure)
       await this.#changed(failure ? Math.min(PAUSE_MS, leftMs) : leftMs)
@@ -200,7 +220,9 @@ export class LeaderProxy {
     const { clock, log, timeoutMs = FORWARD_TIMEOUT_MS } = this.#options
     const client = await this.#connect(address, waitDeadlineMs)
     const deadline = clock.now() + timeoutMs
+    const startMs = clock.monotonic()
     let response: Buffer
+    this.#open.set(address, (this.#open.get(address) ?? 0) + 1)
     try {
       response = await send(
         client,
@@ -208,7 +230,12 @@ export class LeaderProxy {
         request,
         this.#metadataFor(caller, address),
         deadline,
-        cancel => this.#whenReplaced(address, cancel),
+        cancel =>
+          this.#whenReplaced(address, () =>
+            isRead(method.path)
+              ? clock.after(REPLACED_MS, cancel)
+              : this.#whenUnresponsive(client, cancel),
+          ),
       )
     } catch (thrown) {
       const broken = thrown as grpc.ServiceError
@@ -227,7 +254,10 @@ export class LeaderProxy {
         `lost the connection to the leader (${address}) during the request, so it may or may not have been applied; check the current state before you retry`,
         { cause: error },
       )
+    } finally {
+      this.#open.set(address, (this.#open.get(address) ?? 1) - 1)
     }
+    this.#roundTripMs = Math.min(this.#roundTripMs, clock.monotonic() - startMs)
     // Pass the encoded response through, because decoding and re-encoding thousands of objects
     // would block the event loop.
     if (caller.takesEncoded) return new EncodedResponse(response)
@@ -235,22 +265,43 @@ export class LeaderProxy {
   }
 
   /**
-   * Calls `act` once, REPLACED_MS after the leader at `address` has been replaced by another
-   * manager. Returns a function that cancels the wait.
+   * Calls `start` once, when the leader at `address` has been replaced by another manager. Returns
+   * a function that cancels the wait and whatever `start` began.
    */
-  #whenReplaced(address: string, act: () => void): () => void {
-    const { leadership, clock } = this.#options
+  #whenReplaced(address: string, start: () => () => void): () => void {
+    const { leadership } = this.#options
     let cancelTimer: (() => void) | undefined
     const check = (): void => {
       const hops = [leadership.leaderAddress(), this.#nextHop()]
       const isReplaced = leadership.isLeader() || (hops[0] !== undefined && !hops.includes(address))
-      if (isReplaced) cancelTimer ??= clock.after(REPLACED_MS, act)
+      if (isReplaced) cancelTimer ??= start()
     }
     const cancelListener = leadership.onChange(check)
     check()
     return () => {
       cancelListener()
       cancelTimer?.()
+    }
+  }
+
+  /**
+   * Calls `act` when a former leader stops responding. Until then it may still complete a write,
+   * because a leader whose disk stalls hands over before it has applied its committed entries.
+   */
+  #whenUnresponsive(client: grpc.Client, act: () => void): () => void {
+    const { clock, probe = probeServer } = this.#options
+    let isDone = false
+    const check = (limitMs = PROBE_MS): void =>
+      probe(client, clock.now() + limitMs, responds => {
+        if (isDone) return
+        if (responds) cancel = clock.after(PROBE_MS, check)
+        else act()
+      })
+    // The first probe is short, so that a write to a lost host fails quickly.
+    let cancel = clock.after(0, () => check(Math.min(REPLACED_MS + this.#roundTripMs, PROBE_MS)))
+    return () => {
+      isDone = true
+      cancel()
     }
   }
 
@@ -287,7 +338,7 @@ export class LeaderProxy {
   }
 
   #clientTo(address: string): grpc.Client {
-    this.#clients.evict(key => key !== address)
+    this.#clients.evict(key => key !== address && !this.#open.get(key))
     return this.#clients.get(
       address,
       counting =>

@@ -31,12 +31,25 @@ export async function getManagerStatus(
   const status = { ...groupView, oneSuffices, trouble, logFormat, commonLogFormat }
   const facts = await raft.facts()
   if (!request.all) return { ...status, facts, managers: [] }
+  const managers = await managerReports(deps.store, status.peers, async ({ raftId, address }) =>
+    raftId === status.raftId ? facts : raft.fetchFacts(address),
+  )
+  return { ...status, facts, managers }
+}
+
+/** Queries the members concurrently. A member whose query fails is listed with the error. */
+export function managerReports(
+  store: ControlDeps['store'],
+  peers: readonly RaftPeerStatus[],
+  query: (peer: RaftPeerStatus) => Promise<ManagerFacts>,
+): Promise<ManagerReport[]> {
   const nodes = new Map(
-    deps.store
+    store
       .view(tx => tx.list('node'))
       .flatMap(node => (node.manager ? [[node.manager.raftId, node] as const] : [])),
   )
-  const report = async ({ raftId, address, learner }: RaftPeerStatus): Promise<ManagerReport> => {
+  const report = async (peer: RaftPeerStatus): Promise<ManagerReport> => {
+    const { raftId, address, learner } = peer
     const node = nodes.get(raftId)
     const identity = {
       raftId,
@@ -46,7 +59,7 @@ export async function getManagerStatus(
       hostname: node?.description?.hostname ?? '',
     }
     try {
-      const memberFacts = raftId === status.raftId ? facts : await raft.fetchFacts(address)
+      const memberFacts = await query(peer)
       if (memberFacts.raftId !== 0 && memberFacts.raftId !== raftId) {
         const other =
           nodes.get(memberFacts.raftId)?.description?.hostname ?? 'a manager from another cluster'
@@ -58,5 +71,5 @@ export async function getManagerStatus(
       return { ...identity, facts: null, error: messageOf(error) }
     }
   }
-  return { ...status, facts, managers: await Promise.all(status.peers.map(report)) }
+  return Promise.all(peers.map(report))
 }

@@ -1,15 +1,21 @@
-import type {
-  HostLoss,
-  ListProblemsRequest,
-  ListProblemsResponse,
-  ManagerFacts,
-  Volume,
+import {
+  type HostLoss,
+  type ListProblemsRequest,
+  type ListProblemsResponse,
+  type ManagerFacts,
+  type ManagerReport,
+  NodeState,
+  type RaftPeerStatus,
+  type Volume,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { withTimeout } from '../../../runtime/deadline.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { needsBackups } from '../../../services/status/backups.ts'
 import { clusterProblem, DISK_FULL, noLeaderFinding } from '../../../services/status/leader.ts'
+import { slowDiskProblems } from '../../../services/status/manager-disks.ts'
 import type { Problem, StatusState } from '../../../services/status/problem.ts'
 import { problemsOf } from '../../../services/status/problems.ts'
 import { type Principal, userOf } from '../../access/principal.ts'
@@ -21,7 +27,10 @@ import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
 import { listRoutes } from '../route/list.ts'
+import { managerReports } from './manager-status.ts'
 
+/** How long status waits for another manager's report. */
+const REPORT_MS = 2_000
 const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
 
 /** The manager itself, which may view everything. */
@@ -36,13 +45,18 @@ export async function listProblems(
   request: ListProblemsRequest,
   caller: Caller,
 ): Promise<ListProblemsResponse> {
-  try {
-    await deps.current?.()
-  } catch {
-    return { problems: [noLeaderProblem(deps)], volumesWithoutBackup: [], hostLoss: null }
+  const [isCurrent, managers] = await Promise.all([confirmsState(deps), queryManagers(deps)])
+  const slowDisks = slowDiskProblems(managers)
+  if (!isCurrent) {
+    const shown = deps.store.view(tx => {
+      const user = userOf(tx, caller, deps.clock.now())
+      return slowDisks.filter(each => !user || isVisible(tx, user, each))
+    })
+    const problems = [noLeaderProblem(deps, managers), ...shown]
+    return { problems, volumesWithoutBackup: [], hostLoss: null }
   }
   const ofLeader = await leaderProblems(deps)
-  const { problems } = await currentProblems(deps, caller)
+  const problems = [...(await currentProblems(deps, caller)).problems, ...slowDisks]
   const hostLoss = (request.hostLoss && (await deps.hostLoss?.())) || null
   return deps.store.view(tx => {
     const user = userOf(tx, caller, deps.clock.now())
@@ -90,15 +104,48 @@ export async function leaderProblems(deps: ControlDeps): Promise<readonly Proble
 /** Returns the problems that this manager knows of, without waiting for another manager. */
 export async function knownProblems(deps: ControlDeps): Promise<readonly Problem[]> {
   const { raftId, leader } = deps.raft?.status() ?? {}
-  if (deps.raft && leader === undefined) return [noLeaderProblem(deps)]
+  if (deps.raft && !leader) return [noLeaderProblem(deps)]
   const ofLeader = leader === raftId ? await leaderProblems(deps) : []
   return [...ofLeader, ...(await currentProblems(deps)).problems]
 }
 
-function noLeaderProblem({ store, raft }: ControlDeps): Problem {
+function noLeaderProblem(
+  { store, raft }: ControlDeps,
+  managers: readonly ManagerReport[] = [],
+): Problem {
   const { trouble = '', oneSuffices } = raft?.status() ?? {}
   const { id } = store.view(tx => tx.cluster())
-  return clusterProblem(id, { ...noLeaderFinding(oneSuffices), output: [trouble] })
+  return clusterProblem(id, { ...noLeaderFinding(oneSuffices, managers), output: [trouble] })
+}
+
+async function confirmsState({ current }: ControlDeps): Promise<boolean> {
+  try {
+    await current?.()
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Queries the Raft members. While there is a leader, it does not wait for hosts that are down. */
+async function queryManagers({
+  store,
+  raft,
+  clock,
+}: ControlDeps): Promise<readonly ManagerReport[]> {
+  if (!raft) return []
+  const { raftId, leader, peers, oneSuffices } = raft.status()
+  if (oneSuffices) return []
+  const down = store
+    .view(tx => tx.list('node'))
+    .filter(({ manager, status }) => manager && status?.state === NodeState.DOWN)
+  const query = async (peer: RaftPeerStatus): Promise<ManagerFacts> => {
+    if (peer.raftId === raftId) return raft.facts()
+    if (leader && down.some(({ manager }) => manager?.raftId === peer.raftId))
+      throw new StatusError('Unavailable', 'its node is down')
+    return raft.fetchFacts(peer.address)
+  }
+  return managerReports(store, peers, peer => withTimeout(clock, REPORT_MS, 'status', query(peer)))
 }
 
 /** Reads the store as it is at the time of each call, because a view cannot outlast a pause. */

@@ -23,6 +23,7 @@ export interface DiskHealth {
   readonly markBytes: number
   readonly isLow: boolean
   readonly fsyncP99Seconds: number
+  readonly writeMs: number
 }
 
 export function managerFacts(
@@ -51,6 +52,7 @@ export function managerFacts(
     diskMarkBytes: health.markBytes,
     diskLow: health.isLow,
     fsyncP99Us: Math.round(health.fsyncP99Seconds * 1e6),
+    diskWriteMs: Math.round(health.writeMs),
   }
 }
 

@@ -6,6 +6,8 @@ import type { Log } from '../../../runtime/log.ts'
 import { LeadershipNotifier } from '../leadership.ts'
 
 const RETRY_MS = 20
+/** How long an election may take on slow disks once its term has started. */
+const ELECTION_MS = 10_000
 
 /**
  * Derives leadership from the Raft role. A new leader is announced only after a ReadIndex in its
@@ -23,6 +25,8 @@ export class LeadershipWatch extends LeadershipNotifier {
   #currentTerm = 0
   #confirmingTerm = 0
   #stopped = false
+  /** When the current term started, if it has not had a leader yet. */
+  #electingSinceMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock, log: Log) {
     super(log)
@@ -33,10 +37,20 @@ export class LeadershipWatch extends LeadershipNotifier {
   /** Processes a change of role, term, leader or members. */
   update(node: RaftNode, status: RaftStatus): void {
     if (this.#stopped) return
+    if (status.leader !== undefined) this.#electingSinceMs = Number.NEGATIVE_INFINITY
+    else if (status.term > (this.#status?.term ?? status.term))
+      this.#electingSinceMs = this.#clock.monotonic()
     this.#status = status
     this.#publish()
     if (status.role === 'leader' && this.#currentTerm !== status.term)
       detach(this.#log, 'leadership confirmation', this.#confirm(node, status.term))
+  }
+
+  /** Whether a leader is elected or being elected. A term starts only with a quorum's pre-votes. */
+  expectsLeader(): boolean {
+    if (this.#stopped || this.#status?.removed) return false
+    const isElecting = this.#clock.monotonic() - this.#electingSinceMs < ELECTION_MS
+    return isElecting || this.#status?.leader !== undefined
   }
 
   /**

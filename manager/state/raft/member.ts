@@ -6,6 +6,7 @@ import {
   type RaftStatus,
 } from 'raft-ts'
 import { type Encryption, type RaftFs, type Recovered, recoverAlone } from 'raft-ts/storage'
+import { COMMIT_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { MemoryStore, type StoreLimits, type StoreObserver } from '../store/memory-store.ts'
 import type { RaftStream } from './envelope.ts'
@@ -17,6 +18,7 @@ import { type ProposalObserver, RaftProposer, addressOf } from './raft-proposer.
 import { StoreStateMachine } from './state-machine.ts'
 import { RaftTransport, type TransportObserver } from './transport.ts'
 import type { RaftLinkDeps } from './peer.ts'
+import { WriteLatency } from './write-latency.ts'
 
 const DEFAULT_CATCH_UP_MS = 30_000
 
@@ -84,6 +86,7 @@ export class RaftMember {
   readonly #transport: RaftTransport
   readonly #leadership: LeadershipWatch
   readonly #proposer: RaftProposer
+  readonly #writes: WriteLatency
 
   private constructor(
     options: RaftMemberOptions,
@@ -93,6 +96,7 @@ export class RaftMember {
       transport: RaftTransport
       leadership: LeadershipWatch
       proposer: RaftProposer
+      writes: WriteLatency
     },
   ) {
     this.#options = options
@@ -101,6 +105,7 @@ export class RaftMember {
     this.#transport = parts.transport
     this.#leadership = parts.leadership
     this.#proposer = parts.proposer
+    this.#writes = parts.writes
   }
 
   /**
@@ -112,6 +117,11 @@ export class RaftMember {
     const proposer = new RaftProposer(() => clock.monotonic(), observer)
     const store = new MemoryStore({ ...options, proposer, limits: options.storeLimits })
     const leadership = new LeadershipWatch(clock, log)
+    const writes = new WriteLatency()
+    const fsync = (seconds: number): void => {
+      writes.observe(seconds * 1_000, clock.monotonic())
+      observer?.raft?.fsync?.(seconds)
+    }
     let node: RaftNode | undefined
     const transport = new RaftTransport({
       ...options,
@@ -137,6 +147,7 @@ export class RaftMember {
           send: messages => transport.send(messages),
           expectedSilenceMs: () => store.count('node') * HEARTBEAT_DELAY_MS_PER_NODE,
           onChange: changed,
+          metrics: { ...observer?.raft, fsync },
         },
         begin ? { bootstrap: [self] } : {},
       )
@@ -146,7 +157,7 @@ export class RaftMember {
     }
     proposer.attach(node)
     changed(node.status())
-    return new RaftMember(options, { store, node, transport, leadership, proposer })
+    return new RaftMember(options, { store, node, transport, leadership, proposer, writes })
   }
 
   /**
@@ -176,6 +187,14 @@ export class RaftMember {
 
   status(): RaftStatus {
     return this.#node.status()
+  }
+
+  diskWriteMs(): number {
+    return this.#writes.currentMs(this.#options.clock.monotonic(), this.#node.pendingWriteMs())
+  }
+
+  expectsLeader(): boolean {
+    return this.#leadership.expectsLeader()
   }
 
   /**
@@ -346,6 +365,7 @@ function nodeOptions(
       error: (message, fields) => log.error(message, { ...fields }),
     },
     onFatal,
+    defaultTimeoutMs: COMMIT_TIMEOUT_MS,
     ...(sealer && { encrypt: sealer }),
     ...(observer?.raft && { metrics: observer.raft }),
     ...(options.heartbeatMs !== undefined && { heartbeatMs: options.heartbeatMs }),

@@ -153,7 +153,7 @@ export function raftObserver(
   )
   const stalls = counter(
     'skein_raft_disk_stalls_total',
-    'Times this leader transferred leadership because its disk stalled for an election timeout',
+    'Times this leader transferred leadership because its disk stalled or stayed slow',
   )
   const silence = histogram(
     'skein_raft_leader_silence_seconds',

@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import { COMMIT_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Event } from '../../../proto/index.ts'
@@ -26,7 +27,6 @@ import type {
 import { View } from './view.ts'
 import { decodeTransaction } from './wire.ts'
 
-const DEFAULT_TIMEOUT_MS = 10_000
 const MAX_TRIES = 20
 /** After this many conflicts, a transaction waits for a random time before each retry. */
 const TRIES_BEFORE_BACKOFF = 3
@@ -118,7 +118,7 @@ export class MemoryStore implements Store {
 
   async update<T>(change: (tx: Tx) => Synchronous<T>, options: UpdateOptions = {}): Promise<T> {
     const { clock } = this.#options
-    const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+    const timeoutMs = options.timeoutMs ?? COMMIT_TIMEOUT_MS
     const dueMs = clock.monotonic() + timeoutMs
     let tried = await this.#try(change, options, timeoutMs)
     if (tried.done) return tried.value

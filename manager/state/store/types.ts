@@ -87,7 +87,7 @@ export interface ChangeBatch {
 export interface UpdateOptions {
   /** Author for the audit log: a node id or "loop:<name>". */
   readonly author?: string
-  /** Commit timeout in milliseconds. Defaults to 10,000. */
+  /** Commit timeout in milliseconds. Defaults to COMMIT_TIMEOUT_MS. */
   readonly timeoutMs?: number
   /**
    * Skips the quorum check for a transaction that writes nothing. Control loops set this, because

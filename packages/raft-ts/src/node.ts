@@ -262,6 +262,11 @@ export class RaftNode {
     return this.#parts.status()
   }
 
+  /** Returns how long the current write to the log has been in progress, or 0 if there is none. */
+  pendingWriteMs(): number {
+    return this.#parts.writer.pendingMs
+  }
+
   /**
    * Names (see `Encryption.keyOf`) of the keys that are still needed to read the log and the
    * snapshot.

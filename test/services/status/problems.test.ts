@@ -56,9 +56,32 @@ t.test('without a leader, only that is listed, because the state may be outdated
   const world = await frozen({ node: [aNode('n1', { status: { state: DOWN } })] })
   t.match(await problemsIn(world, { current, ...group() }), {
     length: 1,
-    0: { code: 'no-leader', remedy: /skein cluster recover/ },
+    0: { code: 'no-leader' },
   })
   t.match(await problemsIn(world, { current, ...group(true) }), [{ remedy: /etcd/ }])
+})
+
+t.test('slow disks are named, and recovery is suggested only without a majority', async t => {
+  const ids = [1, 2, 3]
+  const node = ids.map(raftId => aNode(`m${raftId}`, { manager: { raftId } }))
+  const world = await frozen({ node })
+  const list = (leader: number, writeMs: readonly number[]) => {
+    const peers = ids.map(raftId => ({ raftId, address: String(raftId - 1) }))
+    const fail = () => Promise.reject(new StatusError('Unavailable', 'no response'))
+    const fetchFacts = async (address: string) => {
+      const diskWriteMs = writeMs[Number(address)]
+      return diskWriteMs === undefined ? fail() : make(v1.ManagerFacts, { diskWriteMs })
+    }
+    const status = () => ({ raftId: 1, leader, peers })
+    const raft = { status, fetchFacts, facts: () => fetchFacts('0') } as never
+    return problemsIn(world, { raft, ...(leader === 0 && { current: fail }) })
+  }
+  const slow = { code: 'manager-disk-slow', name: 'm2', message: /2\.0 s/, remedy: /faster disk/ }
+  t.match(await list(1, [5, 2_000, 100]), { length: 1, 0: slow })
+  const electing = await list(0, [5, 2_000])
+  t.match(electing, { length: 2, 0: { code: 'no-leader' }, 1: slow })
+  t.notMatch(electing[0]?.remedy, /recover/)
+  t.match(await list(0, [5]), [{ remedy: /skein cluster recover/ }])
 })
 
 t.test("a follower reports the leader's full disk", async t => {

@@ -68,6 +68,7 @@ export function assemble(
   )
   const snapshots = new OwnSnapshots(settings, raft, loop, storage, fatal)
   const writer = new Writer(storage, settings.stateMachine, {
+    nowMs: () => loop.nowMs,
     afterSending: fn => loop.soon(fn),
     done: ready => turns.written(ready),
     failed: fatal,

@@ -13,6 +13,7 @@ interface Storage {
 }
 
 export interface WriterCalls {
+  nowMs(): number
   /** Calls `fn` after the messages from this loop iteration have been sent. */
   afterSending(fn: () => void): void
   /**
@@ -34,6 +35,7 @@ export class Writer {
   #queue: Ready[] = []
   #running: Promise<void> | undefined
   #dead = false
+  #appendingSinceMs: number | undefined
 
   constructor(storage: Storage, stateMachine: StateMachine, calls: WriterCalls) {
     this.#storage = storage
@@ -56,6 +58,11 @@ export class Writer {
     // is the slower path.
     if (ready.messages.length > 0) this.#calls.afterSending(this.#begin)
     else this.#begin()
+  }
+
+  /** How long the current write to the log has been in progress, or 0 if there is none. */
+  get pendingMs(): number {
+    return this.#appendingSinceMs === undefined ? 0 : this.#calls.nowMs() - this.#appendingSinceMs
   }
 
   /** Resolves when all writes are durable, or the disk has failed. */
@@ -100,12 +107,14 @@ export class Writer {
       if (this.#dead) return
       await store.save(snapshot)
     }
+    this.#appendingSinceMs = this.#calls.nowMs()
     if (group.some(r => r.mustSync))
       await wal.append({
         hardState: last.hardState,
         restart: snapshot && { index: snapshot.meta.index, term: snapshot.meta.term },
         entries: mergeEntries(group),
       })
+    this.#appendingSinceMs = undefined
     for (const ready of group) if (!this.#dead) this.#calls.done(ready)
   }
 }

@@ -3,6 +3,12 @@ import { edit, type Mistake } from './mistake.ts'
 
 export const VOTES: readonly Mistake[] = [
   {
+    name: 'the election timer runs while a vote is being written',
+    budget: 200,
+    found: 52,
+    edits: [edit('core/state.ts', 'this.voteWait.writing(number, this.clockMs)', 'void 0')],
+  },
+  {
     name: 'each report of a broken connection delays the election',
     budget: 100,
     found: 3,

@@ -22,6 +22,7 @@ export type Invariant =
   | 'reads are linearizable'
   | 'refused is not applied'
   | 'removed members are quiet'
+  | 'slow hosts make progress'
   | 'state machine safety'
   | 'terms never fall'
 

@@ -4,6 +4,7 @@ import { stream } from './chance.ts'
 import { Clients } from './clients.ts'
 import { CALMING, drawClimate } from './climate.ts'
 import { endJoint, grow, plan } from './faults.ts'
+import { slowness } from './slowness.ts'
 import { HEARTBEAT_MS, type Host, World, type WorldOptions } from './world.ts'
 
 const BOOT_MS = 3000
@@ -42,6 +43,7 @@ export async function runSeed(seed: number, options: WorldOptions = {}): Promise
     clients.start()
     if (world.climate.mood === 'serene') await serenity(world)
     else if (world.climate.mood === 'succession') await succession(world)
+    else if (world.climate.mood === 'slow') await slowness(world, clients)
     else {
       for (let i = 0; i < world.climate.learners; i++) grow(world, false)
       plan(world, world.clock.monotonic())

@@ -64,6 +64,7 @@ export class World {
     deaths: 0,
     fsDeaths: 0,
     diskFaults: 0,
+    diskHandovers: 0,
     changes: 0,
     joints: 0,
     transfers: 0,
@@ -200,6 +201,7 @@ export class World {
           if (host.life === life) for (const m of messages) this.#post(m)
         },
         metrics: {
+          diskStalled: () => this.stats.diskHandovers++,
           disk: (_, isLow) => {
             if (host.life !== life) return
             host.lowSinceMs = isLow ? (host.lowSinceMs ?? this.clock.monotonic()) : undefined

@@ -15,6 +15,7 @@ import { clientFor } from '../../../../proto/grpc.ts'
 import { v1 } from '../../../../proto/index.ts'
 import type { Caller, HandlersOf } from '../../../../proto/service.ts'
 import { clientCredentials } from '../../../../proto/tls.ts'
+import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { until } from '../../../support/cluster.ts'
@@ -220,7 +221,8 @@ t.test('retries a read after a broken connection, but not a write', async t => {
 })
 
 t.test('abandons a call to an unresponsive leader that has been replaced', async t => {
-  const [one, two, three] = [await member(), await member(), await member()]
+  const probe = (_client: unknown, _ms: number, done: (responds: boolean) => void) => done(false)
+  const [one, two, three] = [await member(2_000, { probe }), await member(), await member()]
   three.leadership.move(true)
   for (const method of ['issue', 'root'] as const) {
     two.leadership.move(true)
@@ -241,6 +243,27 @@ t.test('abandons a call to an unresponsive leader that has been replaced', async
     else await t.resolves(answer, 'a read is retried on the new leader')
   }
   t.equal(three.calls.length, 1)
+})
+
+t.test('a write waits for a replaced leader that still responds', async t => {
+  const [old, next, follower] = [await member(), await member(), await member()]
+  old.leadership.move(true)
+  next.leadership.move(true)
+  follower.leadership.move(false, old.address)
+  old.handle = async () => {
+    follower.leadership.move(false, next.address)
+    await call(follower, 'root')
+    await sleep(clock, 1_200)
+    return { nodeId: 'old' }
+  }
+  t.match(await call(follower, 'issue'), { nodeId: 'old' })
+})
+
+t.test('a call waits longer while a quorum is electing a leader', async t => {
+  const slow = await member(1, { expectsLeader: () => true })
+  const caller = { nodeId: '', role: 'local', address: 'local' } as const
+  clock.after(100, () => slow.leadership.move(true))
+  await t.resolves(slow.handlers.issueCertificate(make(v1.IssueCertificateRequest, {}), caller))
 })
 
 t.test('returns Unavailable when the leader is unreachable', async t => {
