@@ -1,9 +1,16 @@
 import type { Host, Lab } from '../lab/lab.ts'
 import { engineCall } from '../support/engine-api.ts'
+import { emptyWebProject, writeProject } from './project.ts'
 import { COMMAND, IMAGE, type System, VERSION_LABEL } from './system.ts'
 
 /** Swarm's port. The default, 2377, may be in use by Skein's managers. */
 const PORT = 2378
+
+interface StoredService {
+  readonly ID: string
+  readonly Version: { Index: number }
+  readonly Spec: { TaskTemplate: { ContainerSpec: { Labels?: object } } }
+}
 
 /** Runs Docker Swarm on the lab's engines. Requires a lab with live-restore disabled. */
 export function dockerSwarm(): System {
@@ -12,6 +19,14 @@ export function dockerSwarm(): System {
     const [first] = hosts
     if (!first) throw new Error('the swarm is not up')
     return first
+  }
+  const change = async (
+    name: string,
+    edit: (spec: StoredService['Spec']) => object,
+  ): Promise<void> => {
+    const found = (await engineCall(manager(), 'GET', `/services/${name}`)) as StoredService
+    const path = `/services/${found.ID}/update?version=${found.Version.Index}`
+    await engineCall(manager(), 'POST', path, { ...found.Spec, ...edit(found.Spec) })
   }
   return {
     name: 'Docker Swarm',
@@ -46,28 +61,24 @@ export function dockerSwarm(): System {
       })
     },
 
-    async update(service, version, order) {
-      const found = (await engineCall(manager(), 'GET', `/services/${service}`)) as {
-        ID: string
-        Version: { Index: number }
-        Spec: { TaskTemplate: { ContainerSpec: object } }
-      }
-      const container = found.Spec.TaskTemplate.ContainerSpec
-      const labels = { [VERSION_LABEL]: version }
-      await engineCall(
-        manager(),
-        'POST',
-        `/services/${found.ID}/update?version=${found.Version.Index}`,
-        {
-          ...found.Spec,
-          TaskTemplate: {
-            ...found.Spec.TaskTemplate,
-            ContainerSpec: { ...container, Labels: labels },
-          },
-          UpdateConfig: { Parallelism: 1, Order: order },
-        },
-      )
+    async deploy(stack, settings = {}) {
+      // Swarm's virtual IPs require IPVS, which some kernels do not have.
+      const project = emptyWebProject({ ...settings, endpoint_mode: 'dnsrr' })
+      const file = writeProject(manager(), stack, project)
+      await manager().docker('stack', 'deploy', '--resolve-image', 'never', '-c', file, stack)
+      return `${stack}_web`
     },
+
+    scale: (service, replicas) =>
+      change(service, () => ({ Mode: { Replicated: { Replicas: replicas } } })),
+
+    update: (service, version) =>
+      change(service, ({ TaskTemplate: task }) => {
+        const labels = { ...task.ContainerSpec.Labels, [VERSION_LABEL]: version }
+        return {
+          TaskTemplate: { ...task, ContainerSpec: { ...task.ContainerSpec, Labels: labels } },
+        }
+      }),
 
     async remove(service) {
       await engineCall(manager(), 'DELETE', `/services/${service}`)

@@ -1,10 +1,11 @@
 import * as grpc from '@grpc/grpc-js'
 import { unary } from '../../proto/call.ts'
 import { clientFor, type GrpcClient } from '../../proto/grpc.ts'
-import { v1 } from '../../proto/index.ts'
+import { type ServiceSpec, type ServiceSpecInit, v1 } from '../../proto/index.ts'
 import { isReady } from '../../services/model/node.ts'
 import type { Host, Lab } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
+import { emptyWebProject, writeProject } from './project.ts'
 import { COMMAND, IMAGE, type System, VERSION_LABEL } from './system.ts'
 
 export type Control = GrpcClient<InstanceType<typeof v1.Control>, typeof v1>
@@ -29,6 +30,15 @@ export function skein(): System & { cluster(): Cluster; control(host: Host): Con
     return client
   }
   const first = (): Control => control(up().firstHost())
+  const change = async (
+    id: string,
+    edit: (spec: ServiceSpec) => ServiceSpecInit,
+  ): Promise<void> => {
+    const { service } = await unary(first(), first().getService, { id })
+    if (!service?.spec) throw new Error(`service ${id} has no spec`)
+    const specVersion = service.meta?.specVersion ?? 0
+    await unary(first(), first().updateService, { id, specVersion, spec: edit(service.spec) })
+  }
 
   return {
     name: 'Skein',
@@ -52,20 +62,22 @@ export function skein(): System & { cluster(): Cluster; control(host: Host): Con
       await unary(first(), first().createService, { spec })
     },
 
-    async update(service, version, order) {
-      const { service: found } = await unary(first(), first().getService, { id: service })
-      if (!found?.spec?.task?.container) throw new Error(`service ${service} has no spec`)
-      const container = { ...found.spec.task.container, labels: { [VERSION_LABEL]: version } }
-      await unary(first(), first().updateService, {
-        id: service,
-        specVersion: found.meta?.specVersion ?? 0,
-        spec: {
-          ...found.spec,
-          task: { ...found.spec.task, container },
-          update: { parallelism: 1, order: order === 'start-first' ? 1 : 0 },
-        },
-      })
+    async deploy(stack, settings = {}) {
+      const file = writeProject(up().firstHost(), stack, emptyWebProject(settings))
+      await up().run(up().firstHost(), 'deploy', file)
+      return `${stack}_web`
     },
+
+    scale: (service, replicas) =>
+      change(service, spec =>
+        spec.mode === 'replicated' ? { ...spec, replicated: { replicas } } : spec,
+      ),
+
+    update: (service, version) =>
+      change(service, spec => {
+        const labels = { ...spec.task?.container?.labels, [VERSION_LABEL]: version }
+        return { ...spec, task: { ...spec.task, container: { ...spec.task?.container, labels } } }
+      }),
 
     async remove(service) {
       await unary(first(), first().removeService, { id: service })

@@ -15,14 +15,39 @@ import { restartsByPauses } from './pauses.ts'
 import type { Benchmark, Row } from './report.ts'
 import { skein } from './skein.ts'
 import { COMMAND, IMAGE, onLab, type System } from './system.ts'
-import { atMost, MARGIN, costVsPeer, vsElectionTimeout, vsReference } from './targets.ts'
+import { atMost, costVsPeer, MARGIN, vsElectionTimeout, vsReference } from './targets.ts'
 
 const SIZES = [6, 30, 100]
+
+interface MeasuredStart {
+  readonly size: number
+  /** Whether the service comes from a Compose file, which puts it on a network. */
+  readonly isInStack: boolean
+  /** The recorded ratio of Skein's time to Swarm's. */
+  readonly ratio: number
+}
+
+const HEADLINE_STARTS: readonly MeasuredStart[] = [
+  { size: 6, isInStack: true, ratio: 1 },
+  { size: 30, isInStack: true, ratio: 1 },
+  { size: 6, isInStack: false, ratio: 1 },
+  { size: 30, isInStack: false, ratio: 1 },
+]
+const STARTS = [...HEADLINE_STARTS, { size: 100, isInStack: false, ratio: 1 }]
+
+function startsOf(parts: readonly string[]): readonly MeasuredStart[] {
+  if (parts.includes('starts')) return STARTS
+  return parts.includes('headline') ? HEADLINE_STARTS : []
+}
+
+function startTitle({ size, isInStack }: MeasuredStart): string {
+  return `${size} replicas running${isInStack ? ' on a network' : ''}`
+}
 
 const PAUSES = 'containers restarted by ten network pauses'
 
 /** The values of `--only`. */
-const PARTS = ['starts', 'failures', 'pauses']
+const PARTS = ['headline', 'starts', 'failures', 'pauses']
 
 export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
   if (only !== undefined && !PARTS.includes(only))
@@ -52,12 +77,13 @@ export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
     skein: measured.Skein.get(what) ?? [],
     peer: measured['Docker Swarm'].get(what) ?? [],
   })
+  const headline: readonly Row[] = startsOf(parts).map(start => ({
+    ...of(startTitle(start)),
+    unit: 's',
+    target: costVsPeer(start.ratio, MARGIN.inTurns),
+  }))
   const starts: readonly Row[] = [
-    ...SIZES.map(size => ({
-      ...of(`${size} replicas running`),
-      unit: 's' as const,
-      target: costVsPeer(1.08),
-    })),
+    ...headline,
     ...SIZES.map(size => ({
       what: `${size} replicas : started at the engines themselves`,
       unit: 's' as const,
@@ -80,7 +106,7 @@ export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
     },
   ]
   const pauses: readonly Row[] = [{ ...of(PAUSES), unit: 'times', target: atMost(0) }]
-  if (!isWhole) return { starts, failures, pauses }[only] ?? []
+  if (!isWhole) return { headline, starts, failures, pauses }[only] ?? []
   return [
     ...starts,
     ...failures,
@@ -127,13 +153,16 @@ async function measure(
     log(`  ${what}: ${value.toFixed(2)}`)
   }
   await system.up(lab)
-  for (const size of parts.includes('starts') ? SIZES : []) {
-    const name = `bench-${size}`
+  for (const start of startsOf(parts)) {
+    const { size, isInStack } = start
+    const name = isInStack ? await system.deploy(`stack-${size}`) : `bench-${size}`
     const wanted = { count: size, label: system.label(name), limitS: 300 }
     await untilQuiet(lab.hosts)
-    const seconds = await secondsToStart(lab.hosts, wanted, () => system.create(name, size))
-    note(`${size} replicas running`, seconds)
-    if (size === 30) noteMemory(system, note)
+    const seconds = await secondsToStart(lab.hosts, wanted, () =>
+      isInStack ? system.scale(name, size) : system.create(name, size),
+    )
+    note(startTitle(start), seconds)
+    if (size === 30 && isInStack) noteMemory(system, note)
     await system.remove(name)
   }
   if (parts.includes('pauses')) note(PAUSES, await restartsByPauses(system, lab))

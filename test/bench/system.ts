@@ -12,10 +12,15 @@ export interface System {
   /** Creates a service from the test image. Resolves when the cluster has accepted the service. */
   create(service: string, replicas: number, options?: ServiceOptions): Promise<void>
   /**
-   * Changes the VERSION_LABEL container label, so that all tasks are replaced using the given
-   * update order.
+   * Deploys a Compose file with one service on the stack's default network. The service has no
+   * replicas, so that measurements can leave out the command-line clients.
+   * @param settings additions to the service's `deploy` section
+   * @returns the service's name
    */
-  update(service: string, version: string, order: 'stop-first' | 'start-first'): Promise<void>
+  deploy(stack: string, settings?: object): Promise<string>
+  scale(service: string, replicas: number): Promise<void>
+  /** Changes the VERSION_LABEL container label, so that all tasks are replaced. */
+  update(service: string, version: string): Promise<void>
   remove(service: string): Promise<void>
   /** Returns the `label=value` filter that selects a service's containers. */
   label(service: string): string

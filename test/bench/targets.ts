@@ -19,6 +19,8 @@ export const MARGIN = {
    * recorded the results varies by up to 50%.
    */
   time: 1.5,
+  /** The margin for times that Skein and Swarm take in turns for the same work. */
+  inTurns: 1.2,
   /**
    * Margin for memory usage and network throughput. Throughput is computed only from the streams
    * with the least interference.

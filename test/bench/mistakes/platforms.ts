@@ -1,13 +1,11 @@
 // Deploys Compose files to Skein or to Swarm, and sends requests to their services.
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { stringify } from 'yaml'
 import { type ReceivedAlert, startReceiver } from '../../lab/alerts/receiver.ts'
 import type { Lab } from '../../lab/lab.ts'
 import type { RunResult } from '../../lab/run.ts'
 import { Cluster } from '../../support/cluster.ts'
 import { dockerSwarm } from '../docker-swarm.ts'
 import { container, into } from '../network/paths.ts'
+import { writeProject } from '../project.ts'
 import { COMMAND, IMAGE } from '../system.ts'
 import type { AppRelease } from './cases.ts'
 import { type PageVisit, startVisitor } from './client.ts'
@@ -37,7 +35,7 @@ export async function skeinPlatform(lab: Lab): Promise<DeployPlatform> {
       const services = {
         web: { ...web, 'x-skein': { routes: [`${stack}.test:${routePort},tls=off`] } },
       }
-      const file = writeProject(lab, stack, { services, volumes })
+      const file = writeProject(lab.client, stack, { services, volumes })
       return cluster.skein(manager, 'deploy', '--timeout', `${timeoutSeconds}s`, file)
     },
     visit({ stack }, turn) {
@@ -72,7 +70,7 @@ export async function swarmPlatform(lab: Lab, repository: string): Promise<Deplo
     deploy({ stack, web, volumes }, timeoutSeconds) {
       const services = { web: { ...web, deploy: { ...web.deploy, endpoint_mode: 'dnsrr' } } }
       const networks = { default: { name: 'proxy', external: true } }
-      const file = writeProject(lab, stack, { version: '3.8', services, volumes, networks })
+      const file = writeProject(lab.client, stack, { version: '3.8', services, volumes, networks })
       const argv = ['docker', 'stack', 'deploy', '-c', file, stack]
       return manager.exec(argv, { timeoutMs: timeoutSeconds * 1_000 })
     },
@@ -86,11 +84,4 @@ export async function swarmPlatform(lab: Lab, repository: string): Promise<Deplo
     },
     stop: async () => visitor.stop(),
   }
-}
-
-function writeProject(lab: Lab, stack: string, compose: object): string {
-  const dir = join(lab.client.dir, 'projects', stack)
-  mkdirSync(dir, { recursive: true })
-  writeFileSync(join(dir, 'compose.yaml'), stringify(compose))
-  return join(dir, 'compose.yaml')
 }
