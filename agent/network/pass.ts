@@ -1,38 +1,38 @@
-import { equal } from '../../runtime/equal.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { StatusError, messageOf, toStatusError } from '../../runtime/errors.ts'
+import { equal } from '../../runtime/equal.ts'
+import { messageOf, StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
-import { applyKernel, readDevices, readKernel, readRoutes, type Devices } from './kernel/apply.ts'
 import { amend, type ReconciledState } from './amend.ts'
-import { ensureBridgeFilter } from './kernel/bridge-filter.ts'
 import { ContainerRoutes } from './container-routes.ts'
-import { changeCount, diffKernel, driftOf } from './kernel/diff.ts'
+import { DeferringEngine } from './deferring-engine.ts'
 import type { DnsServer } from './dns/server.ts'
 import {
-  ensureEngineNetworks,
-  removeStaleEngineNetworks,
   type EngineNetwork,
-  type NetworkEngine,
   type EnsuredNetworks,
+  ensureEngineNetworks,
+  type NetworkEngine,
+  removeStaleEngineNetworks,
 } from './engine-network.ts'
-import type { Firewall } from './nft/firewall.ts'
-import { holdPorts, type PortHolder } from './ports/hold.ts'
+import { applyKernel, type Devices, readDevices, readKernel, readRoutes } from './kernel/apply.ts'
+import { ensureBridgeFilter } from './kernel/bridge-filter.ts'
+import { flagPorts } from './kernel/bridge-ports.ts'
+import { changeCount, diffKernel, driftOf } from './kernel/diff.ts'
+import { heldDevices } from './kernel/held.ts'
 import { hostAddresses, overlapError, underlayMtu } from './kernel/host.ts'
 import type { KernelState } from './kernel/kernel.ts'
 import type { NetworkMetrics, SyncKind } from './metrics.ts'
+import type { Firewall } from './nft/firewall.ts'
 import { nftTables } from './nft/tables.ts'
-import { heldDevices } from './kernel/held.ts'
-import { isSkeinDevice, planNetworks, type NetworkPlan, type DataPlanePlan } from './plan/plan.ts'
 import type { PassResult, ReadyNetwork } from './pass-result.ts'
-import type { CommandOutputCache } from './readings.ts'
-import { flagPorts } from './kernel/bridge-ports.ts'
-import type { Repairs } from './repairs.ts'
+import { type DataPlanePlan, isSkeinDevice, type NetworkPlan, planNetworks } from './plan/plan.ts'
 import { occupiedSubnets } from './plan/subnets.ts'
+import { holdPorts, type PortHolder } from './ports/hold.ts'
+import type { CommandOutputCache } from './readings.ts'
+import type { Repairs } from './repairs.ts'
 import type { NetworkState } from './types.ts'
 import { WIREGUARD_DEVICE } from './wireguard/config.ts'
 import { ensureTunnel } from './wireguard/seal.ts'
 import type { Tunnel } from './wireguard/tunnel.ts'
-import { DeferringEngine } from './deferring-engine.ts'
 
 /**
  * Interval between drift checks, which read the kernel state to detect changes made by other
@@ -171,17 +171,12 @@ export class NetworkPass {
 
     const kernel = await this.#timed('fdb', () => this.#converge(networks, devices, held, isDrift))
     metrics.observeKernel(networks, kernel.state)
-    const filter = await this.#timed('firewall', async () => {
+    const filtering = this.#timed('firewall', async () => {
       const done = await firewall.apply(nftTables(plan, held.size > 0))
       return { ...done, ok: done.problems.length === 0 }
     })
-    if (isDrift) {
-      metrics.repaired('firewall', filter.changed.length)
-      for (const { id } of networks) this.#deps.repairs.note(filter.changed.map(() => id))
-    }
-
     const programmed = networks.filter(network => !kernel.failed.has(network.id))
-    const ensured = await this.#timed('engine', async () => {
+    const ensuring = this.#timed('engine', async () => {
       const left = present.filter(network => !gone.removed.has(network.id))
       const done = await ensureEngineNetworks(
         engine,
@@ -192,7 +187,13 @@ export class NetworkPass {
       )
       return { ...done, ok: done.failures.size === 0 && listed.problem === undefined }
     })
-    if (isDrift) metrics.repaired('engine', ensured.made)
+    const [filter, ensured] = await Promise.all([filtering, ensuring])
+    if (isDrift) {
+      metrics.repaired('engine', ensured.made)
+      metrics.repaired('firewall', filter.changed.length)
+      for (const { id } of networks) this.#deps.repairs.note(filter.changed.map(() => id))
+    }
+
     const routes = await this.#routes.ensure(state, programmed)
     metrics.repaired('fdb', routes.repaired.length)
     this.#deps.repairs.note(routes.repaired)

@@ -1,9 +1,9 @@
 import {
   type ContainerSpec,
+  type Mount,
   MountType,
   type ResourceRequirements,
   type Task,
-  type Mount,
 } from '../../../proto/index.ts'
 import { joinedService, serviceOfMode } from '../../../services/model/joined.ts'
 import { containerName } from '../../../services/model/task.ts'
@@ -47,7 +47,7 @@ export function hostBody(
  * Builds the log configuration. If the spec has options but no driver, the options apply to the
  * engine's default driver.
  */
-function logConfig({ spec }: Task): Pick<HostBody, 'LogConfig'> {
+export function logConfig({ spec }: Task): Pick<HostBody, 'LogConfig'> {
   const { name = '', options = {} } = spec?.logDriver ?? {}
   return name !== '' || isNonEmpty(options) ? { LogConfig: { Type: name, Config: options } } : {}
 }

@@ -1,5 +1,5 @@
 import type { ContainerSpec } from '../../../proto/index.ts'
-import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
+import { hasCode, messageOf, StatusError } from '../../../runtime/errors.ts'
 import type { ContainerCreateResult, EngineAdapter } from './adapter.ts'
 import type { LogRotation } from './log-rotation.ts'
 import { type TimeZoneDeps, withoutMissingTimeZone } from './time-zone.ts'
@@ -7,7 +7,7 @@ import { type TimeZoneDeps, withoutMissingTimeZone } from './time-zone.ts'
 export interface ContainerCreateDeps extends TimeZoneDeps {
   readonly adapter: EngineAdapter
   /** If undefined, containers get the engine's log settings. */
-  readonly logRotation?: Pick<LogRotation, 'apply'> | undefined
+  readonly logRotation?: Pick<LogRotation, 'apply' | 'prefetch'> | undefined
 }
 
 /**

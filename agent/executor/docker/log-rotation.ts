@@ -34,6 +34,11 @@ export class LogRotation {
     this.#isEngineConfigured = undefined
   }
 
+  /** Reads the engine's log options if apply() will need them. Errors are left to apply(). */
+  async prefetch(image: string, hostConfig: object, platform: string): Promise<void> {
+    await this.apply({ Image: image, HostConfig: hostConfig }, platform).catch(() => undefined)
+  }
+
   /** Returns a container create request with log rotation added, if it applies. */
   async apply(body: object, platform: string): Promise<object> {
     const { taskLogMaxSize, taskLogMaxFiles } = this.#deps.settings

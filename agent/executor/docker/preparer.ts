@@ -1,23 +1,29 @@
-import type { Mount, Task, ContainerSpec } from '../../../proto/index.ts'
-import { StatusError, hasCode, toStatusError, failAs } from '../../../runtime/errors.ts'
-import { containerName } from '../../../services/model/task.ts'
-import { isStandby } from '../../../services/model/standby.ts'
+import type { ContainerSpec, Mount, Task } from '../../../proto/index.ts'
+import { failAs, hasCode, StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { withSlotHostname } from '../../../services/model/identity.ts'
+import { isStandby } from '../../../services/model/standby.ts'
+import { containerName } from '../../../services/model/task.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { liveLinks } from '../files.ts'
 import type { TaskObjects } from '../types.ts'
 import { withInheritedVolumes } from './anonymous-volumes.ts'
+import type { TaskDeps } from './controller-deps.ts'
 import { containerSpec, createBody } from './convert.ts'
+import { logConfig } from './convert-host.ts'
 import { createContainer } from './create.ts'
 import { phaseOf, runFailure } from './failure.ts'
 import { HOSTS, hostsFile } from './hosts-file.ts'
 import { payloadFiles, resolvFile } from './payloads.ts'
-import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
+import {
+  connectRemaining,
+  type PulledImages,
+  pullImages,
+  requireRunnable,
+} from './prepare-steps.ts'
 import { subpathMounts } from './subpaths.ts'
 import type { TaskImage } from './task-images.ts'
 import { prepareMounts, requireTaskData } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
-import type { TaskDeps } from './controller-deps.ts'
 
 /** Creates a task's container, and provides its image, networks, files and mounts. */
 export class ContainerPreparer {
@@ -59,10 +65,9 @@ export class ContainerPreparer {
       this.#deps.apiVersion(),
       existing
         ? { reference: spec.image, id: undefined, mounts: spec.mounts }
-        : pullImages(this.#deps.images, task.id, spec, signal).catch(failAs('image')),
+        : this.#provideImages(task, signal),
     ])
     signal.throwIfAborted()
-    if (image.id !== undefined) this.#deps.tracker?.used(image.id)
     requireRunnable(image, spec, this.#objects.node().description)
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
     const hosts = hostsFile(task, payloads)
@@ -91,6 +96,16 @@ export class ContainerPreparer {
     // The task's predecessor is stopped once this one is prepared.
     else if (isStandby(task)) await subpaths.check(subpathMounts(mounts)).catch(failAs('mount'))
     await connectRemaining(adapter, id, { networking, apiVersion }).catch(failAs('network'))
+  }
+
+  /** Also does the work that only needs the image, while the networks are still being set up. */
+  async #provideImages(task: Task, signal: AbortSignal): Promise<PulledImages> {
+    const { images, logRotation, tracker } = this.#deps
+    const spec = containerSpec(task)
+    const image = await pullImages(images, task.id, spec, signal).catch(failAs('image'))
+    if (image.id !== undefined) tracker?.used(image.id)
+    await logRotation?.prefetch(image.reference, logConfig(task), spec.platform)
+    return image
   }
 
   get hasSubpaths(): boolean {

@@ -3,11 +3,11 @@
 // Method: run a node's network layer against a model kernel and engine, in virtual time.
 import t from 'tap'
 import { nameTables } from '../../../agent/network/dns/answer.ts'
-import type { Commands } from '../../../agent/tools/commands.ts'
 import { HostFactsReader, readHostFacts } from '../../../agent/network/kernel/facts.ts'
+import type { Commands } from '../../../agent/tools/commands.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { SimClock } from '../../../runtime/clock.ts'
+import { SimClock, sleep } from '../../../runtime/clock.ts'
 import { aState, aTable, aTask, ingress } from './builders.ts'
 import { onN5, task, World } from './world.ts'
 
@@ -48,6 +48,21 @@ t.test(
     t.equal(w.bound.size, 0)
   },
 )
+
+t.test('creates the engine network while the packet filter loads, and waits for both', async t => {
+  const w = new World()
+  const run = w.kernel.run.bind(w.kernel)
+  const loaded = sleep(w.clock, 300)
+  w.kernel.run = async (...args) => {
+    if (args[0][0] === 'nft') await loaded
+    return run(...args)
+  }
+  w.networks.update(aState([aTable(5, ['h1'])]))
+  t.match(await w.during(200, w.networks.prepare(onN5, 100)), { code: 'DeadlineExceeded' })
+  t.equal(w.engine.created.length, 1)
+  t.match(await w.during(200, w.networks.prepare(onN5, 200)), { dns: ['10.5.0.254'] })
+  await w.networks.stop()
+})
 
 t.test('the networks are settled once DNS is serving, or after the timeout', async t => {
   const w = new World()
