@@ -169,3 +169,23 @@ t.test('every node that has reported its address is a target, even when it is do
   ])
   t.same(discoverTargets([], 'prod'), [])
 })
+
+t.test('compresses metrics only for clients that accept gzip', async t => {
+  const part = 'skein_test 1\n'.repeat(1_000)
+  const clusterMetrics = async (): Promise<Buffer[]> => [Buffer.from(part), Buffer.from(part)]
+  const server = httpServer(aBackend({ clusterMetrics }))
+  await listen(server, { host: '127.0.0.1', port: 0 })
+  t.teardown(() => server.close().closeAllConnections())
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/metrics/cluster`
+  const accepting = ['gzip', 'br, GZIP ; q=0.5', '*']
+  for (const header of [...accepting, '', 'identity', 'br', 'gzip;q=0', '*, gzip;q=0.0']) {
+    const response = await fetch(url, { headers: { 'Accept-Encoding': header } })
+    t.equal(
+      Number(response.headers.get('content-length')) < 500,
+      accepting.includes(header),
+      header,
+    )
+    t.equal(response.headers.get('vary'), 'Accept-Encoding')
+    t.equal(await response.text(), part + part)
+  }
+})

@@ -7,6 +7,7 @@ import { extname, join, resolve } from 'node:path'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { DockerApiCall } from '../docker/call.ts'
 import { type HttpResponse, notFound } from '../http/response.ts'
+import { acceptsEncoding } from '../http/encoding.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
@@ -54,8 +55,7 @@ export async function assetOf(
 ): Promise<HttpResponse> {
   const type = /^[\w-]+(?:\.[\w-]+)+$/.test(name) ? TYPES[extname(name)] : undefined
   if (type === undefined) throw notFound()
-  const accepted = String(headers['accept-encoding'] ?? '')
-  const encodings = ENCODINGS.filter(([encoding]) => accepted.includes(encoding))
+  const encodings = ENCODINGS.filter(([encoding]) => acceptsEncoding(headers, encoding))
   for (const [encoding, suffix] of [...encodings, ['', ''] as const]) {
     const bytes = await readFile(join(directory, 'assets', name + suffix)).catch(() => undefined)
     if (!bytes) continue

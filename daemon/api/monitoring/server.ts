@@ -5,6 +5,7 @@ import type { Registry } from 'prom-client'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, httpStatus, toStatusError } from '../../../runtime/errors.ts'
 import { sanitizeMetrics } from '../../../runtime/text.ts'
+import { compressed } from '../http/encoding.ts'
 import { type HttpResponse, respond } from '../http/response.ts'
 import { listening } from '../http/listen.ts'
 import { Router, splitTarget } from '../http/router.ts'
@@ -54,12 +55,13 @@ export const HTTP_PATHS: readonly string[] = Object.keys(ROUTES).map(key =>
 /** Creates the server without binding it. */
 export function httpServer(backend: HttpBackend): Server {
   const router = Router.of(ROUTES)
-  const handle = async ({ method, url }: IncomingMessage): Promise<HttpResponse> => {
+  const handle = async ({ method, url, headers }: IncomingMessage): Promise<HttpResponse> => {
     const { path } = splitTarget(url)
     const unknown = (): StatusError =>
       new StatusError('NotFound', `${path} not found; available paths: ${HTTP_PATHS.join(', ')}`)
     const { route } = router.find('GET', path, unknown)
-    if (method === 'GET' || method === 'HEAD') return route.handle(backend)
+    if (method === 'GET' || method === 'HEAD')
+      return compressed(await route.handle(backend), headers)
     return json(405, { message: `${method} ${path}: method not allowed; use GET` })
   }
   const server = createServer((request, response) =>
