@@ -112,6 +112,7 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
   const options = {
     'grpc.max_receive_message_length': -1,
     'grpc.max_send_message_length': -1,
+    'grpc.enable_channelz': 0,
     ...daemon.options,
   }
   const local = clientFor(v1.Local, v1, target, credentials, options)

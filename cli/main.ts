@@ -1,6 +1,4 @@
-#!/usr/bin/env node
-// Entry point of the `skein` command. It only wires the process to cli/run.ts, which contains the
-// logic.
+// Wires the process to cli/run.ts, which contains the logic. cli/launch.ts calls main().
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { systemClock } from '../runtime/clock.ts'
@@ -83,8 +81,8 @@ function ownVersion(): string {
   return (JSON.parse(text) as { version: string }).version
 }
 
-// The remote side of `--host ssh://…` needs the raw streams, and ignores this user's contexts.
-if (process.argv[2] === DIAL_COMMAND) {
+/** The remote side of `--host ssh://…` needs the raw streams, and ignores this user's contexts. */
+async function dial(): Promise<never> {
   const { dialStdio } = await import('./ssh/dial-stdio.ts')
   try {
     await dialStdio(socketPath(process.argv[3] ?? DEFAULT_HOST), process.stdin, process.stdout)
@@ -97,24 +95,29 @@ if (process.argv[2] === DIAL_COMMAND) {
 
 const interrupt = new AbortController()
 const onInterrupt = (): void => interrupt.abort(new StatusError('Cancelled', 'interrupted'))
-for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.on(signal, () => {
-    if (interrupt.signal.aborted) process.exit(Exit.INTERRUPTED)
-    onInterrupt()
-  })
-}
-// It is not an error if a reader such as head or less closes the pipe early.
-for (const stream of [process.stdout, process.stderr]) {
-  stream.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') process.exit(Exit.DONE)
-    // Writes to standard output can fail, for example if it is redirected to a full disk. If
-    // standard error itself failed, the error cannot be reported.
-    if (stream === process.stdout)
-      process.stderr.write(`Error: failed to write to standard output: ${error.message}\n`)
-    process.exit(Exit.FAILED)
-  })
+
+function handleProcessEvents(): void {
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(signal, () => {
+      if (interrupt.signal.aborted) process.exit(Exit.INTERRUPTED)
+      onInterrupt()
+    })
+  }
+  // It is not an error if a reader such as head or less closes the pipe early.
+  for (const stream of [process.stdout, process.stderr]) {
+    stream.on('error', (error: NodeJS.ErrnoException) => {
+      if (error.code === 'EPIPE') process.exit(Exit.DONE)
+      // Writes to standard output can fail, for example if it is redirected to a full disk. If
+      // standard error itself failed, the error cannot be reported.
+      if (stream === process.stdout)
+        process.stderr.write(`Error: failed to write to standard output: ${error.message}\n`)
+      process.exit(Exit.FAILED)
+    })
+  }
 }
 
+/** Only a command that has called a daemon has compiled the code that most commands need. */
+let isCacheable = false
 const deps: CliDeps = {
   stdout: sink(process.stdout),
   stderr: sink(process.stderr),
@@ -143,6 +146,7 @@ const deps: CliDeps = {
   ask,
   connect: async (host, access, signal) => {
     const { connect } = await import('./connection.ts')
+    isCacheable = true
     return connect(host, {
       clock: systemClock,
       random: systemRandom,
@@ -152,8 +156,20 @@ const deps: CliDeps = {
   },
 }
 
-if (process.argv[2] === ATTEMPT_COMMAND) {
+/** Runs the command line of this process. */
+export async function main(): Promise<{
+  readonly exitCode: number
+  readonly isCacheable: boolean
+}> {
+  if (process.argv[2] === DIAL_COMMAND) return dial()
+  handleProcessEvents()
+  if (process.argv[2] !== ATTEMPT_COMMAND) {
+    const exitCode = await run(process.argv.slice(2), deps)
+    return { exitCode, isCacheable }
+  }
   const { runAttempt } = await import('./attempt/run.ts')
   const input = JSON.parse(Buffer.from(await readInput()).toString()) as AttemptInput
   writeFileSync(RESULT_FD, JSON.stringify(await runAttempt(process.argv.slice(3), input, deps)))
-} else process.exitCode = await run(process.argv.slice(2), deps)
+  // An attempt runs in a sandbox, which must leave nothing behind for later commands.
+  return { exitCode: Exit.DONE, isCacheable: false }
+}

@@ -24,9 +24,9 @@ const alias = {
 }
 
 // A bundle loads in half the time of hundreds of separate files and omits unused code. Dynamic
-// imports remain separate chunks, so `skein version` does not load gRPC and an agent does not load
-// the manager. Names are not minified, so that stack traces stay readable.
-const bundle = (dir, entries) =>
+// imports remain separate chunks, so an agent does not load the manager.
+// Names are not minified, so that stack traces stay readable.
+const bundle = (dir, entries, overrides = {}) =>
   buildSync({
     entryPoints: entries.map(entry => join(root, dir, entry)),
     outdir: join(root, 'dist', dir),
@@ -49,8 +49,31 @@ const bundle = (dir, entries) =>
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url)",
     },
     logLevel: 'warning',
+    ...overrides,
   })
-bundle('cli', ['main.ts'])
+
+// The CLI is one CommonJS script, whose bytecode can be cached (see cli/code-cache.ts). Its dynamic
+// imports are still evaluated on demand. ES modules would also load every lazy part of the built-in
+// modules that they import, such as the WebSocket client of node:http.
+const script = entryNames => ({
+  entryNames,
+  format: 'cjs',
+  splitting: false,
+  // `long` compiles WebAssembly when it loads, and is not used (see proto/numbers.ts).
+  alias: { ...alias, long: alias.protobufjs },
+  supported: { 'dynamic-import': false },
+  define: { 'import.meta.url': 'importMetaUrl' },
+  banner: { js: "'use strict'; const importMetaUrl = require('node:url').pathToFileURL(__filename).href;" },
+})
+bundle('cli', ['launch.ts'], script('main'))
+bundle('cli', ['main.ts'], script('bundle'))
+// Decoding and wrapping the source would otherwise cost every command several copies of it. esbuild
+// leaves characters other than ASCII only in regular expressions.
+const cliBundle = join(root, 'dist', 'cli', 'bundle.js')
+const escaped = char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
+const cliSource = readFileSync(cliBundle, 'utf8').replace(/[\x80-\uffff]/g, escaped)
+writeFileSync(cliBundle, `(function (module, require, __filename) {${cliSource}\n})\n`)
+writeFileSync(join(root, 'dist', 'cli', 'package.json'), '{ "type": "commonjs" }\n')
 bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts', 'check-passwords.ts'])
 
 // Build the console and precompress its assets, so that they are not compressed on every request.

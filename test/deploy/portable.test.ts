@@ -50,7 +50,7 @@ t.test('the package installs on any system without running a script', async t =>
 t.test('the CLI imports only built-in modules and uses no Linux-only path', async t => {
   const chunks = files.filter(file => /^dist\/cli\/.*\.js$/.test(file))
   const text = chunks.map(read).join('\n')
-  const imports = [...text.matchAll(/\b(?:from|import\(?)"([\w@][\w:/.-]*)"/g)]
+  const imports = [...text.matchAll(/\b(?:require|import)\("([\w@][\w:/.-]*)"/g)]
   t.ok(imports.length > 10)
   t.strictSame(
     imports.map(([, name = '']) => name).filter(name => !isBuiltin(name)),

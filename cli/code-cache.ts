@@ -1,0 +1,102 @@
+// Loads the CLI's bundle with the bytecode of an earlier run, because compiling takes a third of a
+// short command's time. Node's own compile cache omits functions that are compiled on first use.
+import {
+  type Stats,
+  closeSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { createRequire } from 'node:module'
+import { dirname, isAbsolute, join } from 'node:path'
+import { Script } from 'node:vm'
+import { lazyRequire } from './lazy-require.ts'
+
+export interface LoadedBundle {
+  readonly exports: unknown
+  readonly isFromCache: boolean
+  /** Stores the code that has been compiled so far, unless the cache is current. Never throws. */
+  save(): void
+}
+
+/** Returns the path of the user's cache, or undefined if there is no directory for it. */
+export function codeCachePath(env: NodeJS.ProcessEnv): string | undefined {
+  const dir = env['XDG_CACHE_HOME'] || join(env['HOME'] ?? '', '.cache')
+  return isAbsolute(dir) ? join(dir, 'skein', 'cli-bytecode') : undefined
+}
+
+/**
+ * Runs a bundle, which is an ASCII file with a function of `module`, `require` and `__filename`.
+ * A cache that is missing, outdated or another user's is ignored.
+ */
+export function loadBundle(filename: string, cachePath: string | undefined): LoadedBundle {
+  // V8 compares only the length of the source.
+  const { ino, size, ctimeMs } = statSync(filename)
+  const key = Buffer.from(`${[process.version, process.arch, ino, size, ctimeMs].join(' ')}\n`)
+  const cachedData = cachePath === undefined ? undefined : readCache(cachePath, key)
+  const source = readFileSync(filename).toString('latin1')
+  const script = new Script(source, { filename, ...(cachedData && { cachedData }) })
+  const bundle = { exports: {} }
+  script.runInThisContext()(bundle, lazyRequire(createRequire(filename)), filename)
+  const isFromCache = script.cachedDataRejected === false
+  return {
+    exports: bundle.exports,
+    isFromCache,
+    save() {
+      if (!isFromCache && cachePath !== undefined) writeCache(cachePath, key, script)
+    },
+  }
+}
+
+function readCache(path: string, key: Buffer): Buffer | undefined {
+  try {
+    const file = openSync(path, 'r')
+    try {
+      // The content is executed, and `sudo -E` gives root another user's home directory.
+      if (!isPrivate(fstatSync(file)) || !isPrivate(statSync(dirname(path)))) return undefined
+      const content = readFileSync(file)
+      const data = content.subarray(key.length + 4)
+      const isCurrent = content.subarray(0, key.length).equals(key)
+      return isCurrent && content.readUInt32LE(key.length) === data.length ? data : undefined
+    } finally {
+      closeSync(file)
+    }
+  } catch {
+    return undefined
+  }
+}
+
+function writeCache(path: string, key: Buffer, script: Script): void {
+  const draft = `${path}.${process.pid}`
+  try {
+    if (!isPrivate(nearestExisting(dirname(path)))) return
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+    const data = script.createCachedData()
+    const length = Buffer.alloc(4)
+    length.writeUInt32LE(data.length)
+    try {
+      // V8 does not verify the content, so it must be on disk before it gets its name.
+      const options = { mode: 0o600, flag: 'wx', flush: true }
+      writeFileSync(draft, Buffer.concat([key, length, data]), options)
+      renameSync(draft, path)
+    } finally {
+      rmSync(draft, { force: true })
+    }
+  } catch {
+    // The disk may be full or read-only, which only makes the next command slower.
+  }
+}
+
+function nearestExisting(path: string): Stats {
+  return statSync(path, { throwIfNoEntry: false }) ?? nearestExisting(dirname(path))
+}
+
+/** Whether only this user can write to the file. Always false on Windows. */
+function isPrivate({ uid, mode }: Stats): boolean {
+  return uid === process.geteuid?.() && (mode & 0o022) === 0
+}
