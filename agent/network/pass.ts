@@ -39,6 +39,8 @@ import type { Tunnel } from './wireguard/tunnel.ts'
  * programs.
  */
 export const DRIFT_CHECK_MS = 5_000
+/** A timer can fire slightly early, which must not postpone the check by a whole interval. */
+const DRIFT_DUE_MS = DRIFT_CHECK_MS - 10
 /**
  * Interval between full reconciliation passes, which run even if the kernel state appears
  * unchanged.
@@ -125,7 +127,7 @@ export class NetworkPass {
     if (settled !== undefined) {
       const { underlayMtu: linkMtu, own, result, lastFullPassMs: lookedMs } = settled
       this.#programmed = () => programmedOf(planNetworks(state, linkMtu, own))
-      const isDue = this.#needsFullPass || clock.monotonic() - lookedMs >= DRIFT_CHECK_MS
+      const isDue = this.#needsFullPass || clock.monotonic() - lookedMs >= DRIFT_DUE_MS
       if (!isDue && (await this.#join(settled))) {
         this.#settled = settled
         return result

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { groupBy } from '../../runtime/collections.ts'
-import type { CommandResult, Commands } from '../tools/commands.ts'
+import type { CommandResult, Commands, KernelSubject } from '../tools/commands.ts'
 
 /**
  * Matches the bridge and bridge port timers in the output of `ip`. Their values change constantly.
@@ -18,6 +18,8 @@ interface Reading {
   readonly timeoutMs: number
   readonly commands: Commands
   readonly digest: string
+  /** The stamp of the listed state from before the output was last confirmed. */
+  stamp: string | undefined
 }
 
 /**
@@ -70,10 +72,23 @@ export class CommandOutputCache implements Commands {
     // Group the queries by tool, because each long-running process handles one query at a time.
     const byTool = groupBy(this.#readings, ({ argv }) => argv.join(' '))
     const compared = [...byTool.values()].map(async readings => {
-      for (const reading of readings) if (!(await isSame(reading))) return false
+      for (const reading of readings) if (!(await this.#isSame(reading))) return false
       return true
     })
     return (await Promise.all(compared)).every(Boolean)
+  }
+
+  async #isSame(reading: Reading): Promise<boolean> {
+    const stamp = this.#stampOf(reading.argv, reading.input)
+    if (stamp !== undefined && stamp === reading.stamp) return true
+    if (!(await hasSameOutput(reading))) return false
+    reading.stamp = stamp
+    return true
+  }
+
+  #stampOf(argv: readonly string[], input: string | undefined): string | undefined {
+    const subject = subjectOf(argv, input)
+    return subject && this.#commands.stamp?.(subject)
   }
 
   async #run(
@@ -84,9 +99,10 @@ export class CommandOutputCache implements Commands {
   ): Promise<CommandResult> {
     if (!this.#isOpen) return commands.run(argv, input, timeoutMs)
     if (!isReading(argv)) this.#readings = undefined
+    const stamp = this.#readings && this.#stampOf(argv, input)
     try {
       const result = await commands.run(argv, input, timeoutMs)
-      this.#readings?.push({ argv, input, timeoutMs, commands, digest: digestOf(result) })
+      this.#readings?.push({ argv, input, timeoutMs, commands, digest: digestOf(result), stamp })
       return result
     } catch (error) {
       this.#readings = undefined
@@ -108,7 +124,22 @@ function isReading(argv: readonly string[]): boolean {
   return tool === 'wg' && option === 'show'
 }
 
-async function isSame({ argv, input, timeoutMs, commands, digest }: Reading): Promise<boolean> {
+/** Returns what a read-only command lists, if the kernel sends notifications about it. */
+function subjectOf(argv: readonly string[], input = argv.join(' ')): KernelSubject | undefined {
+  const [tool] = argv
+  if (tool === 'nft') return 'nftables'
+  if (tool === 'iptables') return 'iptables'
+  if (tool !== 'ip' && tool !== 'bridge') return undefined
+  return /\b(neigh|fdb)\b/.test(input) ? 'neighbours' : 'devices'
+}
+
+async function hasSameOutput({
+  argv,
+  input,
+  timeoutMs,
+  commands,
+  digest,
+}: Reading): Promise<boolean> {
   try {
     return digestOf(await commands.run(argv, input, timeoutMs)) === digest
   } catch {

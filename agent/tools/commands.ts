@@ -55,6 +55,12 @@ export interface CommandResult {
 }
 
 /**
+ * A part of the kernel's network state. `devices` includes addresses, routes and routing rules.
+ * `neighbours` includes `devices` and forwarding entries, and `iptables` includes `nftables`.
+ */
+export type KernelSubject = 'devices' | 'neighbours' | 'nftables' | 'iptables'
+
+/**
  * Runs command-line tools on the host. This is the only way in which the agent changes kernel
  * state.
  */
@@ -72,6 +78,12 @@ export interface Commands {
   ): Promise<CommandResult>
   /** An optional low-overhead command runner for small changes. */
   readonly quick?: Commands
+  /**
+   * Returns a value that stays the same only while the subject does, or undefined if that is
+   * unknown. A periodic check gets the stamp before it lists the subject, and need not list it
+   * again until the stamp differs.
+   */
+  readonly stamp?: (subject: KernelSubject) => string | undefined
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { Clock } from '../../runtime/clock.ts'
 import type { KernelFiles } from '../../runtime/kernel-files.ts'
 import { type CommandResult, type Commands, hostCommands, textOf } from './commands.ts'
+import { KernelMonitors } from './monitors.ts'
 import { ShellCommands } from './shell.ts'
 import { withSysctls } from './sysctl.ts'
 import { PersistentProcess } from './persistent-process.ts'
@@ -82,9 +83,11 @@ const TOOLS: Readonly<Record<string, Tool>> = {
  */
 export function persistentCommands(clock: Clock, files: KernelFiles): Commands {
   const commands = withSysctls(new ShellCommands(clock, hostCommands), files)
+  const monitors = new KernelMonitors(clock, files)
   return {
     run: (...given) => commands.run(...given),
     quick: new PersistentCommands(clock, commands),
+    stamp: subject => monitors.stamp(subject),
   }
 }
 

@@ -68,7 +68,7 @@ export class Membership {
     this.#options = options
     this.#identity = options.identity
     this.#addresses = options.place
-    this.#interfaces = interfacesOf(options.clock, options.config.runDir)
+    this.#interfaces = interfacesOf(options.clock, options.config.runDir, options.commands)
     shareResourceMetrics(options.processRegistry, this.registry)
     this.#metrics = stateMetrics(this.registry)
     this.#credentials = clientCredentials(() => trustOf(this.#identity))

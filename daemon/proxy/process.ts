@@ -1,6 +1,6 @@
 // Runs the host's HAProxy. Its master process stays root, so that it can read the keys and bind
 // ports on a reload. The workers, which handle the traffic, run as an unprivileged user.
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type {
@@ -25,6 +25,8 @@ import { chooseSupervisor, type HaproxySupervisorDeps, START_TIMEOUT_MS } from '
 const USERS = ['skein-proxy', 'nobody']
 /** A socket's path is limited to 107 bytes, and HAProxy binds to a longer temporary name first. */
 const MAX_DIR_LENGTH = 80
+/** How often PATH is searched for a preferred binary while the current one is usable. */
+const SEARCH_MS = 60_000
 
 export const proxyDir = (runDir: string): string => resolve(runDir, 'proxy')
 
@@ -34,10 +36,19 @@ export interface HostHaproxyDeps extends HaproxySupervisorDeps {
   readonly files: PrivateFiles
 }
 
+interface Inspection {
+  readonly installation: HaproxyInstallation
+  /** The files that the result depends on, and their state at the time. */
+  readonly paths: readonly string[]
+  readonly stamp: string
+  readonly atMs: number
+}
+
 export class HostHaproxy implements HaproxyProcess {
   readonly #deps: HostHaproxyDeps
   #checker: PasswordChecker | undefined
   #user: HaproxyHost['user']
+  #usable: Inspection | undefined
   #known: { readonly stamp: string; readonly build: HaproxyBuild } | undefined
 
   constructor(deps: HostHaproxyDeps) {
@@ -45,9 +56,15 @@ export class HostHaproxy implements HaproxyProcess {
   }
 
   async inspect(): Promise<HaproxyInstallation> {
-    const { dir, program, files } = this.#deps
+    const { clock, dir, program, files } = this.#deps
+    const [last, atMs] = [this.#usable, clock.monotonic()]
+    if (last && atMs - last.atMs < SEARCH_MS && stampOf(last.paths) === last.stamp)
+      return last.installation
+    this.#usable = undefined
     const binary = await findBinary(program)
     if (!binary) return { kind: 'unusable', version: '', ...missingBinary(program) }
+    const paths = [binary.path, '/etc/passwd', dir]
+    const stamp = stampOf(paths)
     const { version, release, defect = directoryDefect(dir) } = await this.#build(binary)
     if (defect) return { kind: 'unusable', version, ...defect }
     const user = await workerUser()
@@ -56,7 +73,9 @@ export class HostHaproxy implements HaproxyProcess {
     // Workers connect to a socket in the directory, but cannot list it or read its files.
     if (user) await files.makeDirectory(dir, { uid: 0, gid: user.gid, mode: 0o710 })
     const host = { dir, version: release, user, hasIpv6: existsSync('/proc/net/if_inet6') }
-    return { kind: 'usable', version, binaryStamp: binary.stamp, host }
+    const installation = { kind: 'usable', version, binaryStamp: binary.stamp, host } as const
+    if (stampOf(paths) === stamp) this.#usable = { installation, paths, stamp, atMs }
+    return installation
   }
 
   async check(configPath: string): Promise<void> {
@@ -106,6 +125,12 @@ export class HostHaproxy implements HaproxyProcess {
     if (code === 0) this.#known = { stamp, build }
     return build
   }
+}
+
+/** These inodes are in memory, so the thread pool would cost far more than the calls. */
+function stampOf(paths: readonly string[]): string {
+  const stats = paths.map(path => statSync(path, { throwIfNoEntry: false }))
+  return stats.map(it => it && [it.dev, it.ino, it.mode, it.uid, it.gid, it.mtimeMs]).join()
 }
 
 function directoryDefect(dir: string): HaproxyBuild['defect'] {

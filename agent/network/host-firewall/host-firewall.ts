@@ -29,6 +29,8 @@ export class HostFirewall {
   readonly #deps: HostFirewallDeps
   /** Failed changes by firewall name. A first failure has no problem text; see #amend(). */
   #failures: ReadonlyMap<string, Failure> = new Map()
+  /** Identifies the last ruleset in which no rule was missing. */
+  #complete: { readonly stamp: string; readonly withIpv6: boolean } | undefined
 
   constructor(deps: HostFirewallDeps) {
     this.#deps = deps
@@ -40,10 +42,12 @@ export class HostFirewall {
    * @throws Error if the rules cannot be read
    */
   async ensure(withIpv6: boolean): Promise<void> {
+    const stamp = this.#deps.commands.stamp?.('iptables')
+    if (this.#complete?.withIpv6 === withIpv6 && this.#complete.stamp === stamp) return
+    const missing = missingRules(await readRuleset(this.#deps.commands, withIpv6))
+    this.#complete = stamp !== undefined && missing.length === 0 ? { stamp, withIpv6 } : undefined
     const failures = new Map<string, Failure>()
-    for (const { firewall, commands } of missingRules(
-      await readRuleset(this.#deps.commands, withIpv6),
-    )) {
+    for (const { firewall, commands } of missing) {
       const failure = await this.#amend(firewall, commands)
       if (failure !== undefined) failures.set(firewall, failure)
     }

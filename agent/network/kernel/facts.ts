@@ -47,8 +47,8 @@ export async function readHostRoutes(
 }
 
 /**
- * How long the host network information is cached while the host's addresses are unchanged. Reading
- * it spawns three processes.
+ * How long the host network information is cached while the host's addresses are unchanged, unless
+ * the kernel's stamp shows that it is still current. Reading it spawns two processes.
  */
 const CACHE_TTL_MS = 20_000
 
@@ -62,6 +62,7 @@ export class HostFactsReader {
   #last:
     | { readonly facts: HostNetworkFacts; readonly mark: string; readonly readMs: number }
     | undefined
+  #stamp: string | undefined
 
   /**
    * @param addresses returns a string that changes whenever the devices or their addresses change;
@@ -81,9 +82,12 @@ export class HostFactsReader {
     const mark = `${address} ${this.#addresses()}`
     const readMs = this.#clock.monotonic()
     const last = this.#last
-    if (last?.mark === mark && readMs - last.readMs < CACHE_TTL_MS) return last.facts
+    const stamp = this.#commands.stamp?.('devices')
+    const isCurrent = stamp !== undefined && stamp === this.#stamp
+    if (last?.mark === mark && (isCurrent || readMs - last.readMs < CACHE_TTL_MS)) return last.facts
     const facts = await readHostFacts(this.#commands, address)
     this.#last = { facts, mark, readMs }
+    this.#stamp = stamp
     return facts
   }
 }

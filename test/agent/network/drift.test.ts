@@ -18,6 +18,18 @@ t.test('makes no writes or repairs if the kernel state is unchanged', async t =>
   await w.networks.stop()
 })
 
+t.test('checks for drift even if the timer fires a millisecond early', async t => {
+  const w = new World()
+  const after = w.clock.after.bind(w.clock)
+  w.clock.after = (delayMs, fn) => after(Math.max(0, delayMs - 1), fn)
+  w.networks.update(aState([aTable(5, ['h1', 'h2'])]))
+  await w.pass(100)
+  w.kernel.fdbSelf.clear()
+  await w.pass(5_100)
+  t.equal(w.kernel.fdbSelf.size, 1)
+  await w.networks.stop()
+})
+
 t.test('drift is repaired within seconds and counted', async t => {
   const w = new World()
   w.networks.update(aState([aTable(5, ['h1', 'h2'])]))

@@ -1,6 +1,6 @@
-// Goal: the daemon explains why it cannot use the host's HAProxy.
+// Goal: the daemon explains why it cannot use the host's HAProxy, and notices when that changes.
 // Method: use a missing binary, an unusable directory and samples of version output.
-import { writeFileSync } from 'node:fs'
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { parseBuild } from '../../../daemon/proxy/binary.ts'
 import { setUp } from './process-fixture.ts'
@@ -16,4 +16,25 @@ await t.test('explains why HAProxy is unusable', async t => {
   t.match(problem('HAProxy version 3.0.1\n-LUA +OPENSSL'), 'built without Lua')
   t.match(problem('error while loading shared libraries'), 'no version: error while loading')
   t.equal(problem('HAProxy version 3.2-dev4\n+LUA +OPENSSL'), undefined)
+})
+
+await t.test('reuses an inspection until the binary or the directory changes', async t => {
+  const program = `${t.testdir()}/haproxy`
+  const { haproxy, dir } = setUp(t, program)
+  const install = (version: string): void => {
+    const script = `#!/bin/sh\necho HAProxy version ${version} +LUA +OPENSSL\n`
+    writeFileSync(`${program}.new`, script, { mode: 0o755 })
+    renameSync(`${program}.new`, program)
+  }
+  t.has(await haproxy.inspect(), { kind: 'unusable' })
+  install('3.0.1')
+  t.has(await haproxy.inspect(), { kind: 'usable', version: '3.0.1' })
+  rmSync(dir, { recursive: true })
+  await haproxy.inspect()
+  t.ok(existsSync(dir))
+  t.equal(await haproxy.inspect(), await haproxy.inspect())
+  install('3.0.2')
+  t.has(await haproxy.inspect(), { version: '3.0.2' })
+  rmSync(program)
+  t.has(await haproxy.inspect(), { kind: 'unusable' })
 })
