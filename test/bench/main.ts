@@ -16,6 +16,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   endpoints: async () => (await import('./endpoints.ts')).endpointsBenchmark,
   fleet: async () => (await import('./fleet.ts')).fleetBenchmark,
   failover: async () => (await import('./failover.ts')).failoverBenchmark,
+  footprint: async () => (await import('./footprint.ts')).footprintBenchmark,
   git: async () => (await import('./git.ts')).gitBenchmark,
   ingress: async () => (await import('./ingress.ts')).ingressBenchmark,
   saturation: async () => (await import('./saturation.ts')).saturationBenchmark,
@@ -49,6 +50,7 @@ const IN_PROCESS = new Set(['scheduler'])
 const ROUNDS: Readonly<Record<string, number>> = {
   failover: 10,
   fleet: 1,
+  footprint: 1,
   mistakes: 1,
   placement: 20,
 }

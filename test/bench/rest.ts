@@ -6,15 +6,13 @@ import { Cluster, until } from '../support/cluster.ts'
 import { countRunning } from './engine.ts'
 import { NO_CERTIFICATES, idleNodeBytes } from './references.ts'
 import type { Benchmark, Row } from './report.ts'
-import { type Memory, memoryOf, processTree, ticksOf } from './rest/processes.ts'
+import { type Memory, TICKS_PER_SECOND, memoryOf, processTree, ticksOf } from './rest/processes.ts'
 import { COMMAND, IMAGE } from './system.ts'
 import { vsReference } from './targets.ts'
 
 const LAB = 'skein-rest'
 const CONTAINERS = 50
 const SETTLE_MS = 60_000
-/** The kernel's USER_HZ value. */
-const TICKS_PER_SECOND = 100
 const MIB = 1_048_576
 
 type Figures = Memory & { readonly cpuPercent: number; readonly helpers: Helpers }

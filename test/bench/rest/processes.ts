@@ -1,11 +1,16 @@
 // Reads the memory usage and CPU time of processes from /proc.
 import { readFileSync, readdirSync } from 'node:fs'
 
+/** The kernel's USER_HZ value. */
+export const TICKS_PER_SECOND = 100
+
 export interface Memory {
   /** Size of all resident pages, including those of shared files. */
   readonly residentBytes: number
   /** Size of the pages that are not shared with any other process. */
   readonly privateBytes: number
+  /** Resident size with each shared page divided among its users (PSS), which can be summed. */
+  readonly proportionalBytes: number
 }
 
 /** Returns the given process ID followed by the IDs of all its descendants. */
@@ -31,6 +36,7 @@ export function memoryOf(pid: number): Memory {
     1_024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(text)?.[1])
   return {
     residentBytes: bytes('Rss'),
+    proportionalBytes: bytes('Pss'),
     privateBytes: bytes('Private_Clean') + bytes('Private_Dirty'),
   }
 }
