@@ -187,7 +187,7 @@ export class AgentMetrics {
   taskFailed({ reason, state }: TaskStatus): void {
     const phase = state === TaskState.REJECTED ? 'create' : 'start'
     const label =
-      reason === 'other-platform' ? 'image' : reason === 'data-missing' ? 'mount' : reason
+      { 'other-platform': 'image', 'data-missing': 'mount', 'node-memory': 'oom' }[reason] ?? reason
     this.#metrics.failures.inc({ reason: TASK_FAILURES.find(known => known === label) ?? phase })
   }
 

@@ -67,6 +67,7 @@ export const REASONS = [
   'rate-limited',
   'awaiting-port',
   'not-listening',
+  'node-memory',
 ] as const
 export type Reason = (typeof REASONS)[number]
 

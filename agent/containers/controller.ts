@@ -23,6 +23,7 @@ import { laterNetworks } from './endpoints.ts'
 import { filesToCopy, withCopiedFiles, provideWritableCopy, writtenPaths } from './host-files.ts'
 import { recordDisks, removeDiskRecord } from './disks.ts'
 import { PortWatch } from '../executor/port-watch.ts'
+import { withOomCause } from '../executor/docker/inspector.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -60,7 +61,9 @@ export class ContainerController implements Controller {
   async observe(): Promise<Observation> {
     const found = await this.#find()
     if (!found) return ABSENT
-    const inspect = (await this.#repairAfterReboot(found)) ?? found
+    const repaired = (await this.#repairAfterReboot(found)) ?? found
+    this.#deps.memory?.observed(this.#task, repaired)
+    const inspect = withOomCause(this.#deps, this.#task.id, repaired)
     this.#noticeStart(inspect)
     await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const { crashLoop, recheckInMs } = this.#crashLoops.observe(inspect, this.#deps.clock.now())

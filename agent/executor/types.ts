@@ -29,6 +29,8 @@ export interface Observation {
   readonly portError?: string
   /** Meaningful only if the container has exited. */
   readonly exitCode: number
+  /** True if the container was killed because others had used up the node's memory. */
+  readonly isShortageVictim?: boolean
   /**
    * A user-facing error: why the container exited, or the output of its last failed health probe.
    */

@@ -202,7 +202,8 @@ function notStarted(facts: TaskStepInput): TaskStep {
 /** Reports the failure of a container that had already started. */
 function fail(facts: TaskStepInput, reason: Reason, error: string): TaskStep {
   const isOom = facts.seen.container?.oomKilled === true
-  return report(facts, TaskState.FAILED, 'stopped', error, isOom ? 'oom' : reason)
+  const cause = facts.seen.isShortageVictim ? 'node-memory' : isOom ? 'oom' : reason
+  return report(facts, TaskState.FAILED, 'stopped', error, cause)
 }
 
 function report(

@@ -103,6 +103,7 @@ export class TaskManager {
     leaving,
     networks,
     spared = this.#task.spared,
+    priority = this.#task.priority,
     ...files
   }: Pick<Task, 'desiredState' | 'leaving'> & Partial<Task>): boolean {
     const before = this.#task
@@ -121,6 +122,7 @@ export class TaskManager {
       controller.keepVolumes?.()
     }
     if (spared !== before.spared) this.#task = { ...this.#task, spared }
+    if (priority !== before.priority) this.#task = { ...this.#task, priority }
     if (desiredState > before.desiredState) this.#task = { ...this.#task, desiredState }
     this.#isJob ||= isJobTask(this.#task)
     if (leaving?.withdrawnAtMs !== before.leaving?.withdrawnAtMs) {

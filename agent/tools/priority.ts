@@ -1,6 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
 import { getPriority } from 'node:os'
+import { OOM_SCORE_MAX, setOomScore } from '../../runtime/oom-killer.ts'
 
 /**
  * Niceness at which a tool gets a third of the CPU weight of a container (containers run at
@@ -42,13 +42,9 @@ export function atLowNiceness(argv: readonly string[]): readonly [string, ...str
 }
 
 /**
- * Removes the protection from the OOM killer that a tool inherits from the daemon (OOMScoreAdjust
- * in the systemd unit). Otherwise the kernel would kill containers to make room for a backup.
+ * Makes a tool the OOM killer's first choice, instead of inheriting the daemon's protection.
+ * Otherwise the kernel would kill containers to make room for a backup.
  */
 export function dropOomProtection({ pid }: ChildProcess): void {
-  try {
-    if (pid !== undefined) writeFileSync(`/proc/${pid}/oom_score_adj`, '0')
-  } catch {
-    // The tool has already exited.
-  }
+  if (pid !== undefined) setOomScore(pid, OOM_SCORE_MAX)
 }

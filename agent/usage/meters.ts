@@ -81,9 +81,8 @@ export function hostMeter(files: KernelFiles, device: () => string): Meter {
     const [, ...times] = (/^cpu .*/.exec(files.read('/proc/stat') ?? '')?.[0] ?? '').split(/ +/)
     // The fields are user, nice, system, idle, iowait, irq and softirq; see proc_stat(5).
     const busy = [0, 1, 2, 5, 6].reduce((sum, at) => sum + Number(times[at] ?? NaN), 0)
-    const memory = files.read('/proc/meminfo') ?? ''
     const name = device()
-    const memoryBytes = 1_024 * (field(memory, 'MemTotal:') - field(memory, 'MemAvailable:'))
+    const memoryBytes = hostMemory(files).usedBytes
     return {
       cpuSeconds: busy / TICKS_PER_SECOND,
       memoryBytes,
@@ -91,6 +90,42 @@ export function hostMeter(files: KernelFiles, device: () => string): Meter {
       ...trafficOf(name === '' ? undefined : files.read('/proc/self/net/dev'), name),
     }
   }
+}
+
+/** A value is NaN if it is unknown. */
+export interface HostMemoryReading {
+  readonly totalBytes: number
+  /** What the kernel cannot reclaim by dropping caches. */
+  readonly usedBytes: number
+  readonly freeSwapBytes: number
+}
+
+export function hostMemory(files: KernelFiles): HostMemoryReading {
+  const text = files.read('/proc/meminfo') ?? ''
+  const totalBytes = 1_024 * field(text, 'MemTotal:')
+  const usedBytes = totalBytes - 1_024 * field(text, 'MemAvailable:')
+  // MemAvailable omits ZFS's cache (the ARC), although it shrinks to `c_min` on demand.
+  const arc = files.read('/proc/spl/kstat/zfs/arcstats') ?? ''
+  const arcBytes = Number(/^size +\d+ +(\d+)/m.exec(arc)?.[1])
+  const spareBytes = arcBytes - Number(/^c_min +\d+ +(\d+)/m.exec(arc)?.[1])
+  // In LXC, meminfo describes the container, and a larger cache can only be that of its host.
+  const cachedBytes = spareBytes > 0 && arcBytes <= usedBytes ? spareBytes : 0
+  return {
+    totalBytes,
+    usedBytes: usedBytes - cachedBytes,
+    freeSwapBytes: 1_024 * field(text, 'SwapFree:'),
+  }
+}
+
+/** Returns undefined if the container's process is not visible to the agent. */
+export function memoryCgroupDir(
+  files: KernelFiles,
+  pid: number,
+  containerId: string,
+): string | undefined {
+  const groups = groupsOf(files.read(`/proc/${pid}/cgroup`) ?? '', containerId)
+  if (groups.memory !== undefined) return `${CGROUPS}/memory${groups.memory}`
+  return groups.unified && `${CGROUPS}${groups.unified}`
 }
 
 /** USER_HZ, which is the same on all architectures that Docker Engine supports. */

@@ -65,6 +65,8 @@ import { isDisposable } from '../../services/model/kept-volumes.ts'
 import { agentNetworks } from './agent-networks.ts'
 import { listenersOf, readSshPorts } from '../host/ports.ts'
 import type { NodeListeners } from '../../services/net/reserved-ports.ts'
+import { MemoryKeeper } from '../../agent/memory/keeper.ts'
+import { systemOomKiller } from '../../runtime/oom-killer.ts'
 
 export interface AgentRuntimeOptions extends NodeDeps {
   readonly registry: Registry
@@ -98,6 +100,7 @@ export class AgentRuntime {
   readonly logArchive: LogArchive
   readonly #options: AgentRuntimeOptions
   readonly #watchdog: ProcessWatchdog
+  readonly #memory: MemoryKeeper
   readonly #executor: DockerExecutor
   readonly #networks: OverlayNetworks
   readonly #proxy: NodeProxy
@@ -146,7 +149,17 @@ export class AgentRuntime {
     this.logArchive = nodeLogArchive(options, agentDir(config.dataDir), () => !!this.disk.pressure)
     const { tracker } = this.disk
     const bundles = new BundleStore(options, config.dataDir)
+    this.#memory = new MemoryKeeper({
+      clock,
+      random,
+      log,
+      files: systemKernelFiles,
+      killer: systemOomKiller(),
+      tasks: () => this.agent.tasks(),
+      changed: () => this.agent.describe(),
+    })
     this.#executor = new DockerExecutor({
+      memory: this.#memory,
       bundles: bundleSource(bundles, (key, signal) =>
         downloadBundle(this.#imageDeps(), key, signal),
       ),
@@ -249,6 +262,7 @@ export class AgentRuntime {
     await Promise.all([
       this.#networks.stop(),
       this.#proxy.stop(),
+      this.#memory.stop(),
       this.#executor.defaultBridge.stop(),
     ])
     await this.logArchive.stop()
@@ -398,6 +412,7 @@ export class AgentRuntime {
       logFormat: LOG_FORMAT,
       hasWatchdog: this.#watchdog.isWorking,
       diskPressure: this.disk.pressure,
+      memory: this.#memory.condition,
       dataPathAddress,
       ipv6: hasIpv6(this.#options.interfaces()),
       metricsAddress: joinAddress(metricsHost, metrics.port),

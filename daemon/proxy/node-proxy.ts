@@ -14,6 +14,7 @@ import { type Interfaces, reachableAddresses } from '../host/choose-addresses.ts
 import type { NodeDeps } from '../member/options.ts'
 import { floatingRecord } from './floating-record.ts'
 import { HostHaproxy, proxyDir } from './process.ts'
+import { detach } from '../../runtime/detach.ts'
 
 export interface NodeProxyDeps extends NodeDeps {
   readonly interfaces: () => Interfaces
@@ -42,6 +43,7 @@ export function nodeProxy(deps: NodeProxyDeps): NodeProxy {
     })
   // A node that has never served routes neither looks for HAProxy nor creates its directory.
   let haproxy = existsSync(proxyDir(config.runDir)) ? manage() : undefined
+  if (haproxy) detach(context.log, 'protect the proxy', haproxyProcess(deps).protect())
   let revisionWithoutProxy = 0
   return {
     update(state) {

@@ -20,6 +20,8 @@ import {
 import { alertsOf } from './failure.ts'
 import { PasswordChecker } from './password-checker.ts'
 import { chooseSupervisor, type HaproxySupervisorDeps, START_TIMEOUT_MS } from './supervisors.ts'
+import { systemKernelFiles } from '../../runtime/kernel-files.ts'
+import { setOomScore } from '../../runtime/oom-killer.ts'
 
 /** In order of preference. The packages create the first. */
 const USERS = ['skein-proxy', 'nobody']
@@ -89,6 +91,17 @@ export class HostHaproxy implements HaproxyProcess {
   async start(): Promise<void> {
     const supervisor = await chooseSupervisor(this.#deps)
     await supervisor.start(await this.#requireBinary())
+  }
+
+  /** Gives a running HAProxy the daemon's OOM score, which releases before 0.5 did not. */
+  async protect(): Promise<void> {
+    const master = await (await chooseSupervisor(this.#deps)).pid()
+    if (master === undefined) return
+    const score = Number(systemKernelFiles.read('/proc/self/oom_score_adj'))
+    if (!(score < Number(systemKernelFiles.read(`/proc/${master}/oom_score_adj`)))) return
+    setOomScore(master, score)
+    const workers = systemKernelFiles.read(`/proc/${master}/task/${master}/children`)
+    for (const pid of workers?.match(/\d+/g) ?? []) setOomScore(Number(pid), score)
   }
 
   keepPasswordChecker(hashes: readonly string[]): Promise<HaproxyBuild['defect']> {

@@ -25,6 +25,7 @@ const CHECKER_PROPERTIES = [
   `PartOf=${UNIT}`,
   'SyslogIdentifier=skein-passwords',
   'Restart=on-failure',
+  'OOMScoreAdjust=-900',
   'StartLimitIntervalSec=60',
   'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_CHOWN CAP_DAC_READ_SEARCH',
   'NoNewPrivileges=yes',
@@ -34,6 +35,8 @@ const CHECKER_PROPERTIES = [
 ]
 
 export interface HaproxySupervisor {
+  /** Returns the ID of the master process, or undefined if it is not running. */
+  pid(): Promise<number | undefined>
   /** Does nothing if HAProxy is running. @throws StatusError with the cause */
   start(binary: string): Promise<void>
   /** Starts a password checker, which exits when HAProxy's files are removed. */
@@ -60,6 +63,11 @@ class UnitSupervisor implements HaproxySupervisor {
 
   constructor(deps: HaproxySupervisorDeps) {
     this.#deps = deps
+  }
+
+  async pid(): Promise<number | undefined> {
+    const { stdout } = await this.#run('systemctl', 'show', '-p', 'MainPID', '--value', UNIT)
+    return Number(stdout) || undefined
   }
 
   async isInstalled(): Promise<boolean> {
@@ -111,8 +119,8 @@ class UnitSupervisor implements HaproxySupervisor {
   }
 }
 
-/** Runs a command without the daemon's environment and its protection from the OOM killer. */
-const PLAIN = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; exec env -i PATH="$PATH" "$@"'
+/** Runs a command without the daemon's environment. It inherits the daemon's OOM score. */
+const PLAIN = 'exec env -i PATH="$PATH" "$@"'
 
 function niceArguments(argv: readonly string[]): readonly string[] {
   return ['-n', String(Math.max(0, -getPriority())), 'sh', '-c', PLAIN, 'sh', ...argv]
@@ -127,7 +135,6 @@ class DetachedSupervisor implements HaproxySupervisor {
     this.#pidFile = `${deps.dir}.pid`
   }
 
-  /** Returns the ID of the master process, or undefined if it is not running. */
   async pid(): Promise<number | undefined> {
     const pid = Number.parseInt(await readFile(this.#pidFile, 'utf8').catch(() => ''), 10)
     const argv = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')

@@ -96,8 +96,12 @@ export const CLUSTER = message<P.Cluster>({
 })
 
 export const NODE = message<P.Node>({
-  ...status('id meta description status manager role certificateExpiresAtMs certificateRequest'),
+  ...status('id meta status manager role certificateExpiresAtMs certificateRequest'),
   ...status('dispensable'),
+  // The memory condition lists the tasks of all stacks. Users see it as filtered problems.
+  description: {
+    redact: (all: P.NodeDescription) => (all.memory ? { ...all, memory: null } : all),
+  },
   // Volume leases are redacted because they reveal the names of other stacks' volumes.
   volumeLeases: secret<readonly P.VolumeLease[]>([]),
   drain: message<P.NodeDrain>({
@@ -129,7 +133,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('groupWait spared'),
+  ...status('groupWait spared priority'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),

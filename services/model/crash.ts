@@ -24,6 +24,11 @@ export function hasCrashed(task: Task): boolean {
   return state === TaskState.FAILED || state === TaskState.REJECTED
 }
 
+/** Whether the task was killed because others had used up its node's memory. */
+export function isShortageVictim({ status }: Task): boolean {
+  return status?.reason === 'node-memory'
+}
+
 /**
  * Returns the number of consecutive failures that the replacement for `task` inherits, including
  * the failure of `task` itself. The count is reset if the task exited with code 0 or ran for
@@ -101,7 +106,7 @@ export function crashText(task: Task): string {
   const last = errorLine(container?.lastLogLines ?? [])
   const code = container?.exitCode ?? 0
   const what = container?.oomKilled
-    ? 'out of memory'
+    ? `${isShortageVictim(task) ? 'its node ran ' : ''}out of memory`
     : code !== 0
       ? `exit ${code}`
       : task.status?.error || task.status?.message || 'failed'

@@ -15,6 +15,7 @@ import { nodeName } from '../model/object-names.ts'
 import { tolerance } from '../model/quorum.ts'
 import { isRunnable } from '../model/task.ts'
 import type { Finding, StatusState } from './problem.ts'
+import { shortageFinding } from './memory.ts'
 
 const EXPIRING_MS = 7 * 86_400_000
 /** A certificate is normally renewed long before only this share of its lifetime is left. */
@@ -35,7 +36,15 @@ export function nodeFindings(
     // A host is one problem, even if both its agent and its manager are lost.
     const own = lost.includes(node) ? lostManagerFinding(absence, spare, oneSuffices) : absence
     if (absence || isAbsent(node)) return [node, [own]]
-    return [node, [own, ...hostFindings(state, node, name, nowMs), pathFinding(paths.get(node.id))]]
+    return [
+      node,
+      [
+        own,
+        ...hostFindings(state, node, name, nowMs),
+        shortageFinding(node),
+        pathFinding(paths.get(node.id)),
+      ],
+    ]
   })
 }
 

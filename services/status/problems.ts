@@ -18,6 +18,7 @@ import { type Finding, type Problem, problemOf, type StatusState } from './probl
 import { spreadCheck } from './spread.ts'
 import { retirementFinding, rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
+import { killedProcessFinding } from './memory.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
 export interface StatusFacts {
@@ -72,6 +73,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     return [
       finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
       retirementFinding(service, nowMs),
+      killedProcessFinding(state.tasksOfService(service.id), nodes),
       contentProblem !== '' && {
         code: 'content-copies-missing',
         message: `is missing copies: ${contentProblem}`,
@@ -79,7 +81,10 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       },
     ]
   })
-  yield* problemsOfKind(state, 'container', each => [containerFinding(state, each, nodes)])
+  yield* problemsOfKind(state, 'container', each => {
+    const task = state.get('task', each.taskId)
+    return [containerFinding(state, each, nodes) ?? (task && killedProcessFinding([task], nodes))]
+  })
   const stacksByHost = new Map<string, string>()
   const checkRoute = routeCheck(state, routes.nodes, failing)
   for (const route of routes.routes) {

@@ -160,7 +160,9 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
     const exit =
       reason === 'unhealthy'
         ? ' (its health check failed)'
-        : exitText(container?.exitCode || undefined, container?.oomKilled)
+        : reason === 'node-memory'
+          ? ' (its node ran out of memory)'
+          : exitText(container?.exitCode || undefined, container?.oomKilled)
     return {
       code: 'crash-loop',
       message: `has failed ${task.crashCount} times in a row${exit}`,

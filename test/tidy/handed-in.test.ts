@@ -16,7 +16,6 @@ const BANNED =
  */
 const EDGES = new Set([
   'agent/tools/persistent-process.ts',
-  'agent/tools/priority.ts',
   'packages/raft-ts/src/node-fs.ts',
   'packages/raft-ts/src/tcp/system-clock.ts',
   'proto/generate.ts',

@@ -16,6 +16,7 @@ import type { TaskMountDeps } from './task-mounts.ts'
 import type { Random } from '../../../runtime/random.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
+import type { MemoryKeeper } from '../../memory/keeper.ts'
 
 export interface ControllerDeps extends ContainerCreateDeps {
   readonly images: TaskImages
@@ -42,6 +43,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
    * is removed.
    */
   readonly outOfMemory: Set<string>
+  readonly memory?: Pick<MemoryKeeper, 'scoreOf' | 'observed' | 'causeOfExit'>
   readonly processes: Pick<Processes, 'hasExited' | 'isRunning'>
   /** Copies the container's log into the node's archive. */
   archiveLog?(container: string, task: Task): Promise<void>

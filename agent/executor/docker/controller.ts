@@ -151,6 +151,7 @@ export class DockerController implements Controller {
         !this.#isPaused && health !== 'unhealthy' && healthOf(inspect) === 'unhealthy',
       ...(isServing && health === 'starting' && { recheckInMs: this.#probe.poll(inspect) }),
       exitCode: inspect.State.ExitCode,
+      ...(inspect.oomCause === 'neighbours' && { isShortageVictim: true }),
       error,
       container: {
         ...containerStatus(inspect, this.#lastLines ?? []),

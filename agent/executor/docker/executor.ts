@@ -69,6 +69,7 @@ import type { LoopContext } from '../../../runtime/loop.ts'
 import { DefaultBridge } from '../../network/containers/default-bridge.ts'
 import { SharedNetworks } from '../../network/containers/shared-networks.ts'
 import { KernelExits } from './kernel-exits.ts'
+import type { MemoryKeeper } from '../../memory/keeper.ts'
 
 const SYNC_TIMEOUT_MS = 600_000
 
@@ -98,6 +99,8 @@ export interface DockerExecutorDeps extends LoopContext {
   readonly logSettings?: LogRotationSettings
   /** If undefined, logs are deleted with their containers. */
   readonly logArchive?: LogArchive
+  /** If undefined, containers get no OOM score unless their spec sets one. */
+  readonly memory?: MemoryKeeper
   /** See TaskImages. */
   readonly claimImage?: ClaimImage
   /** The node's generic resources, as declared by the operator. */
@@ -266,7 +269,10 @@ export class DockerExecutor implements Executor {
         }
         listener(taskId, atMs)
       },
-      onOutOfMemory: taskId => this.#outOfMemory.add(taskId),
+      onOutOfMemory: taskId => {
+        this.#outOfMemory.add(taskId)
+        this.#deps.memory?.engineReportedKill(taskId)
+      },
       // Refresh the node's description, because it lists the engine's network configurations.
       onNetwork: () => onNode?.(),
     }

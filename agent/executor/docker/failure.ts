@@ -7,6 +7,7 @@ import type { Observation } from '../types.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { lastLinesWithError } from '../../../services/logs/crash-output.ts'
+import type { OomCause } from '../../memory/kill-log.ts'
 
 /** How many log lines to read from a failed container. A stack trace can be this long. */
 export const LAST_LINES = 200
@@ -23,6 +24,7 @@ const SIGNALS =
 
 type Inspect = Pick<Dockerode.ContainerInspectInfo, 'Id' | 'State'> & {
   readonly HostConfig: { readonly Memory?: number | undefined }
+  readonly oomCause?: OomCause
 }
 
 /**
@@ -82,7 +84,10 @@ export function exitFailure(inspect: Inspect): string {
   const detail = error ? `: ${error}` : ''
   const signal = signalOf(exitCode)
   if (oomKilled) {
-    const memory = `out of memory${limitText(inspect.HostConfig.Memory ?? 0)}`
+    const memory =
+      (inspect.oomCause ?? 'limit') !== 'limit'
+        ? 'the node ran out of memory'
+        : `out of memory${limitText(inspect.HostConfig.Memory ?? 0)}`
     return signal === 'SIGKILL'
       ? `killed by SIGKILL: ${memory}`
       : `exited with code ${exitCode} after one of its processes was killed: ${memory}`

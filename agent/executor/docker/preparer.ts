@@ -79,8 +79,10 @@ export class ContainerPreparer {
     const mounts = (this.#mounts = container.mounts)
     const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
     signal.throwIfAborted()
+    const oomScoreAdj = this.#deps.memory?.scoreOf(task.id)
+    const ranked = oomScoreAdj ? { ...container, oomScoreAdj } : container
     const body = createBody(
-      { ...task, spec: { ...task.spec, container } },
+      { ...task, spec: { ...task.spec, container: ranked } },
       { clusterId, networking, files, apiVersion, image: image.reference },
     )
     const create = (given: typeof body): Promise<string> => this.#create(given, spec)

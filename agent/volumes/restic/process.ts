@@ -46,6 +46,8 @@ unshare --uts sh -c "$rename" "$name" true 2>/dev/null &&
  * within the output limit.
  */
 const PROGRESS_RATE = 'export RESTIC_PROGRESS_FPS=0.5'
+/** By default, Go lets the heap double between collections, which a small host cannot afford. */
+const HEAP_GROWTH = '[ -n "$GOGC" ] || export GOGC=25'
 
 export interface ResticDeps {
   readonly commands: Commands
@@ -128,7 +130,13 @@ export class ResticProcess {
       options.hasPlaceholderInput === true ? 'exec <<END\nempty\nEND' : 'exec </dev/null'
     const exec = `${input}\nexec "$@"${options.discardsOutput === true ? ' >/dev/null' : ''}`
     const rate = args[0] === 'backup' ? PROGRESS_RATE : ''
-    const script = [START, rate, options.isWriter === true ? AS_LOCK_OWNER : '', exec].join('\n')
+    const script = [
+      START,
+      HEAP_GROWTH,
+      rate,
+      options.isWriter === true ? AS_LOCK_OWNER : '',
+      exec,
+    ].join('\n')
     const cache = options.skipsCache === true ? undefined : this.cache
     const restic = ['restic', cache ? `--cache-dir=${cache.metadata}` : '--no-cache', ...args]
     const exports = Object.entries({ ...this.#environment, ...options.environment })

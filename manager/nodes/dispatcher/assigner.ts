@@ -27,6 +27,7 @@ import type { RetainedTables } from './diff.ts'
 import type { DispatcherSession } from './session.ts'
 import { TableChanges } from './table-changes.ts'
 import { NetworkTables } from './tables.ts'
+import { priorityOf } from '../../../services/model/priority.ts'
 
 /** Combines a burst of commits into one message. */
 const DEBOUNCE_MS = 1
@@ -136,6 +137,9 @@ export class Assigner {
       for (const { nodeId, assigned } of this.#roster.sessions())
         if (assigned?.networks.has(id) || this.#tables.needs(nodeId, id)) this.mark(nodeId)
     }
+    if (change.kind === 'service' && priorityOf(change.before) !== priorityOf(change.after))
+      for (const { nodeId } of tx.tasksOfService((change.after ?? change.before)?.id ?? ''))
+        this.mark(nodeId)
     if (change.kind !== 'task') return
     for (const task of [change.before, change.after])
       if (task && task.nodeId !== '' && affectsAgent(change)) this.mark(task.nodeId)

@@ -8,6 +8,7 @@ import {
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { NO_PEERS, type Peers, joinedPeers } from './peers.ts'
+import { priorityOf } from '../../../services/model/priority.ts'
 
 /** The complete assignments of one node: its tasks and the objects they need. */
 export interface NodeAssignmentSet {
@@ -54,7 +55,8 @@ export function nodeSet(tx: ReadTx, nodeId: string, source: NetworkSource): Node
   const ids = new Set(source.neededBy(nodeId))
   for (const task of tx.tasksOnNode(nodeId)) {
     if (observedState(task) < TaskState.ASSIGNED) continue
-    tasks.set(task.id, task)
+    const priority = priorityOf(tx.get('service', task.serviceId))
+    tasks.set(task.id, priority === 0 ? task : { ...task, priority })
     if (!isLive(task)) continue
     for (const { secretId } of task.spec?.container?.secrets ?? []) {
       const secret = tx.get('secret', secretId)

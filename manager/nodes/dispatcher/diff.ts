@@ -125,6 +125,7 @@ function sameTask(a: Task, b: Task): boolean {
     a.leaving?.withdrawnAtMs === b.leaving?.withdrawnAtMs &&
     a.specVersion === b.specVersion &&
     a.spared === b.spared &&
+    a.priority === b.priority &&
     a.storage?.keepsVolumes === b.storage?.keepsVolumes &&
     equal(a.networks, b.networks) &&
     equal(a.endpoint, b.endpoint)

@@ -31,8 +31,9 @@ export function oneOffStatus({ runs }: Service, task: Task | undefined): OneOffS
   if (run.completed > 0) return status(OneOffStage.ONE_OFF_EXITED)
   // The run's record has no exit code if the managers ended the run, and its error is shortened.
   const isOwnError = error !== '' && error.startsWith(run.error)
-  if (isOwnError && run.exitCode !== 0 && (reason === 'exit' || reason === 'oom'))
-    return status(OneOffStage.ONE_OFF_EXITED, reason === 'oom' ? error : '', run.exitCode)
+  const isOom = reason === 'oom' || reason === 'node-memory'
+  if (isOwnError && run.exitCode !== 0 && (reason === 'exit' || isOom))
+    return status(OneOffStage.ONE_OFF_EXITED, isOom ? error : '', run.exitCode)
   if (!isOwnError) return status(OneOffStage.ONE_OFF_FAILED, run.error, FAILED)
   const exitCode = [NOT_EXECUTABLE, NOT_FOUND].includes(run.exitCode) ? run.exitCode : FAILED
   return status(OneOffStage.ONE_OFF_FAILED, error, exitCode)

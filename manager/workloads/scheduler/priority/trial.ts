@@ -23,6 +23,7 @@ import {
   observedState,
 } from '../../../../services/model/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { isShortageVictim } from '../../../../services/model/crash.ts'
 
 /** Identifies what the task runs. Unlike the spec version, it does not change with a scale. */
 export function revisionOf({ spec }: Task): string {
@@ -55,7 +56,7 @@ export function trialState(
   task = tx.get('task', trial.taskId),
 ): TrialState {
   if (trial.worked) return 'worked'
-  if (!task || hasExited(task)) return 'failed'
+  if (!task || (hasExited(task) && !isShortageVictim(task))) return 'failed'
   const nodeId = observedState(task) < TaskState.ASSIGNED ? task.claim?.nodeId : task.nodeId
   return isActive(task) && !isLostNode(tx.get('node', nodeId ?? '')) ? 'running' : 'abandoned'
 }

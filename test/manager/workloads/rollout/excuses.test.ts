@@ -144,3 +144,22 @@ for (const [seconds, expected] of [
     }
     t.equal(state(), expected)
   })
+
+for (const reason of ['node-memory', 'oom'])
+  for (const rollout of [null, { canary: { tasks: 1, bakeMs: 60 * SECOND } }])
+    t.test(
+      `${rollout ? 'a canary' : 'a release'} that is killed with the reason ${reason}`,
+      async t => {
+        const { w, release, service, images } = await aSite(t)
+        w.agent('n1').details = (_, state) => (state === TaskState.FAILED ? { reason } : {})
+        for (const image of ['web:1', 'web:2']) await release('web', image, rollout)
+        for (const _ of [1, 2]) {
+          for (const task of w.running(service('web').id))
+            if (task.spec?.container?.image === 'web:2')
+              w.agent('n1').report(task, TaskState.FAILED)
+          await w.run(13 * SECOND)
+        }
+        await w.run(90 * SECOND)
+        t.same(images('web'), [reason === 'oom' ? 'web:1' : 'web:2'])
+      },
+    )

@@ -1,0 +1,269 @@
+// Keeps the OOM scores of the node's containers up to date, and reports shortages and kills.
+// @see docs/design/memory.md
+import { posix } from 'node:path'
+import type { MemoryCondition, MemoryUser, Task } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
+import { Loop, type LoopContext } from '../../runtime/loop.ts'
+import { isStandalone, isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import type { ContainerInspectData } from '../executor/docker/adapter.ts'
+import { containerMeter, hostMemory, memoryCgroupDir } from '../usage/meters.ts'
+import { SAMPLE_MS } from '../usage/time-series.ts'
+import { KillLog, type KillLogDeps, type OomCause, type OomKill, REPORT_MS } from './kill-log.ts'
+import { oomScores, reservedBytes } from './scores.ts'
+
+const DEBOUNCE_MS = 50
+/** A kill explains an exit that follows within this time. */
+const EXIT_AFTER_KILL_MS = 30_000
+/** A victim that used this share of the node beyond its reservation helped cause the shortage. */
+const CULPRIT_SHARE = 0.1
+/** With less available for LOW_MS, a host spends its time rereading its programs from disk. */
+const LOW_SHARE = 0.03
+const LOW_MAX_BYTES = 256 * 2 ** 20
+const LOW_MS = 15_000
+const LISTED_USERS = 3
+
+export interface MemoryKeeperDeps extends LoopContext, KillLogDeps {
+  tasks(): readonly Task[]
+  /** Called when `condition` has changed. */
+  changed(): void
+}
+
+interface KnownContainer {
+  readonly task: Task
+  inspect: {
+    readonly Id: string
+    readonly pid: number
+    /** The score that the container was created with. */
+    readonly score: number
+    readonly hasLimit: boolean
+    readonly hasOwnParent: boolean
+  }
+  /** The directory of the memory cgroup, while the container runs and is visible. */
+  dir: string | undefined
+  /** The processes that were given `score`. `isSettled` if the last pass found no new one. */
+  ranked?: {
+    readonly score: number
+    readonly pids: ReadonlySet<string>
+    readonly isSettled: boolean
+  }
+}
+
+export class MemoryKeeper {
+  readonly #deps: MemoryKeeperDeps
+  readonly #kills: KillLog
+  readonly #loop: Loop
+  readonly #containers = new Map<string, KnownContainer>()
+  /** The cgroup in which the engine creates containers. Its limit, if any, bounds the node. */
+  #parentDir: string | undefined
+  #lowSinceMs: number | undefined
+  #shortage: Pick<MemoryCondition, 'shortageAtMs' | 'users'> | undefined
+  #condition: MemoryCondition | null = null
+
+  constructor(deps: MemoryKeeperDeps) {
+    this.#deps = deps
+    this.#kills = new KillLog(deps)
+    const pass = async (): Promise<void> => this.#pass()
+    this.#loop = new Loop({
+      ...deps,
+      name: 'watch memory',
+      pass,
+      debounceMs: DEBOUNCE_MS,
+      everyMs: SAMPLE_MS,
+    })
+    this.#loop.triggerIn(SAMPLE_MS)
+  }
+
+  /** Null unless memory ran out within REPORT_MS. */
+  get condition(): MemoryCondition | null {
+    return this.#condition
+  }
+
+  async stop(): Promise<void> {
+    await this.#loop.stop()
+    this.#deps.killer.close()
+  }
+
+  /** Returns the score to create the task's container with. It is 0 if the spec sets a score. */
+  scoreOf(taskId: string): number {
+    return this.#scores(this.#deps.tasks()).get(taskId) ?? 0
+  }
+
+  /** Call this with every inspection of a task's container. */
+  observed(task: Task, { Id, State, HostConfig }: ContainerInspectData): void {
+    const inspect = {
+      Id,
+      pid: State.Pid,
+      score: HostConfig.OomScoreAdj ?? 0,
+      hasLimit: Boolean(HostConfig.Memory),
+      hasOwnParent: Boolean(HostConfig.CgroupParent),
+    }
+    const known = this.#containers.get(task.id)
+    if (known?.inspect.pid === State.Pid) {
+      known.inspect = inspect
+      return
+    }
+    const dir = State.Pid > 0 ? memoryCgroupDir(this.#deps.files, State.Pid, Id) : undefined
+    if (dir && !inspect.hasOwnParent) this.#parentDir = posix.dirname(dir)
+    this.#containers.set(task.id, { task, inspect, dir })
+    this.#loop.trigger()
+  }
+
+  /** The engine's events stand in for a kernel log that is not readable. */
+  engineReportedKill(taskId: string): void {
+    this.#loop.trigger()
+    this.#kills.read()
+    const { Id: cgroup, hasLimit } = this.#containers.get(taskId)?.inspect ?? {}
+    if (this.#kills.isReadable || !cgroup) return
+    const limitedCgroup = hasLimit ? cgroup : ''
+    this.#kills.add({ atMs: this.#deps.clock.now(), cgroup, limitedCgroup, command: '', pid: 0 })
+  }
+
+  /**
+   * Explains the exit of an observed container. Returns `unrelated` if its last kill was long
+   * before, and undefined if no kill is known.
+   */
+  causeOfExit(taskId: string, exitedAtMs: number): OomCause | 'unrelated' | undefined {
+    const container = this.#containers.get(taskId)
+    const kill = container && this.#kills.read().findLast(each => isIn(each, container))
+    if (!container || !kill) return undefined
+    if (exitedAtMs - kill.atMs > EXIT_AFTER_KILL_MS) return 'unrelated'
+    if (!isShortage(kill, container)) return 'limit'
+    const excessBytes = (kill.bytes ?? Infinity) - reservedBytes(container.task)
+    return excessBytes > CULPRIT_SHARE * this.#nodeBytes() ? 'node' : 'neighbours'
+  }
+
+  #pass(): void {
+    const { clock, tasks, changed } = this.#deps
+    const kills = this.#kills.read().filter(({ atMs }) => clock.now() - atMs < REPORT_MS)
+    const assigned = tasks()
+    const ids = new Set(assigned.map(({ id }) => id))
+    const scores = this.#scores(assigned)
+    for (const [id, container] of this.#containers) {
+      const score = scores.get(id)
+      if (score !== undefined) this.#rank(container, score)
+      if (!ids.has(id) && !kills.some(kill => isIn(kill, container))) this.#containers.delete(id)
+    }
+    const condition = this.#conditionOf(kills)
+    if (equal(condition, this.#condition)) return
+    this.#condition = condition
+    changed()
+  }
+
+  /** A score of 0 counts as unset, because Docker's clients always send it. */
+  #scores(tasks: readonly Task[]): ReadonlyMap<string, number> {
+    const live = tasks.filter(task =>
+      isStandalone(task)
+        ? this.#containers.get(task.id)?.inspect.pid
+        : !isTerminal(observedState(task)),
+    )
+    const scores = new Map(oomScores(live, this.#nodeBytes()))
+    for (const task of live) {
+      const own = isStandalone(task)
+        ? this.#containers.get(task.id)?.inspect.score
+        : task.spec?.container?.oomScoreAdj
+      if (own) scores.delete(task.id)
+    }
+    return scores
+  }
+
+  /**
+   * The engine cannot change a container's score, and gives the original one to each `exec`. So
+   * this keeps looking for new processes in a container whose score has changed.
+   */
+  #rank(container: KnownContainer, score: number): void {
+    const { files, killer } = this.#deps
+    const { dir, ranked, inspect } = container
+    if (!dir) return
+    // An earlier agent may have changed the score, so the engine's value alone proves nothing.
+    if (ranked?.score === score && score === inspect.score && ranked.isSettled) return
+    const pids = (files.read(`${dir}/cgroup.procs`) ?? '').match(/^\d+(?=\n)/gm) ?? []
+    const added = pids.filter(pid => ranked?.score !== score || !ranked.pids.has(pid))
+    for (const pid of added) killer.setScore(Number(pid), score)
+    container.ranked = { score, pids: new Set(pids), isSettled: added.length === 0 }
+  }
+
+  #conditionOf(kills: readonly OomKill[]): MemoryCondition | null {
+    const nowMs = this.#deps.clock.now()
+    const containers = [...this.#containers.values()]
+    const ofNode = kills.filter(kill =>
+      isShortage(
+        kill,
+        containers.find(each => isIn(kill, each)),
+      ),
+    )
+    const reportedAtMs = this.#shortage?.shortageAtMs ?? -Infinity
+    const added = ofNode.filter(({ atMs }) => atMs > reportedAtMs)
+    // Every change is a write to the cluster's state, so a lasting shortage is renewed rarely.
+    const isLow = this.#isLow() && nowMs - reportedAtMs > REPORT_MS / 2
+    if (added.length > 0 || isLow) {
+      const shortageAtMs = added.at(-1)?.atMs ?? nowMs
+      const victims = ofNode.filter(({ atMs }) => shortageAtMs - atMs <= SAMPLE_MS)
+      this.#shortage = { shortageAtMs, users: this.#largestUsers(victims) }
+    } else if (nowMs - reportedAtMs >= REPORT_MS) this.#shortage = undefined
+    const tasks = containers.flatMap(container => {
+      const own = kills.filter(kill => isIn(kill, container))
+      const last = own.at(-1)
+      if (!last || container.inspect.pid === 0) return []
+      return {
+        taskId: container.task.id,
+        kills: own.length,
+        atMs: last.atMs,
+        atLimit: !isShortage(last, container),
+      }
+    })
+    if (!this.#shortage && tasks.length === 0) return null
+    return { shortageAtMs: 0, users: [], ...this.#shortage, kills: ofNode.length, tasks }
+  }
+
+  #isLow(): boolean {
+    const { clock, files } = this.#deps
+    const { totalBytes, usedBytes, freeSwapBytes } = hostMemory(files)
+    const leftBytes = totalBytes - usedBytes + freeSwapBytes
+    const isLow = leftBytes < Math.min(LOW_SHARE * totalBytes, LOW_MAX_BYTES)
+    this.#lowSinceMs = isLow ? (this.#lowSinceMs ?? clock.monotonic()) : undefined
+    return clock.monotonic() - (this.#lowSinceMs ?? Infinity) >= LOW_MS
+  }
+
+  /** Adds what the victims used to what is in use now. */
+  #largestUsers(victims: readonly OomKill[]): readonly MemoryUser[] {
+    const { files } = this.#deps
+    const containers = [...this.#containers.values()]
+    const { totalBytes, usedBytes } = hostMemory(files)
+    let otherBytes = usedBytes
+    const users = containers.map(container => {
+      const { pid, Id } = container.inspect
+      const bytes = containerMeter(files, pid, Id)?.()?.residentBytes || 0
+      otherBytes -= bytes
+      const freedBytes = victims.findLast(kill => isIn(kill, container))?.bytes ?? 0
+      return { name: taskName(container.task), bytes: bytes + freedBytes }
+    })
+    for (const kill of victims)
+      if (!containers.some(each => isIn(kill, each)))
+        users.push({ name: `process ${kill.command}`, bytes: kill.bytes ?? 0 })
+    if (this.#nodeBytes() === totalBytes)
+      users.push({ name: 'the rest of the host', bytes: otherBytes })
+    return users
+      .filter(({ bytes }) => bytes > 0)
+      .sort((a, b) => b.bytes - a.bytes)
+      .filter((user, at, all) => all.findIndex(({ name }) => name === user.name) === at)
+      .slice(0, LISTED_USERS)
+  }
+
+  #nodeBytes(): number {
+    const { files } = this.#deps
+    const dir = this.#parentDir
+    const limit =
+      dir && (files.read(`${dir}/memory.max`) ?? files.read(`${dir}/memory.limit_in_bytes`))
+    return Math.min(hostMemory(files).totalBytes || Infinity, Number(limit) || Infinity)
+  }
+}
+
+function isIn({ cgroup }: OomKill, { inspect }: KnownContainer): boolean {
+  return cgroup.includes(inspect.Id)
+}
+
+/** Whether the host ran out of memory, or a cgroup that contains all of its containers did. */
+function isShortage({ limitedCgroup }: OomKill, victim: KnownContainer | undefined): boolean {
+  if (limitedCgroup === '') return true
+  return !!victim && !victim.inspect.hasOwnParent && !limitedCgroup.includes(victim.inspect.Id)
+}
