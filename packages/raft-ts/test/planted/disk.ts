@@ -45,7 +45,7 @@ export const DISK: readonly Mistake[] = [
   {
     name: 'the log is restarted before its snapshot is saved',
     budget: 260,
-    found: 93,
+    found: 141,
     edits: [
       edit('driver/writer.ts', '      await store.save(snapshot)\n', ''),
       edit(

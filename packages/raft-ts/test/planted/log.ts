@@ -66,7 +66,7 @@ export const LOG: readonly Mistake[] = [
   {
     name: 'an entry from an old term is committed by counting replicas',
     budget: 60,
-    found: 17,
+    found: 5,
     edits: [
       edit(
         'core/replication.ts',

@@ -5,7 +5,7 @@ export const MEMBERS: readonly Mistake[] = [
   {
     name: 'a learner counts toward quorum',
     budget: 120,
-    found: 9,
+    found: 28,
     edits: [
       edit(
         'core/joint.ts',
@@ -51,8 +51,8 @@ export const MEMBERS: readonly Mistake[] = [
     edits: [
       edit(
         'core/election.ts',
-        'countJointVotes(s.electorate,',
-        'countJointVotes(s.electorate.slice(0, 1),',
+        '= countJointVotes(s.electorate,',
+        '= countJointVotes(s.electorate.slice(0, 1),',
       ),
     ],
   },
@@ -63,8 +63,8 @@ export const MEMBERS: readonly Mistake[] = [
     edits: [
       edit(
         'core/election.ts',
-        'countJointVotes(s.electorate,',
-        'countJointVotes(s.electorate.slice(-1),',
+        '= countJointVotes(s.electorate,',
+        '= countJointVotes(s.electorate.slice(-1),',
       ),
     ],
   },

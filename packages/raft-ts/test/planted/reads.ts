@@ -17,13 +17,13 @@ export const READS: readonly Mistake[] = [
   {
     name: 'a lease never expires',
     budget: 1000,
-    found: 194,
+    found: 56,
     edits: [edit('core/replication.ts', 's.lease.holds(s.clockMs, s.leaseMs)', 's.leaseMs > 0')],
   },
   {
     name: 'a new leader serves reads before committing an entry in its term',
     budget: 40,
-    found: 4,
+    found: 3,
     edits: [
       edit(
         'core/replication.ts',

@@ -5,7 +5,7 @@ export const VOTES: readonly Mistake[] = [
   {
     name: 'the election timer runs while a vote is being written',
     budget: 200,
-    found: 52,
+    found: 58,
     edits: [edit('core/state.ts', 'this.voteWait.writing(number, this.clockMs)', 'void 0')],
   },
   {
@@ -17,7 +17,7 @@ export const VOTES: readonly Mistake[] = [
   {
     name: 'no candidate retries for half an election timeout after a split vote',
     budget: 1000,
-    found: 706,
+    found: 1,
     edits: [edit('core/election.ts', 'if (!preVote) return', 'if (preVote) return')],
   },
   {
