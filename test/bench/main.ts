@@ -44,7 +44,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
 const IN_PROCESS = new Set(['scheduler'])
 /**
  * Per-benchmark overrides for the number of rounds. Failover times vary too much for a median of
- * three rounds, and a single round of the fleet benchmark takes 25 minutes. A round of the
+ * three rounds, and a single round of the fleet benchmark takes 30 minutes. A round of the
  * placement benchmark is one seed.
  */
 const ROUNDS: Readonly<Record<string, number>> = {

@@ -98,6 +98,21 @@ t.test('decodes every complete or truncated message as protobufjs does', async t
   }
 })
 
+t.test('strings of every length are preserved, with or without non-ASCII characters', async t => {
+  const tasks = codec(v1.Task)
+  const ascii = Array.from({ length: 70 }, (_, length) => 'abcdefg'.repeat(10).slice(0, length))
+  const ids = ascii.flatMap(id => [id, `${id}é`, `é${id}`])
+  const encoded = ids.map(id => tasks.encode(make(v1.Task, { id })))
+  t.strictSame(
+    encoded.map(bytes => tasks.decode(bytes).id),
+    ids,
+  )
+  t.strictSame(
+    encoded.map(bytes => tasks.decode(new Uint8Array(bytes)).id),
+    ids,
+  )
+})
+
 t.test('a message in two parts is merged', async () => {
   const type = types.lookupType('Task')
   const tasks = codec(v1.Task)

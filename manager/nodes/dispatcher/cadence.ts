@@ -16,9 +16,11 @@ export const ASSIGNER_PAUSE: Cooldown = { share: 3, maxMs: 1_000 }
 const FEW_MESSAGES = 20
 /**
  * Each message beyond the first FEW_MESSAGES adds this much to the time that the assigner waits for
- * changes to stop before it sends the next round of assignments.
+ * changes to stop before it sends the next round of assignments. This is about what a message and
+ * its acknowledgement cost the leader, so the wait is no longer than the round that it may save.
  */
-const QUIET_MS = 0.05
+const QUIET_MS = 0.25
+const MAX_QUIET_MS = 100
 /**
  * Each message beyond the first FEW_MESSAGES adds this much to the maximum delay before the next
  * round of assignments.
@@ -32,7 +34,10 @@ const MAX_DELAY_MS = 4_000
  */
 export function batchDelayAfter(messages: number): Debounce {
   const many = Math.max(0, messages - FEW_MESSAGES)
-  return { quietMs: many * QUIET_MS, maxMs: Math.min(MAX_DELAY_MS, many * DELAY_PER_MESSAGE_MS) }
+  return {
+    quietMs: Math.min(MAX_QUIET_MS, many * QUIET_MS),
+    maxMs: Math.min(MAX_DELAY_MS, many * DELAY_PER_MESSAGE_MS),
+  }
 }
 
 /**

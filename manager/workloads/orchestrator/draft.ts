@@ -62,6 +62,7 @@ export class PlanDraft {
   rolledBack = false
   #awaitsTables = false
   readonly causes: RestartCause[] = []
+  /** The tasks that this plan creates or changes. */
   readonly #tasks = new Map<string, Task>()
   #list: readonly Task[] | undefined
   readonly #created = new Set<string>()
@@ -78,11 +79,14 @@ export class PlanDraft {
     this.isHeld = isRolloutHeld(input.service)
     this.service = releasedService(input.service)
     this.nowMs = input.nowMs
-    for (const task of input.tasks) this.#tasks.set(task.id, task)
+    this.#list = input.tasks
   }
 
   get tasks(): readonly Task[] {
-    this.#list ??= [...this.#tasks.values()]
+    this.#list ??= [
+      ...this.situation.tasks.map(task => this.latest(task)),
+      ...this.#pick(this.#created),
+    ]
     return this.#list
   }
 
@@ -323,11 +327,9 @@ export class PlanDraft {
   }
 
   plan(): ReconcilePlan {
-    const pick = (ids: ReadonlySet<string>): Task[] =>
-      [...ids].flatMap(id => this.#tasks.get(id) ?? [])
     return {
-      created: pick(this.#created),
-      updated: pick(this.#updated),
+      created: this.#pick(this.#created),
+      updated: this.#pick(this.#updated),
       replacedBy: this.#replacedBy,
       service: this.isHeld || this.service === this.situation.service ? undefined : this.service,
       rolledBack: this.rolledBack,
@@ -347,6 +349,10 @@ export class PlanDraft {
     if (this.#completed?.from !== spec)
       this.#completed = { from: spec, to: { ...spec, logDriver: defaultLogDriver } }
     return this.#completed.to
+  }
+
+  #pick(ids: ReadonlySet<string>): Task[] {
+    return [...ids].flatMap(id => this.#tasks.get(id) ?? [])
   }
 
   #put(task: Task): void {

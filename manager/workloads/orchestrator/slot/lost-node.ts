@@ -25,6 +25,7 @@ export const ANONYMOUS_VOLUME_WAIT_MS = 30_000
  * global task that leaves its node has no replacement, so it remains a fallback until it stops.
  */
 export function endFallbacks(draft: PlanDraft, slot: TaskSlot, created: readonly Task[]): void {
+  if (!slot.tasks.some(task => isFallbackTask(draft.latest(task)))) return
   const tasks = [...slot.tasks, ...created].map(task => draft.latest(task))
   for (const task of tasks.filter(isFallbackTask)) {
     const excludes = (next: Task): boolean =>

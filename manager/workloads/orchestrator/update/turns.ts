@@ -1,5 +1,6 @@
 // Chooses the slots with which an update continues. A slot counts towards `parallelism` until its
 // new task has started or exited, and for the `delay` period after that.
+import { groupBy } from '../../../../runtime/collections.ts'
 import { taskLabel } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { crashText } from '../../../../services/model/crash.ts'
@@ -63,5 +64,6 @@ function withEarlierAttempts(
   })
   const works = ({ slot }: SlotProgress): boolean =>
     wanted(slot).some(isRunning) && !isFailingSlot(slot)
-  return [...all.filter(p => !works(p)), ...all.filter(works)]
+  const working = groupBy(all, works)
+  return [...(working.get(false) ?? []), ...(working.get(true) ?? [])]
 }

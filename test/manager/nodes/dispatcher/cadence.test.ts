@@ -23,9 +23,12 @@ t.test('a small cluster only pauses for three times the duration of the last pas
 })
 
 t.test('a large pass waits for a pause in the changes, up to a limit', async t => {
+  const medium = after(220)
+  medium.changed(100)
+  t.equal(medium.dueMs, 150)
   const cadence = after(1_020)
   cadence.changed(100)
-  t.equal(cadence.dueMs, 150)
+  t.equal(cadence.dueMs, 200)
   cadence.changed(1_990)
   t.equal(cadence.dueMs, 2_000)
   const huge = after(10_000)
