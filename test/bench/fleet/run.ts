@@ -15,8 +15,8 @@ const CALM_MS = 5_000
 /** Time after which new tasks have passed their monitoring period, and have reported that. */
 const MONITORED_MS = 10_000
 /**
- * Time before idle usage is measured. V8 checks every 8 s whether a process has become idle, and
- * then shrinks the heap in several full collections, which are a cost of the preceding load.
+ * Time before idle usage is measured. V8 shrinks the heap about a minute after the tasks have
+ * started, and those collections are a cost of the preceding load.
  */
 const SETTLE_MS = 120_000
 const CALL_MS = 60_000
