@@ -276,10 +276,6 @@ export class Agent {
     return this.#worker.fencer.override()
   }
 
-  tasks(): readonly Task[] {
-    return this.#worker.tasks()
-  }
-
   status(): AgentStatus {
     return {
       ...this.#session.status(),

@@ -23,9 +23,9 @@ const LOW_MS = 15_000
 const LISTED_USERS = 3
 
 export interface MemoryKeeperDeps extends LoopContext, KillLogDeps {
-  tasks(): readonly Task[]
+  readonly tasks: () => readonly Task[]
   /** Called when `condition` has changed. */
-  changed(): void
+  readonly changed: () => void
 }
 
 interface KnownContainer {

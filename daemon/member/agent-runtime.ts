@@ -155,7 +155,7 @@ export class AgentRuntime {
       log,
       files: systemKernelFiles,
       killer: systemOomKiller(),
-      tasks: () => this.agent.tasks(),
+      tasks: () => this.agent.status().tasks,
       changed: () => this.agent.describe(),
     })
     this.#executor = new DockerExecutor({

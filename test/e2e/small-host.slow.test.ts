@@ -2,6 +2,7 @@
 // Method: limit the cgroup of the engine, daemon, proxy, CLI, restic and containers. The lab shares
 // the kernel and the programs' cached files with this machine, so the limit leaves room for them.
 import { randomBytes } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { ensurePackages } from '../lab/install.ts'
 import { until } from '../support/cluster.ts'
@@ -29,6 +30,8 @@ const cluster = await clusterFor(t, 'small-host', {
   daemonEnv: () => ({ GOMAXPROCS: '2' }),
 })
 const h1 = cluster.firstHost()
+// A positive score stands in for the daemon's negative one, which requires privileges.
+writeFileSync(`/proc/${cluster.daemonPid(h1)}/oom_score_adj`, '3')
 
 async function skein(line: string): Promise<string> {
   const argv = cluster.command(...line.split(' '))
@@ -75,4 +78,20 @@ t.test('deploys, serves and backs up a site without running out of memory', asyn
   t.equal(h1.memory().systemKills, 0)
   t.match(await skein('status'), 'No problems')
   t.comment(`peak: ${Math.round(peakBytes / MIB)} MiB of ${LIMIT_MIB}`)
+})
+
+t.test("the proxy has the daemon's OOM score, even if an earlier daemon started it", async t => {
+  const master = Number((await h1.exec(['cat', '/run/skein/proxy.pid'])).stdout)
+  const read = (path: string): string => readFileSync(`/proc/${path}`, 'utf8').trim()
+  const pids = [master, ...read(`${master}/task/${master}/children`).split(' ')]
+  const scores = (): string => [...new Set(pids.map(pid => read(`${pid}/oom_score_adj`)))].join()
+  t.equal(scores(), '3')
+  await cluster.stopDaemon(h1)
+  const daemon = await cluster.startDaemon(h1)
+  const best = String(Math.min(3, Number(read(`${daemon}/oom_score_adj`))))
+  await until(
+    async () => scores() === best,
+    5_000,
+    () => `the proxy has the scores ${scores()}`,
+  )
 })

@@ -64,7 +64,7 @@ function aHost(version: 1 | 2, hasLog = true) {
     group,
     dir,
     available,
-    start(task: Task, Pid: number, usedMib = 0, createdScore = 0) {
+    start: (task: Task, Pid: number, usedMib = 0, createdScore = 0) => {
       const { id } = task
       tasks.set(id, task)
       texts
@@ -83,7 +83,7 @@ function aHost(version: 1 | 2, hasLog = true) {
         .set(`${dir(id)}/memory.stat`, `${version === 1 ? 'total_' : ''}inactive_file 0\n`)
       memory.observed(task, inspect(id, { Pid }, createdScore))
     },
-    kill(id: string, mib: number, limited = '', atSeconds = 5_000) {
+    kill: (id: string, mib: number, limited = '', atSeconds = 5_000) => {
       const head = `1,${atSeconds * 1e6},-;`
       records.push(
         `6,${head}oom-kill:constraint=CONSTRAINT_NONE,nodemask=(null),cpuset=/,mems_allowed=0,${limited ? `oom_memcg=${limited}` : 'global_oom'},task_memcg=${group(id)},task=${id},pid=9,uid=0\n`,
@@ -91,7 +91,7 @@ function aHost(version: 1 | 2, hasLog = true) {
       )
     },
     /** Under cgroup v1, the engine does not notice a shortage of the host. */
-    exit(id: string, ExitCode = 137) {
+    exit: (id: string, ExitCode = 137) => {
       const FinishedAt = new Date(w.clock.now()).toISOString()
       const found = inspect(id, { Pid: 0, ExitCode, OOMKilled: version === 2, FinishedAt })
       memory.observed(tasks.get(id) as Task, found)

@@ -359,6 +359,10 @@ t.test('a failure is reported with a reason, whatever its message', async t => {
   const container = make(v1.ContainerStatus, { oomKilled: true })
   t.equal(reason(ran), 'exit')
   t.equal(reason({ ...ran, seen: { ...ran.seen, container } }), 'oom')
+  t.equal(
+    reason({ ...ran, seen: { ...ran.seen, container, isShortageVictim: true } }),
+    'node-memory',
+  )
   t.equal(reason({ ...ran, condemned: 'x' }), 'unhealthy')
   t.equal(reason({ ...ran, seen: exited(0) }), '')
   t.equal(reason({ ...ready, failure }), 'create')
