@@ -57,5 +57,5 @@ export function configuredDataDirectory({ argv, env, dir }: ProcessConfig): stri
 }
 
 export function readOnlyAdvice(label: string): string {
-  return `the database in ${label.replaceAll('\n', ', ')} was mounted read-only, because a task uses it; to write there, use skein exec, or stop the service first`
+  return `the database in ${label.replaceAll('\n', ', ')} was mounted read-only, because a task uses it; to write there, run the command inside that task, or stop the service first`
 }

@@ -168,7 +168,6 @@ export class World {
         this.secondRuns.stops(taskId, timeline.monotonic())
       },
       disks: this.disks,
-      hosts: () => this.hosts,
       sendAlert: options.sendAlert,
       fail,
     }

@@ -64,7 +64,6 @@ export interface HostDeps {
   /** Called just before a container is asked to stop. */
   stops(host: Host, taskId: string): void
   readonly disks: Disks
-  hosts(): readonly Host[]
   /** Receives the managers' alerts. By default, they send none. */
   readonly sendAlert?: SendNotification | undefined
   fail(what: string): void

@@ -31,6 +31,7 @@ const EXCEPTIONS = {
     'manager/nodes/engines/registry.ts',
     'services/docker/images/rate-limits.ts',
   ],
+  'file headers': ['agent/volumes/open-databases.ts'],
   'the kernel': ['agent/memory/kill-log.ts'],
   'tools of the host': [
     'agent/network/container-routes.ts',
