@@ -25,8 +25,8 @@ export interface Fs {
 
 let writes = 0
 /**
- * A flush occupies one of the daemon's eight I/O threads (see deploy/skein). On a slow disk, a burst
- * of flushes must leave threads for the Raft log and the readiness checks.
+ * A flush occupies one of the daemon's eight I/O threads (see deploy/skein). On a slow disk, a
+ * burst of flushes must leave threads for the Raft log and the readiness checks.
  */
 const limitFlushes = pLimit(4)
 
