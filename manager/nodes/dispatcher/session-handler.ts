@@ -193,7 +193,7 @@ export class SessionHandler {
         break
       }
       case 'description':
-        void this.#register(session, message.description)
+        session.described = this.#register(session, message.description)
         break
       case 'applied':
         session.setApplied(message.applied.revision)
@@ -263,6 +263,7 @@ export class SessionHandler {
       if (session.hasEnded) return undefined
       this.#roster.enter(session)
       const registration = this.#register(session, description)
+      session.described = registration
       return await untilAdmitted(this.#deps, session.nodeId, description, registration)
     } finally {
       cancel()
@@ -273,7 +274,6 @@ export class SessionHandler {
   #register(session: DispatcherSession, description: NodeDescription): Promise<Node> {
     const stored = register(this.#registrations, this.#deps.clock, session, description)
     stored.catch((error: unknown) => session.end(toStatusError(error)))
-    session.described = stored
     return stored
   }
 
