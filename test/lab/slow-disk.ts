@@ -10,8 +10,8 @@ import type { HostLayout } from './layout.ts'
 import { isRunning, type ProcessId, signal } from './processes.ts'
 import { waitFor } from './wait.ts'
 
-/** The Raft log is opened with O_DSYNC, so its positioned writes are durable too. */
-const CALLS = 'fsync,fdatasync,pwrite64,pwritev'
+/** The Raft log is opened with O_DSYNC, so its vectored writes are durable too. */
+const CALLS = 'fsync,fdatasync,pwritev'
 const TIMEOUT_MS = 20_000
 
 /** @throws {LabError} if no daemon is running on the host, or strace cannot attach to it */

@@ -27,6 +27,8 @@ export class Spares {
   #prepared: number | undefined
   #making: Promise<void> | undefined
   #failure: { readonly error: unknown } | undefined
+  /** Whether an append is waiting for the segment, in which case one sync is the fastest. */
+  #isAwaited = false
   #ended = false
 
   private constructor(options: SpareOptions, pool: string[], prepared: number | undefined) {
@@ -75,7 +77,9 @@ export class Spares {
    */
   async take(sequence: number): Promise<RaftFile> {
     this.prepare(sequence)
+    this.#isAwaited = true
     await this.#making
+    this.#isAwaited = false
     const { fs, dir } = this.#options
     const path = `${dir}/${segmentName(sequence)}`
     if (this.#prepared === sequence) {
@@ -141,7 +145,7 @@ export class Spares {
     try {
       for (let at = 0; at < segmentBytes && !this.#ended; at += STEP_BYTES) {
         await file.zero(at, Math.min(at + STEP_BYTES, segmentBytes))
-        await file.sync()
+        if (!this.#isAwaited || at + STEP_BYTES >= segmentBytes) await file.sync()
       }
     } finally {
       await file.close()

@@ -101,6 +101,18 @@ t.test('a segment has its full size before its first record', async t => {
   t.equal(shape((await readLog(fs, 'wal')).entries).split(' ').length, 70)
 })
 
+t.test('an append does not wait for a sync per megabyte of its segment', async t => {
+  let syncs = 0
+  const fs = new MemoryFs({
+    before: (operation, path) => {
+      if (operation === 'sync' && path.endsWith('.tmp')) syncs++
+    },
+  })
+  const { wal } = await open(fs, { segmentBytes: 16 * 2 ** 20 })
+  await wal.append(write(1, 0, entry(1, 1)))
+  t.ok(syncs === 1 || syncs === 2, `${syncs} syncs`)
+})
+
 t.test('a released segment is reused, and its old records are not found', async t => {
   const zeroed: string[] = []
   const fs = new MemoryFs({
