@@ -5,7 +5,7 @@ import type { AgentMessage, Task, UnfencedTask } from '../proto/index.ts'
 import { sleep } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { StatusError } from '../runtime/errors.ts'
-import { FENCE_GRACE_MS, hasExclusiveVolume } from '../services/model/fencing.ts'
+import { FENCE_GRACE_MS, hasExclusiveVolume, LEASE_MS } from '../services/model/fencing.ts'
 import {
   hasProcess,
   isDesired,
@@ -26,6 +26,8 @@ import type { Watchdog } from './watchdog.ts'
 
 /** Long enough to detect a lost leader and elect another, which must not stop a database. */
 const RECONNECT_MS = 6_000
+/** How long to wait for a leader that responds, but whose disk is slow. */
+const STORE_MS = 15_000
 /** How long the engine may take to kill a container after its grace period. */
 const KILL_MS = 2_000
 const RESTART_MS = 15_000
@@ -123,7 +125,9 @@ export class Fencer {
     if (this.isOverridden || this.#isReleased || !hasWriter()) return
     const isSafe = (): boolean =>
       (this.#hasQuorum && this.#lease.state === 'confirmed') || !hasWriter()
-    for (let waitedMs = 0; waitedMs < RECONNECT_MS; waitedMs += RESEND_MS) {
+    const limitMs = (): number =>
+      LEASE_MS - this.#lease.remainingMs < RECONNECT_MS ? STORE_MS : RECONNECT_MS
+    for (let waitedMs = 0; waitedMs < limitMs(); waitedMs += RESEND_MS) {
       send({ message: 'heartbeat', heartbeat: QUORUM_HEARTBEAT })
       if (await this.#waitFor(RESEND_MS, isSafe)) return
     }
@@ -195,6 +199,8 @@ export class Fencer {
     const containerIds = this.#leased()
       .filter(({ task, seen }) => !isTerminal(observedState(task)) || seen.phase === 'running')
       .flatMap(({ task, seen }) => (seen.container ?? task.status?.container)?.containerId || [])
+    // The last order stays in force, so that the watchdog confirms the fence to the managers.
+    if (containerIds.length === 0 && this.#lease.state === 'ended') return
     if (containerIds.length === 0 || this.isOverridden) return watchdog.disarm()
     // The agent goes first, because it also runs the pre_stop hooks.
     watchdog.arm({ containerIds, stopInMs: this.#lease.remainingMs + FENCE_GRACE_MS })

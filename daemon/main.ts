@@ -35,7 +35,7 @@ import { processMetrics } from './process/metrics.ts'
 import { surviveUnhandledRejections } from './process/unhandled.ts'
 import { VERSION } from './version.ts'
 
-const STOP_LIMIT_MS = 25_000
+const STOP_LIMIT_MS = 40_000
 /**
  * A small buffer that is retained, such as a Raft log entry, retains the whole pool block that it
  * was allocated from. Node 26's blocks of 64 KiB would multiply that memory by eight.

@@ -50,6 +50,29 @@ t.test('an agent that exits without managers stops its leased tasks first', asyn
   t.same(await statesAfterExit(2_000), ['RUNNING', 'RUNNING'], 'an election stops nothing')
 })
 
+t.test('an agent that exits waits for a leader with a slow disk', async t => {
+  const on = await node()
+  on.worker.apply(complete([exclusive()]))
+  await advance(on.clock, 200)
+  const { fencer } = on.worker
+  on.clock.after(10_000, () => fencer.quorumConfirmed())
+  await finish(
+    on,
+    fencer.beforeExit(() => fencer.renew()),
+    20_000,
+  )
+  t.equal(stateOf(on), 'RUNNING')
+})
+
+t.test('the watchdog confirms a fence that the agent has carried out', async t => {
+  const on = await node()
+  on.worker.apply(complete([exclusive()]))
+  await advance(on.clock, 2 * LEASE_MS, 1_000)
+  t.ok(on.watchdog.hasFenced)
+  on.worker.fencer.renew()
+  t.notOk(on.watchdog.isArmed)
+})
+
 t.test('the watchdog is armed only while the agent runs leased containers', async t => {
   const on = await node()
   const plain = aTask({ id: 't2', slot: 2 })

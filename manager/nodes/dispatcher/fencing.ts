@@ -49,11 +49,13 @@ export async function checkFence(deps: LoopDeps, node: Node): Promise<boolean> {
   if (!hasLeases || description?.leaseReleased) return true
   if (description?.hasWatchdog && !status?.unattended) return true
   const address = probeAddress(node)
-  if (address === undefined || !(await deps.isReachable(address))) return true
+  if (address === undefined) return true
   const listen = description?.listeners['volume-listen']
-  if (listen === undefined) return false
+  if (listen === undefined) return !(await deps.isReachable(address))
   const receiptAddress = joinAddress(splitAddress(address).host, splitAddress(listen).port)
-  return (await deps.readGreeting?.(receiptAddress)) === FENCE_RECEIPT
+  // A worker's firewall may drop connections to the manager port.
+  const responses = await Promise.all([address, receiptAddress].map(each => deps.isReachable(each)))
+  return !responses.includes(true) || (await deps.readGreeting?.(receiptAddress)) === FENCE_RECEIPT
 }
 
 /** Records the result of checkFence(). */
