@@ -9,3 +9,5 @@ export const COMMIT_TIMEOUT_MS = 25_000
 export const FORWARD_TIMEOUT_MS = Math.max(REPOSITORY_TIMEOUT_MS, COMMIT_TIMEOUT_MS) + 3_000
 /** How long the CLI waits for a write, or for a read from a backup repository. */
 export const CALL_TIMEOUT_MS = FORWARD_TIMEOUT_MS + 2_000
+/** How long a write waits while a quorum is electing a leader. */
+export const ELECTION_WRITE_MS = 20_000

@@ -200,7 +200,9 @@ export class ManagerRuntime {
   engineFrames(caller: Caller): Promise<EngineFrames> {
     const { clock } = this.#options
     const there = (address: string): EngineFrames => this.#dialer.engines(address)
-    return framesToLeader({ leadership: this.manager, clock, here: this.#engines, there }, caller)
+    const leadership = this.manager
+    const expectsLeader = (): boolean => leadership.member.expectsLeader?.() ?? false
+    return framesToLeader({ leadership, expectsLeader, clock, here: this.#engines, there }, caller)
   }
 
   /** Switches all new connections to the node's current certificate. */

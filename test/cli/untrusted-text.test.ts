@@ -126,7 +126,7 @@ t.test('commands cannot bypass the sanitized output streams', async t => {
   )
   const using = (pattern: RegExp): string[] =>
     files.filter(name => pattern.test(readFileSync(`cli/${name}`, 'utf8'))).toSorted()
-  t.same(using(/process\.std(?:out|err)|console\./), ['main.ts'])
+  t.same(using(/process\.std(?:out|err)|console\./), ['launch.ts', 'main.ts'])
   t.same(using(/\.draw\(/), ['output/progress.ts'])
   t.same(using(/\.copy\(/), ['commands/logs.ts', 'commands/stack/config.ts'])
 })

@@ -9,7 +9,7 @@ import { type GrpcMethod, isRead } from '../../../proto/grpc.ts'
 import { type ServiceName, interceptHandlers } from '../../../proto/handlers.ts'
 import { fromServiceError } from '../../../proto/call.ts'
 import type { Caller, HandlersOf, ResponseStream } from '../../../proto/service.ts'
-import { FORWARD_TIMEOUT_MS } from '../../../proto/timeouts.ts'
+import { ELECTION_WRITE_MS, FORWARD_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode, toStatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
@@ -56,9 +56,8 @@ export interface LeaderProxyOptions {
 }
 
 const WAIT_MS = 5_000
-/** The waits while a leader is expected. Both end before the CLI's timeout for such a call. */
+/** How long a read waits while a leader is expected. It ends before the CLI's timeout. */
 const ELECTION_READ_MS = 9_000
-const ELECTION_WRITE_MS = 20_000
 const CONNECT_MS = 1_000
 const PAUSE_MS = 50
 /**
