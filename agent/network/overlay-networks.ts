@@ -5,11 +5,12 @@ import type { NetworkAnswer, NetworkAttachment, NetworkQuestion, Task } from '..
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
+import { SharedCalls } from '../../runtime/shared-calls.ts'
 import { macOf } from '../../services/net/ip.ts'
 import { relayedPorts } from './plan/balance.ts'
 import { type ResolvConf, taskResolvConf } from './dns/resolv-conf.ts'
 import { handleNetworkRequest } from './doctor/doctor.ts'
-import { NETWORK_ID_LABEL } from './engine-network.ts'
+import { type EngineNetwork, NETWORK_ID_LABEL } from './engine-network.ts'
 import type { HostFirewall } from './host-firewall/host-firewall.ts'
 import { DRIFT_CHECK_MS, NetworkPass, type PassDeps } from './pass.ts'
 import type { PassResult } from './pass-result.ts'
@@ -84,6 +85,7 @@ export class OverlayNetworks implements NodeNetworks {
   /** Serializes diagnostic checks, because each check adds firewall rules. */
   readonly #checkQueue = pLimit(1)
   readonly #passes = new Notifier()
+  readonly #listings = new SharedCalls<readonly EngineNetwork[]>()
 
   constructor(deps: OverlayNetworksDeps) {
     this.#deps = deps
@@ -303,7 +305,7 @@ export class OverlayNetworks implements NodeNetworks {
    */
   async #engineHas(ready: readonly ResolvedAttachment[]): Promise<boolean> {
     try {
-      const present = await this.#deps.engine.list()
+      const present = await this.#listings.run('networks', () => this.#deps.engine.list())
       return ready.every(({ plan, engineNetwork }) =>
         present.some(
           have => have.name === engineNetwork && have.labels[NETWORK_ID_LABEL] === plan.id,

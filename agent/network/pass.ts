@@ -58,6 +58,8 @@ export interface PassDeps {
   /** Command runner with an output cache. The firewall and the tunnel must share this instance. */
   readonly commands: CommandOutputCache
   readonly engine: NetworkEngine
+  /** Stays the same while the engine's networks do. Undefined if that is unknown. */
+  readonly engineStamp: () => number | undefined
   readonly firewall: Firewall
   readonly holder: PortHolder
   readonly dns: DnsServer
@@ -270,10 +272,13 @@ export class NetworkPass {
     const last = this.#compared
     if (last?.state !== state || this.#hasStarted) return false
     if (clock.monotonic() - last.atMs >= FULL_PASS_MS) return false
+    const stamp = this.#deps.engineStamp()
+    if (stamp !== undefined && stamp === last.stamp) return commands.areSame()
     const [isSame, listed] = await Promise.all([
       commands.areSame(),
       engine.list().then(namesOf, () => undefined),
     ])
+    if (listed === last.listed) last.stamp = stamp
     return isSame && listed === last.listed
   }
 
@@ -411,6 +416,8 @@ interface Compared {
   /** Monotonic time at which the kernel state was compared with the plan. */
   readonly atMs: number
   readonly listed: string
+  /** The engine's stamp from before `listed` was last confirmed. */
+  stamp?: number | undefined
 }
 
 /**

@@ -10,7 +10,7 @@ import { Firewall } from '../../agent/network/nft/firewall.ts'
 import { systemSendSyn } from '../../agent/network/paths/stranded.ts'
 import { PortHolder, systemPortSockets } from '../../agent/network/ports/hold.ts'
 import { Relay } from '../../agent/network/ports/relay.ts'
-import { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
+import { OverlayNetworks, type OverlayNetworksDeps } from '../../agent/network/overlay-networks.ts'
 import { NetworkMetrics } from '../../agent/network/metrics.ts'
 import { CommandOutputCache } from '../../agent/network/readings.ts'
 import type { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
@@ -24,7 +24,7 @@ export function agentNetworks(
   docker: Dockerode,
   keys: WireguardKeys,
   listeners: () => NodeListeners,
-  problemsChanged: () => void,
+  callbacks: Pick<OverlayNetworksDeps, 'problemsChanged' | 'engineStamp'>,
 ): OverlayNetworks {
   const { config, clock, random, fs, log, registry } = options
   const commands = new CommandOutputCache(options.commands)
@@ -65,6 +65,6 @@ export function agentNetworks(
     dns,
     metrics,
     nodeName: config.hostname,
-    problemsChanged,
+    ...callbacks,
   })
 }

@@ -138,13 +138,10 @@ export class AgentRuntime {
     const metrics = new AgentMetrics(registry)
     this.#metrics = metrics
     metrics.watchDisks(registry, config.dataDir, path => nodeFs.freeBytes(path))
-    this.#networks = agentNetworks(
-      options,
-      this.#docker,
-      this.#keys,
-      () => this.#listeners(),
-      () => this.agent.networksChanged(),
-    )
+    this.#networks = agentNetworks(options, this.#docker, this.#keys, () => this.#listeners(), {
+      problemsChanged: () => this.agent.networksChanged(),
+      engineStamp: () => this.#executor.networkStamp.value,
+    })
     this.disk = this.#buildDiskKeeper()
     this.logArchive = nodeLogArchive(options, agentDir(config.dataDir), () => !!this.disk.pressure)
     const { tracker } = this.disk

@@ -93,6 +93,7 @@ const forwarder = new Forwarder({
 const dns = new DnsServer({ ...common, forwarder, metrics })
 const firewall = new Firewall(commands)
 const pass = new NetworkPass({
+  engineStamp: () => undefined,
   ...common,
   commands,
   engine: new EngineModel(),

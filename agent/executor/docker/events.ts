@@ -7,6 +7,7 @@ import type { AgentMetrics } from '../../metrics.ts'
 import { readJsonLines } from './json-lines.ts'
 import type { ChangeListener } from '../types.ts'
 import { TASK_ID } from './labels.ts'
+import type { NetworkStamp } from './network-stamp.ts'
 
 /**
  * Event actions that the agent itself triggers when it runs a task. All other actions have an
@@ -35,6 +36,7 @@ export interface EventsDeps extends LoopContext {
   /** Opens the engine's event stream. */
   open(signal: AbortSignal): Promise<Readable>
   readonly metrics: AgentMetrics
+  readonly stamp: NetworkStamp
 }
 
 export interface EventListeners {
@@ -55,20 +57,24 @@ export async function followEvents(
   { onChange, onOutOfMemory, onNetwork }: EventListeners,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, log, metrics } = deps
+  const { clock, log, metrics, stamp } = deps
   const backoff = new Backoff(deps.random, { firstMs: 200, maxMs: 2_000 })
   let down = false
   while (!signal.aborted) {
     try {
       const stream = await deps.open(signal)
       metrics.engineUp(true)
+      stamp.streamChanged(true)
       backoff.reset()
       if (down) log.info('reconnected to Docker Engine')
       down = false
       onChange(undefined)
       for await (const event of readJsonLines<EngineEvent>(stream)) {
         const action = event.Action?.split(':')[0] ?? ''
-        if (event.Type === 'network' && !ATTACHMENT_ACTIONS.has(action)) onNetwork()
+        if (event.Type === 'network' && !ATTACHMENT_ACTIONS.has(action)) {
+          stamp.networkChanged()
+          onNetwork()
+        }
         const taskId = event.Actor?.Attributes?.[TASK_ID]
         if (!taskId) continue
         metrics.engineEvent(action)
@@ -81,6 +87,8 @@ export async function followEvents(
       // Log once per outage, not once per attempt.
       if (!down) log.warn('failed to read Docker Engine events', { error: messageOf(error) })
       down = true
+    } finally {
+      stamp.streamChanged(false)
     }
     metrics.eventStreamRestarted()
     await sleep(clock, backoff.nextMs(), signal).catch(() => undefined)

@@ -54,6 +54,7 @@ import { EngineInfoCache } from './engine-facts.ts'
 import { type EventListeners, followEvents } from './events.ts'
 import { LocalNetworks } from './local-networks.ts'
 import { LogRotation, type LogRotationSettings } from './log-rotation.ts'
+import { NetworkStamp } from './network-stamp.ts'
 import { NewDirectories } from './new-directories.ts'
 import { Processes } from './processes.ts'
 import { type CopyImageFromPeer, Puller } from './pull.ts'
@@ -118,6 +119,7 @@ export interface DockerExecutorDeps extends LoopContext {
 
 export class DockerExecutor implements Executor {
   readonly defaultBridge: DefaultBridge
+  readonly networkStamp = new NetworkStamp()
   readonly #networkCommands: Commands
   readonly #deps: DockerExecutorDeps
   readonly #adapter: EngineAdapter
@@ -276,7 +278,8 @@ export class DockerExecutor implements Executor {
       // Refresh the node's description, because it lists the engine's network configurations.
       onNetwork: () => onNode?.(),
     }
-    followEvents({ ...this.#deps, open }, listeners, abort.signal).catch((error: unknown) =>
+    const deps = { ...this.#deps, open, stamp: this.networkStamp }
+    followEvents(deps, listeners, abort.signal).catch((error: unknown) =>
       this.#deps.log.error('stopped watching Docker Engine events', { error: messageOf(error) }),
     )
     return () => {
@@ -296,7 +299,7 @@ export class DockerExecutor implements Executor {
   }
 
   checkResponsive(): Promise<void> {
-    return this.#adapter.checkResponsive()
+    return this.networkStamp.suspendUntil(this.#adapter.checkResponsive())
   }
 
   isGone(container: Pick<ContainerStatus, 'containerId' | 'pid'>): Promise<boolean> {

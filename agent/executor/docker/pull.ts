@@ -2,6 +2,7 @@ import type { ContainerSpec, ImageOrder } from '../../../proto/index.ts'
 import { abortable } from '../../../runtime/abort.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
+import { SharedCalls } from '../../../runtime/shared-calls.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { AgentMetrics, PullResult } from '../../metrics.ts'
@@ -240,17 +241,6 @@ export class Puller implements ImageReader {
       cancel()
       stream.destroy()
     }
-  }
-}
-
-/** Deduplicates concurrent calls: calls with the same key share one execution. */
-class SharedCalls<T> {
-  readonly #running = new Map<string, Promise<T>>()
-
-  run(key: string, call: () => Promise<T>): Promise<T> {
-    const running = this.#running.get(key) ?? call().finally(() => this.#running.delete(key))
-    this.#running.set(key, running)
-    return running
   }
 }
 

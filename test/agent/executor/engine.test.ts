@@ -12,6 +12,7 @@ import t, { type Test } from 'tap'
 import { aPool } from '../../support/resources.ts'
 import { EngineAdapter } from '../../../agent/executor/docker/adapter.ts'
 import { Engine } from '../../../agent/executor/docker/engine.ts'
+import { NetworkStamp } from '../../../agent/executor/docker/network-stamp.ts'
 import { followEvents } from '../../../agent/executor/docker/events.ts'
 import { ConcurrencyLimiter } from '../../../agent/executor/docker/concurrency-limiter.ts'
 import { Puller } from '../../../agent/executor/docker/pull.ts'
@@ -238,12 +239,15 @@ t.test(
     const seen: (string | undefined)[] = []
     const times: (number | undefined)[] = []
     const oom: string[] = []
+    const stamp = new NetworkStamp()
+    const stamps: (number | undefined)[] = []
     let networks = 0
     const stop = new AbortController()
     const adapter = new EngineAdapter(on.engine, systemClock)
     const following = followEvents(
       {
         open: signal => adapter.events(signal),
+        stamp,
         clock: systemClock,
         random: seededRandom(1),
         log: on.log,
@@ -253,6 +257,7 @@ t.test(
         onChange: (id, atMs) => {
           seen.push(id)
           times.push(atMs)
+          stamps.push(stamp.value)
         },
         onOutOfMemory: id => oom.push(id),
         onNetwork: () => (networks += 1),
@@ -265,6 +270,7 @@ t.test(
     t.strictSame(seen, [undefined, 'a', 'b', 'c', undefined, 'a', 'b', 'c'])
     t.strictSame(oom, ['c', 'c'])
     t.equal(networks, 2)
+    t.strictSame([...stamps, stamp.value], [1, 1, 1, 2, 4, 4, 4, 5, undefined])
     // Only start events forward their timestamp. Other events always require inspecting the
     // container.
     t.strictSame(times.slice(0, 4), [undefined, 5e9 + 0.5, undefined, undefined])

@@ -10,6 +10,7 @@ export class EngineModel implements NetworkEngine {
   readonly inUse = new Set<string>()
   created: Dockerode.NetworkCreateOptions[] = []
   isDown = false
+  listings = 0
   /** Every call waits for the result of this function. */
   delay: (() => Promise<void>) | undefined
   #next = 1
@@ -36,6 +37,7 @@ export class EngineModel implements NetworkEngine {
   }
 
   async list(): Promise<readonly EngineNetwork[]> {
+    this.listings += 1
     await this.#up()
     return [...this.networks.values()]
   }

@@ -1,5 +1,6 @@
 // Runs a node's network layer against a model kernel and engine, in virtual time.
 import { Registry } from 'prom-client'
+import { NetworkStamp } from '../../../agent/executor/docker/network-stamp.ts'
 import { Forwarder } from '../../../agent/network/dns/forward.ts'
 import { DnsServer } from '../../../agent/network/dns/server.ts'
 import type { DnsSockets } from '../../../agent/network/dns/sockets.ts'
@@ -30,6 +31,7 @@ export class World {
   /** The host's firewall, which has no rules unless a test adds them. */
   readonly hostRules = new RulesetModel()
   readonly engine = new EngineModel()
+  readonly engineStamp = new NetworkStamp()
   readonly registry = new Registry()
   readonly log = new MemoryLog()
   readonly bound = new Set<string>()
@@ -85,6 +87,7 @@ export class World {
       random,
       log,
       engine,
+      engineStamp: () => this.engineStamp.value,
       dns,
       metrics,
       commands,

@@ -1,0 +1,10 @@
+/** Deduplicates concurrent calls: calls with the same key share one execution. */
+export class SharedCalls<T> {
+  readonly #running = new Map<string, Promise<T>>()
+
+  run(key: string, call: () => Promise<T>): Promise<T> {
+    const running = this.#running.get(key) ?? call().finally(() => this.#running.delete(key))
+    this.#running.set(key, running)
+    return running
+  }
+}
