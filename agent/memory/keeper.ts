@@ -6,7 +6,7 @@ import { equal } from '../../runtime/equal.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import type { ContainerInspectData } from '../executor/docker/adapter.ts'
-import { containerMeter, hostMemory, memoryCgroupDir } from '../usage/meters.ts'
+import { containerMeter, hostMemory, type Meter, memoryCgroupDir } from '../usage/meters.ts'
 import { SAMPLE_MS } from '../usage/time-series.ts'
 import { KillLog, type KillLogDeps, type OomCause, type OomKill, REPORT_MS } from './kill-log.ts'
 import { oomScores, reservedBytes } from './scores.ts'
@@ -14,8 +14,12 @@ import { oomScores, reservedBytes } from './scores.ts'
 const DEBOUNCE_MS = 50
 /** A kill explains an exit that follows within this time. */
 const EXIT_AFTER_KILL_MS = 30_000
-/** A victim that used this share of the node beyond its reservation helped cause the shortage. */
+/** A service that used this share of the node beyond its reservations helped cause the shortage. */
 const CULPRIT_SHARE = 0.1
+/** Containers are sampled only while this share of the node is in use, to save CPU time. */
+const SAMPLED_SHARE = 0.5
+/** Samples and other kills this close to a kill describe the same shortage. */
+const SAME_SHORTAGE_MS = 1.5 * SAMPLE_MS
 /** With less available for LOW_MS, a host spends its time rereading its programs from disk. */
 const LOW_SHARE = 0.03
 const LOW_MAX_BYTES = 256 * 2 ** 20
@@ -40,6 +44,9 @@ interface KnownContainer {
   }
   /** The directory of the memory cgroup, while the container runs and is visible. */
   dir: string | undefined
+  meter?: Meter | undefined
+  /** The last known use. It outlives the cgroup, which is removed when the container exits. */
+  sample: { readonly bytes: number; readonly atMs: number } | undefined
   /** The processes that were given `score`. `isSettled` if the last pass found no new one. */
   ranked?: {
     readonly score: number
@@ -104,7 +111,7 @@ export class MemoryKeeper {
     }
     const dir = State.Pid > 0 ? memoryCgroupDir(this.#deps.files, State.Pid, Id) : undefined
     if (dir && !inspect.hasOwnParent) this.#parentDir = posix.dirname(dir)
-    this.#containers.set(task.id, { task, inspect, dir })
+    this.#containers.set(task.id, { task, inspect, dir, sample: known?.sample })
     this.#loop.trigger()
   }
 
@@ -128,8 +135,46 @@ export class MemoryKeeper {
     if (!container || !kill) return undefined
     if (exitedAtMs - kill.atMs > EXIT_AFTER_KILL_MS) return 'unrelated'
     if (!isShortage(kill, container)) return 'limit'
-    const excessBytes = (kill.bytes ?? Infinity) - reservedBytes(container.task)
+    const excessBytes =
+      kill.bytes === undefined ? Infinity : this.#excessBytes(container.task, kill)
     return excessBytes > CULPRIT_SHARE * this.#nodeBytes() ? 'node' : 'neighbours'
+  }
+
+  /** Returns what the victim's service used on this node beyond its reservations, at the kill. */
+  #excessBytes(victim: Task, kill: OomKill): number {
+    const isNear = ({ atMs }: { readonly atMs: number }): boolean =>
+      Math.abs(atMs - kill.atMs) <= SAME_SHORTAGE_MS
+    const kills = this.#kills.read().filter(isNear)
+    let excessBytes = 0
+    for (const container of this.#containers.values()) {
+      const { task, sample } = container
+      if (victim.serviceId ? task.serviceId !== victim.serviceId : task.id !== victim.id) continue
+      const freedBytes = kills
+        .filter(each => isIn(each, container))
+        .reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+      const sampledBytes = sample && isNear(sample) ? sample.bytes : 0
+      const bytes = Math.max(sampledBytes, this.#usedBytes(container) + freedBytes)
+      excessBytes += Math.max(0, bytes - reservedBytes(task))
+    }
+    return excessBytes
+  }
+
+  #usedBytes(container: KnownContainer): number {
+    const { pid, Id } = container.inspect
+    if (container.dir) container.meter ??= containerMeter(this.#deps.files, pid, Id)
+    return container.meter?.()?.residentBytes || 0
+  }
+
+  #sample(kills: readonly OomKill[]): void {
+    const { clock, files } = this.#deps
+    if (hostMemory(files).usedBytes < SAMPLED_SHARE * this.#nodeBytes()) return
+    const atMs = clock.now()
+    // Right after a kill, the samples from before it are still needed.
+    if (kills.some(kill => atMs - kill.atMs < SAMPLE_MS)) return
+    for (const container of this.#containers.values()) {
+      const bytes = this.#usedBytes(container)
+      if (bytes > 0) container.sample = { bytes, atMs }
+    }
   }
 
   #pass(): void {
@@ -143,6 +188,7 @@ export class MemoryKeeper {
       if (score !== undefined) this.#rank(container, score)
       if (!ids.has(id) && !kills.some(kill => isIn(kill, container))) this.#containers.delete(id)
     }
+    this.#sample(kills)
     const condition = this.#conditionOf(kills)
     if (equal(condition, this.#condition)) return
     this.#condition = condition
@@ -231,8 +277,7 @@ export class MemoryKeeper {
     const { totalBytes, usedBytes } = hostMemory(files)
     let otherBytes = usedBytes
     const users = containers.map(container => {
-      const { pid, Id } = container.inspect
-      const bytes = containerMeter(files, pid, Id)?.()?.residentBytes || 0
+      const bytes = this.#usedBytes(container)
       otherBytes -= bytes
       const freedBytes = victims.findLast(kill => isIn(kill, container))?.bytes ?? 0
       return { name: taskName(container.task), bytes: bytes + freedBytes }

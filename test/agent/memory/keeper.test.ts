@@ -217,3 +217,20 @@ t.test("a full host is reported within 30 s, unless it has swap or ZFS's cache l
   await w.run(25_000)
   t.match(memory.condition, { kills: 0, users: [{ bytes: 990 * MIB }] })
 })
+
+t.test("a victim is judged by its service's total use beyond its reservations", async t => {
+  const causeWith = async (replicas: number, usedMib: number, reservedMib = 0) => {
+    const { w, start, kill, exit, available } = aHost(2)
+    for (let pid = 1; pid <= replicas; pid++)
+      start({ ...aTask(`${pid}-web`, { reservedMib }), serviceId: 'web' }, pid, usedMib)
+    start(aTask('other'), 99, 150)
+    available(10)
+    await w.run(6_000)
+    kill('1-web', 70)
+    return exit('1-web')[0]
+  }
+  t.equal(await causeWith(1, 70), 'neighbours')
+  t.equal(await causeWith(12, 70), 'node', 'twelve replicas')
+  t.equal(await causeWith(1, 840), 'node', 'twelve workers in a container that has exited')
+  t.equal(await causeWith(12, 70, 70), 'neighbours')
+})

@@ -2,7 +2,7 @@
 // @see docs/design/fallback.md#when-a-revision-fails
 import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
-import { LOOP_FROM } from '../../../../services/model/crash.ts'
+import { isShortageVictim, LOOP_FROM } from '../../../../services/model/crash.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
@@ -12,6 +12,7 @@ import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/worki
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
+import { runTimeMs } from '../../rollout/working.ts'
 import { isCrash, isOfNewRevision } from './blame.ts'
 import type { SlotProgress } from './progress.ts'
 
@@ -125,9 +126,26 @@ export function advanceWatch(draft: PlanDraft): void {
       return draft.setService({ ...service, ...NO_WATCH })
     if (!tasks.some(isRunning)) return
     completedAtMs = nowMs
-    draft.setService({ ...service, watch: { ...watch, completedAtMs } })
   }
+  completedAtMs = Math.max(completedAtMs, restartAfterShortageMs(draft))
+  if (completedAtMs !== watch.completedAtMs)
+    draft.setService({ ...service, watch: { ...watch, completedAtMs } })
   if (nowMs < completedAtMs + WATCH_MS) draft.due(completedAtMs + WATCH_MS)
   // A node that returns resumes a global update, whose excused failures must stay excused.
   else if (!isUpdating(service)) draft.setService({ ...service, ...NO_WATCH })
+}
+
+/**
+ * Returns the latest restart of a new revision that a shortage of memory has hit, or 0. The watch
+ * lasts for a minute from then, so that it cannot run out during the excused kills.
+ */
+function restartAfterShortageMs(draft: PlanDraft): number {
+  const isKilled = (task: Task): boolean =>
+    isShortageVictim(task) &&
+    isOfNewRevision(draft, task) &&
+    runTimeMs(task, draft.nowMs) < WATCH_MS
+  if (!draft.tasks.some(isKilled)) return 0
+  return draft.tasks
+    .filter(task => isDesired(task) && task.crashCount > 0)
+    .reduce((atMs, task) => Math.max(atMs, task.startAfterMs, task.status?.runningAtMs ?? 0), 0)
 }

@@ -163,3 +163,17 @@ for (const reason of ['node-memory', 'oom'])
         t.same(images('web'), [reason === 'oom' ? 'web:1' : 'web:2'])
       },
     )
+
+for (const rollout of [null, { canary: { tasks: 1, bakeMs: 600 * SECOND } }])
+  t.test(`${rollout ? 'a canary' : 'a release'} that shortages keep killing is undone`, async t => {
+    const { w, release, service, images } = await aSite(t)
+    const agent = w.agent('n1')
+    agent.details = (_, state) => (state === TaskState.FAILED ? { reason: 'node-memory' } : {})
+    for (const image of ['web:1', 'web:2']) await release('web', image, rollout)
+    for (const _ of [1, 2, 3, 4]) {
+      for (const task of w.running(service('web').id))
+        if (task.spec?.container?.image === 'web:2') agent.report(task, TaskState.FAILED)
+      await w.run(50 * SECOND)
+    }
+    t.same(images('web'), ['web:1'])
+  })
