@@ -59,6 +59,7 @@ export const REASONS = [
   'repository-damaged',
   'name-taken',
   'needs-force',
+  'no-leader',
   'not-down',
   'not-locked',
   ...TASK_FAILURES,
@@ -127,6 +128,11 @@ export class StatusError extends Error {
     const { code, reason, leader, faults, retryInMs } = this
     return new StatusError(code, message, { cause: this, reason, leader, faults, retryInMs })
   }
+}
+
+/** Returns the error for a request that changed nothing, because it reached no usable leader. */
+export function leaderUnavailable(message: string, options: ErrorOptions = {}): StatusError {
+  return new StatusError('Unavailable', message, { ...options, reason: 'no-leader' })
 }
 
 /** Formats a field validation error, for example as `service web: task.container.user: …`. */

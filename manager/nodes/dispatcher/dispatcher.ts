@@ -1,6 +1,6 @@
 import { sleep } from '../../../runtime/clock.ts'
 import type { Duplex } from '../../../runtime/duplex.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { StatusError, leaderUnavailable } from '../../../runtime/errors.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { newId } from '../../../runtime/random.ts'
 import {
@@ -82,6 +82,7 @@ export class Dispatcher implements LeaderLoop {
     const health = new HealthLoop(this.#deps, {
       config,
       contact: id => this.#roster.contact(id),
+      sessionId: id => this.#roster.get(id)?.id,
       onHeartbeatTimeout: id => this.#roster.expireSession(id),
     })
     this.#term = {
@@ -108,7 +109,7 @@ export class Dispatcher implements LeaderLoop {
     this.#term = undefined
     term.unwatch()
     this.#cancelGauges?.()
-    const error = new StatusError('Unavailable', 'this manager is no longer the leader')
+    const error = leaderUnavailable('this manager is no longer the leader')
     this.#roster.clear(error)
     this.#deps.store.view(tx => tx.loads?.clear())
     this.#rendezvous.fail(error)

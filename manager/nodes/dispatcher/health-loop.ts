@@ -32,6 +32,7 @@ export interface HealthOptions {
   readonly config: () => HealthConfig
   /** Returns the dispatcher's record of the node's session. */
   readonly contact: (nodeId: string) => NodeContact | undefined
+  readonly sessionId: (nodeId: string) => string | undefined
   /**
    * Called when a connected node is marked DOWN for missing heartbeats. The callback must close its
    * session.
@@ -54,6 +55,8 @@ interface HealthResult {
   readonly dueMs: number
   /** The node's new health state. Set only if the state changed. */
   readonly verdict?: NodeHealthVerdict
+  /** The session that the verdict is about, if the node had one. */
+  readonly sessionId?: string | undefined
 }
 
 /** Updates each node's stored state based on the dispatcher's record of that node's session. */
@@ -176,7 +179,7 @@ export class HealthLoop {
     for await (const done of this.#writer.write(ids, this.#judging(fences)))
       for (const { value } of done) {
         if (value === undefined) continue
-        const { node, verdict } = value
+        const { node, verdict, sessionId } = value
         dueMs = Math.min(dueMs, value.dueMs)
         if (verdict === undefined) continue
         const name = nodeName(node)
@@ -186,8 +189,8 @@ export class HealthLoop {
           reason: verdict.reason ?? 'disconnected',
         })
         // A node may have reconnected during the write. Its registration makes it READY again.
-        const contact = this.#options.contact(node.id)
-        if (contact?.connected && !contact.isRegistering) this.#options.onHeartbeatTimeout(node.id)
+        if (sessionId && sessionId === this.#options.sessionId(node.id))
+          this.#options.onHeartbeatTimeout(node.id)
       }
     dueMs = Math.min(dueMs, this.#writer.dueMs)
     if (dueMs < Infinity) this.#loop.triggerIn(Math.max(1, dueMs - clock.monotonic()))
@@ -312,6 +315,7 @@ export class HealthLoop {
           node,
           dueMs: Math.min(dueMs, this.#fences.dueMs(after, nowMs) ?? Infinity),
           verdict,
+          sessionId: this.#options.sessionId(id),
         }
       },
     }

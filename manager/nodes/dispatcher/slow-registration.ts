@@ -15,7 +15,7 @@ const STORE_WAIT_MS = 1_000
 export function keepAgentWaiting(clock: Clock, session: DispatcherSession): () => void {
   const send = (): void => {
     if (session.hasEnded) return
-    session.send({ received: {} })
+    session.send({ received: { repeats: true } })
     cancel = clock.after(REPEAT_MS, send)
   }
   let cancel = clock.after(RECEIVED_MS, send)

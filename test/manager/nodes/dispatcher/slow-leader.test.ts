@@ -4,6 +4,7 @@
 import t, { type Test } from 'tap'
 import { loopDeps } from '../../../../manager/loops/loop.ts'
 import { Dispatcher } from '../../../../manager/nodes/dispatcher/dispatcher.ts'
+import { MemoryProposer } from '../../../../manager/state/store/memory-proposer.ts'
 import { type InitOf, make } from '../../../../proto/codec.ts'
 import { type AgentMessage, type ManagerMessage, NodeState, v1 } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
@@ -109,4 +110,38 @@ t.test('a leader that stays starved still detects a failed node', async t => {
   w.agent('n1').silent = true
   await starve(w, 65)
   t.ok(isDown(w))
+})
+
+t.test('a node that reconnects while its DOWN is being written keeps its new session', async t => {
+  const w = await world(t)
+  await w.dispatcher.stop()
+  const dispatcher = new Dispatcher(
+    loopDeps({ ...w.deps, confirmLeadership: async () => {} }),
+    w.store,
+  )
+  dispatcher.start()
+  t.teardown(() => dispatcher.stop())
+  t.capture(w.dispatcher, 'session', dispatcher.session.bind(dispatcher))
+  const agent = w.agent('n1')
+  agent.connect()
+  await w.run(SECOND)
+  const proposer = new MemoryProposer()
+  proposer.attach(w.store)
+  const propose = proposer.propose.bind(proposer)
+  const writes = t.capture(
+    MemoryProposer.prototype,
+    'propose',
+    async (...args: Parameters<typeof propose>) => {
+      await sleep(w.clock, 2 * SECOND)
+      return propose(...args)
+    },
+  )
+  agent.silent = true
+  while (writes.calls.length === 0) await w.run(100)
+  agent.silent = false
+  agent.connect()
+  await w.run(2.5 * SECOND)
+  t.ok(isDown(w))
+  await w.run(8 * SECOND)
+  t.same([agent.ended, isDown(w)], [undefined, false])
 })
