@@ -11,7 +11,7 @@ import { fromServiceError } from '../../../proto/call.ts'
 import type { Caller, HandlersOf, ResponseStream } from '../../../proto/service.ts'
 import { ELECTION_WRITE_MS, FORWARD_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { StatusError, hasCode, toStatusError } from '../../../runtime/errors.ts'
+import { StatusError, leaderUnavailable, hasCode, toStatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { ClientCache } from './client-cache.ts'
@@ -180,7 +180,9 @@ export class LeaderProxy {
         if (!hasCode(thrown, 'Unavailable') || caller.forwardedFrom !== undefined) throw thrown
         failure = thrown
       }
-      if (failure?.reason !== 'busy' && this.#options.expectsLeader?.())
+      // An error from a working leader, such as a disconnected node, does not extend the wait.
+      const hasLeader = leadership.isLeader() || this.#nextHop() !== undefined
+      if ((!hasLeader || failure?.reason === 'no-leader') && this.#options.expectsLeader?.())
         waitDeadlineMs = Math.max(
           waitDeadlineMs,
           Math.min(clock.monotonic() + CONNECT_MS, latestMs),
@@ -247,7 +249,7 @@ export class LeaderProxy {
         method: method.path,
         error: error.message,
       })
-      if (isRead(method.path)) throw new StatusError('Unavailable', error.message, { cause: error })
+      if (isRead(method.path)) throw leaderUnavailable(error.message, { cause: error })
       throw new StatusError(
         'Aborted',
         `lost the connection to the leader (${address}) during the request, so it may or may not have been applied; check the current state before you retry`,
@@ -319,7 +321,7 @@ export class LeaderProxy {
   #connected(client: grpc.Client, address: string, deadlineMs: number): Promise<void> {
     const { leadership } = this.#options
     const unreachable = (cause?: Error): StatusError =>
-      new StatusError('Unavailable', `the leader at ${address} is unreachable`, {
+      leaderUnavailable(`the leader at ${address} is unreachable`, {
         cause,
       })
     return new Promise((resolve, reject) => {
@@ -368,12 +370,11 @@ class LeaderTimeout extends StatusError {
 function notLeader(leader: string | undefined): StatusError {
   const where =
     leader === undefined ? 'the current leader is unknown' : `the leader is at ${leader}`
-  return new StatusError('Unavailable', `this manager is not the leader; ${where}`)
+  return leaderUnavailable(`this manager is not the leader; ${where}`)
 }
 
 function noLeader(cause: StatusError | undefined): StatusError {
-  return new StatusError(
-    'Unavailable',
+  return leaderUnavailable(
     `the cluster has no leader${cause ? ` (${cause.message})` : ''}; a leader is elected once a majority of the managers (quorum) are reachable; check their status with: skein manager status`,
     { cause },
   )

@@ -24,7 +24,9 @@ export function fromRaftError(
 ): StatusError {
   if (!(error instanceof RaftError)) return toStatusError(error)
   if (isPassedOn(error)) return toStatusError(error.cause)
-  return new StatusError(CODES[error.code], explain(error, addressOf), { cause: error })
+  const code = CODES[error.code]
+  const reason = code === 'Unavailable' ? 'no-leader' : undefined
+  return new StatusError(code, explain(error, addressOf), { cause: error, reason })
 }
 
 /**

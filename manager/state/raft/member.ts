@@ -7,7 +7,7 @@ import {
 } from 'raft-ts'
 import { type Encryption, type RaftFs, type Recovered, recoverAlone } from 'raft-ts/storage'
 import { COMMIT_TIMEOUT_MS } from '../../../proto/timeouts.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { StatusError, leaderUnavailable } from '../../../runtime/errors.ts'
 import { MemoryStore, type StoreLimits, type StoreObserver } from '../store/memory-store.ts'
 import type { RaftStream } from './envelope.ts'
 import { fromRaftError } from './errors.ts'
@@ -280,8 +280,7 @@ export class RaftMember {
       }
       if (raftId === this.#options.raftId) {
         await this.#node.transferLeadership()
-        throw new StatusError(
-          'Unavailable',
+        throw leaderUnavailable(
           `leadership was transferred so that this manager can leave; retry the request on ${this.#leaderName()}`,
         )
       }

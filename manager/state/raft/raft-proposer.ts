@@ -4,7 +4,7 @@ import type { StoreAction } from '../../../proto/index.ts'
 import type { TransactionOutcome } from '../store/memory-store.ts'
 import type { Proposer } from '../store/types.ts'
 import { encodeTransaction } from '../store/wire.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { leaderUnavailable } from '../../../runtime/errors.ts'
 import { fromRaftError } from './errors.ts'
 
 /**
@@ -53,8 +53,7 @@ export class RaftProposer implements Proposer {
       return result as TransactionOutcome
     } catch (error) {
       const status = node.status().removed
-        ? new StatusError(
-            'Unavailable',
+        ? leaderUnavailable(
             'this manager was removed from the cluster; retry the request on another manager',
             { cause: error },
           )
@@ -72,8 +71,7 @@ export class RaftProposer implements Proposer {
     try {
       await node.readIndex({ timeoutMs: Math.min(timeoutMs, CONFIRM_MS) })
     } catch (error) {
-      throw new StatusError(
-        'Unavailable',
+      throw leaderUnavailable(
         "a quorum of managers did not confirm that this manager's state is current; nothing was written, try again",
         { cause: error },
       )
@@ -82,7 +80,7 @@ export class RaftProposer implements Proposer {
 
   #attached(): RaftNode {
     if (this.#node) return this.#node
-    throw new StatusError('Unavailable', 'this manager is starting; try again')
+    throw leaderUnavailable('this manager is starting; try again')
   }
 
   #observe(result: ProposalResult, startMs: number): void {

@@ -3,12 +3,14 @@
 // Method: run two managers over real TLS, move leadership manually, and kill the leader during a
 // call.
 import t from 'tap'
+import { RaftError } from 'raft-ts'
 import { Registry } from 'prom-client'
 import { OutletQueue } from '../../../../daemon/api/docker/swarm/outlet-queue.ts'
 import { resourcesInUse } from '../../../support/resources.ts'
 import { trustOf, type Identity } from '../../../../agent/identity/identity.ts'
 import { LeaderProxy, type LeaderView } from '../../../../daemon/api/rpc/leader-proxy.ts'
 import { addService } from '../../../../daemon/api/rpc/server.ts'
+import { fromRaftError } from '../../../../manager/state/raft/errors.ts'
 import { unary } from '../../../../proto/call.ts'
 import { make } from '../../../../proto/codec.ts'
 import { clientFor } from '../../../../proto/grpc.ts'
@@ -264,6 +266,24 @@ t.test('a call waits longer while a quorum is electing a leader', async t => {
   const caller = { nodeId: '', role: 'local', address: 'local' } as const
   clock.after(100, () => slow.leadership.move(true))
   await t.resolves(slow.handlers.issueCertificate(make(v1.IssueCertificateRequest, {}), caller))
+})
+
+t.test("a leadership error extends the wait, but a handler's own error does not", async t => {
+  const limits = { expectsLeader: () => true }
+  const [leader, follower] = [await member(0, limits), await member(0, limits)]
+  leader.leadership.move(true)
+  follower.leadership.move(false, leader.address)
+  await call(follower, 'issue')
+  const failThrice = (error: StatusError): void => {
+    let left = 3
+    leader.handle = async () => (left-- > 0 ? Promise.reject(error) : {})
+  }
+  for (const to of [leader, follower]) {
+    failThrice(new StatusError('Unavailable', 'node n1 is not connected'))
+    await t.rejects(call(to, 'issue'), { message: /node n1 is not connected/ })
+    failThrice(fromRaftError(new RaftError('ProposalDropped', 'transferring'), () => undefined))
+    await t.resolves(call(to, 'issue'))
+  }
 })
 
 t.test('returns Unavailable when the leader is unreachable', async t => {
