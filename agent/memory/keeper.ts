@@ -4,6 +4,7 @@ import { posix } from 'node:path'
 import type { MemoryCondition, MemoryUser, Task } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
+import { isSystemPath } from '../../services/model/host-path.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import type { ContainerInspectData } from '../executor/docker/adapter.ts'
 import { containerMeter, hostMemory, type Meter, memoryCgroupDir } from '../usage/meters.ts'
@@ -41,6 +42,7 @@ interface KnownContainer {
     readonly score: number
     readonly hasLimit: boolean
     readonly hasOwnParent: boolean
+    readonly hasData: boolean
   }
   /** The directory of the memory cgroup, while the container runs and is visible. */
   dir: string | undefined
@@ -96,13 +98,14 @@ export class MemoryKeeper {
   }
 
   /** Call this with every inspection of a task's container. */
-  observed(task: Task, { Id, State, HostConfig }: ContainerInspectData): void {
+  observed(task: Task, { Id, State, HostConfig, Mounts }: ContainerInspectData): void {
     const inspect = {
       Id,
       pid: State.Pid,
       score: HostConfig.OomScoreAdj ?? 0,
       hasLimit: Boolean(HostConfig.Memory),
       hasOwnParent: Boolean(HostConfig.CgroupParent),
+      hasData: (Mounts ?? []).some(({ Type, Source, RW }) => RW && (Type === 'volume' || (Type === 'bind' && !isSystemPath(Source ?? '')))),
     }
     const known = this.#containers.get(task.id)
     if (known?.inspect.pid === State.Pid) {
@@ -202,7 +205,9 @@ export class MemoryKeeper {
         ? this.#containers.get(task.id)?.inspect.pid
         : !isTerminal(observedState(task)),
     )
-    const scores = new Map(oomScores(live, this.#nodeBytes()))
+    const mountsData = (task: Task): boolean =>
+      isStandalone(task) && this.#containers.get(task.id)?.inspect.hasData === true
+    const scores = new Map(oomScores(live, this.#nodeBytes(), mountsData))
     for (const task of live) {
       const own = isStandalone(task)
         ? this.#containers.get(task.id)?.inspect.score

@@ -14,12 +14,13 @@ const PRIORITY_ALLOWANCE = 0.5
  *
  * The largest allowance gets 0. So no capability is needed, and tasks are ranked no worse than
  * necessary against the host's other processes.
+ * @param mountsData whether the engine reports data, which a standalone container's spec omits
  */
-export function oomScores(tasks: readonly Task[], nodeBytes: number): ReadonlyMap<string, number> {
+export function oomScores(tasks: readonly Task[], nodeBytes: number, mountsData?: (task: Task) => boolean): ReadonlyMap<string, number> {
   const priorities = [...new Set(tasks.map(task => task.priority))].sort((a, b) => a - b)
   const allowanceOf = (task: Task): number =>
     Math.min(1, reservedBytes(task) / nodeBytes) +
-    (hasData(task) ? DATA_ALLOWANCE : 0) +
+    (hasData(task) || mountsData?.(task) ? DATA_ALLOWANCE : 0) +
     PRIORITY_ALLOWANCE * priorities.indexOf(task.priority)
   const allowances = tasks.map(allowanceOf)
   const largest = Math.max(...allowances)

@@ -138,6 +138,10 @@ for (const version of [1, 2] as const) {
     texts.set(`${dir('db')}/cgroup.procs`, '1\n6\n')
     await w.run(5_000)
     t.equal(scores[6], 300, 'a later exec is ranked too')
+    const Mounts = [{ Type: 'volume', RW: true }]
+    memory.observed(standalone('box'), { State: { Pid: 3 }, HostConfig: {}, Mounts } as never)
+    await w.run(5_000)
+    t.equal(scores[3], 300, "a standalone container's volume is data")
   })
 
   t.test(`v${version}: a shortage is the node's, and is reported for a while`, async t => {
