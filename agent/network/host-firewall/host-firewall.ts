@@ -44,8 +44,15 @@ export class HostFirewall {
   async ensure(withIpv6: boolean): Promise<void> {
     const stamp = this.#deps.commands.stamp?.('iptables')
     if (this.#complete?.withIpv6 === withIpv6 && this.#complete.stamp === stamp) return
-    const missing = missingRules(await readRuleset(this.#deps.commands, withIpv6))
-    this.#complete = stamp !== undefined && missing.length === 0 ? { stamp, withIpv6 } : undefined
+    // A listing that fails looks like a host without a firewall.
+    let isWhole = true
+    const run: Commands['run'] = async (...call) => {
+      const result = await this.#deps.commands.run(...call)
+      isWhole &&= result.code === 0
+      return result
+    }
+    const missing = missingRules(await readRuleset({ run }, withIpv6))
+    this.#complete = stamp !== undefined && isWhole && missing.length === 0 ? { stamp, withIpv6 } : undefined
     const failures = new Map<string, Failure>()
     for (const { firewall, commands } of missing) {
       const failure = await this.#amend(firewall, commands)
