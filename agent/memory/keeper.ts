@@ -105,7 +105,10 @@ export class MemoryKeeper {
       score: HostConfig.OomScoreAdj ?? 0,
       hasLimit: Boolean(HostConfig.Memory),
       hasOwnParent: Boolean(HostConfig.CgroupParent),
-      hasData: (Mounts ?? []).some(({ Type, Source, RW }) => RW && (Type === 'volume' || (Type === 'bind' && !isSystemPath(Source ?? '')))),
+      hasData: (Mounts ?? []).some(
+        ({ Type, Source, RW }) =>
+          RW && (Type === 'volume' || (Type === 'bind' && !isSystemPath(Source ?? ''))),
+      ),
     }
     const known = this.#containers.get(task.id)
     if (known?.inspect.pid === State.Pid) {

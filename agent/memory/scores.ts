@@ -16,7 +16,11 @@ const PRIORITY_ALLOWANCE = 0.5
  * necessary against the host's other processes.
  * @param mountsData whether the engine reports data, which a standalone container's spec omits
  */
-export function oomScores(tasks: readonly Task[], nodeBytes: number, mountsData?: (task: Task) => boolean): ReadonlyMap<string, number> {
+export function oomScores(
+  tasks: readonly Task[],
+  nodeBytes: number,
+  mountsData?: (task: Task) => boolean,
+): ReadonlyMap<string, number> {
   const priorities = [...new Set(tasks.map(task => task.priority))].sort((a, b) => a - b)
   const allowanceOf = (task: Task): number =>
     Math.min(1, reservedBytes(task) / nodeBytes) +

@@ -3,10 +3,11 @@ import { posix } from 'node:path'
 import type { OpenFile } from '../../runtime/open-files.ts'
 
 /** Logs, PID files and unfinished uploads. */
-const TRANSIENT = /(?:^|[/._-])(?:logs?|out|err|pid|lock|te?mp|part|cache)(?:$|[/._\d-])/i
-const JOURNAL = /(?:^|[/._-])(?:wal|journal|commit|redo)(?:$|[/._\d-])|(?:^|\/)\d+\.log$/i
-/** SQLite takes its locks only during a transaction, and a new file has no header yet. */
-const SQLITE = /^SQLite format 3|\.sqlite3?$/
+const TRANSIENT = /(?:^|[/._-])(?:logs?|out|err|pid|lock|te?mp|part|cache|uploads?)(?:$|[/._\d-])/i
+const JOURNAL = /(?:^|[/._-])(?:wal|journal|commit|redo)(?:$|[/._\d-])|(?:^|\/)0\d{3,}\.log$/i
+/** SQLite takes its locks only during a transaction. */
+const SQLITE_HEADER = 'SQLite format 3\0'
+const LOG_MOUNT = /[/.]logs?(?:$|\/)/
 
 /**
  * Returns the outermost directories in which a container updates files or appends to them. A
@@ -15,7 +16,7 @@ const SQLITE = /^SQLite format 3|\.sqlite3?$/
  * @returns paths relative to the mount, with '' for the mount itself
  */
 export function openDatabases(files: readonly OpenFile[], target: string): readonly string[] {
-  if (files.some(({ isLocked }) => isLocked)) return []
+  if (LOG_MOUNT.test(target) || files.some(({ isLocked }) => isLocked)) return []
   const directories = files
     .map(file => ({ ...file, path: posix.relative(target, file.path) }))
     .filter(isData)
@@ -27,6 +28,8 @@ export function openDatabases(files: readonly OpenFile[], target: string): reado
 }
 
 function isData({ path, access, header }: OpenFile): boolean {
-  if (access === 'read' || SQLITE.test(header) || SQLITE.test(path)) return false
+  // An empty file has nothing to lose, and may be a new SQLite database.
+  if (access === 'read' || (access === 'update' && ['', SQLITE_HEADER].includes(header)))
+    return false
   return JOURNAL.test(path) || (access !== 'write' && !TRANSIENT.test(path))
 }

@@ -31,7 +31,6 @@ const EXCEPTIONS = {
     'manager/nodes/engines/registry.ts',
     'services/docker/images/rate-limits.ts',
   ],
-  'file headers': ['agent/volumes/open-databases.ts'],
   'the kernel': ['agent/memory/kill-log.ts'],
   'tools of the host': [
     'agent/network/container-routes.ts',

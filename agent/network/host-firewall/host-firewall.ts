@@ -52,7 +52,8 @@ export class HostFirewall {
       return result
     }
     const missing = missingRules(await readRuleset({ run }, withIpv6))
-    this.#complete = stamp !== undefined && isWhole && missing.length === 0 ? { stamp, withIpv6 } : undefined
+    this.#complete =
+      stamp !== undefined && isWhole && missing.length === 0 ? { stamp, withIpv6 } : undefined
     const failures = new Map<string, Failure>()
     for (const { firewall, commands } of missing) {
       const failure = await this.#amend(firewall, commands)

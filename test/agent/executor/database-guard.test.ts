@@ -86,7 +86,13 @@ const CASES: readonly [string, string[], Files, object?, MountType?][] = [
 for (const [name, readOnly, ...setup] of CASES)
   t.test(name, async t => t.same(await guarded(t, ...setup), { readOnly, held: [] }))
 
-const STORE = { data: { store: { index: {} }, uploads: {}, 'app.db': 'SQLite format 3\0' } }
+const STORE = {
+  data: {
+    store: { rows: '1', index: { keys: '1' } },
+    uploads: { 'b.png': '1' },
+    'app.db': 'SQLite format 3\0',
+  },
+}
 const LINUX = { skip: process.platform !== 'linux' }
 const SERVERS: readonly [string, string, string[], MountType?][] = [
   ['updates files', 'exec 3<>store/rows 4<>store/index/keys', ['/data/store']],
@@ -94,8 +100,12 @@ const SERVERS: readonly [string, string, string[], MountType?][] = [
   ['writes a journal', 'exec 3>store/0001.log', ['/data/store']],
   ['uses a host directory', 'exec 3<>store/rows', ['/data'], BIND],
   ['holds a lock', 'exec 3<>store/rows 4<store; flock 4', []],
-  ['uses SQLite', 'exec 3<>app.db', []],
-  ['logs and stores uploads', 'exec 3>>app.log 4>uploads/a.png 5<>uploads/b.tmp 2>>errors', []],
+  ['uses SQLite', 'exec 3<>app.db 4<>new.db', []],
+  [
+    'logs and stores uploads',
+    'exec 3>>app.log 4>uploads/a.png 5<>uploads/b.png 6>>20270101.log 2>>errors',
+    [],
+  ],
 ]
 for (const [name, script, readOnly, type] of SERVERS)
   t.test(`an unknown server that ${name}`, LINUX, async t =>
