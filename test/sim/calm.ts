@@ -278,6 +278,10 @@ function tables(world: World): string | undefined {
   const live = [...world.invariants.tasks.values()].filter(
     task => observedState(task) >= TaskState.ASSIGNED && !isTerminal(observedState(task)),
   )
+  // A member's replacement has the same address, and is prepared for as long as its group waits.
+  const awaitsAddress = (task: Task, address: string): boolean =>
+    task.desiredState === TaskState.READY &&
+    live.some(other => other !== task && other.networks.some(n => n.address === address))
   for (const { host, networks } of world.running()) {
     const own = live.filter(task => task.nodeId === host)
     const ids = new Set(own.flatMap(task => task.networks.map(({ networkId }) => networkId)))
@@ -289,7 +293,7 @@ function tables(world: World): string | undefined {
       const should = live
         .flatMap(task =>
           task.networks
-            .filter(n => n.networkId === id)
+            .filter(n => n.networkId === id && !awaitsAddress(task, n.address))
             .map(n => `${task.id} ${n.address} ${task.nodeId}`),
         )
         .sort()
