@@ -18,6 +18,7 @@ import { AgentMetrics } from '../../agent/metrics.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
 import { HostFactsReader } from '../../agent/network/kernel/facts.ts'
+import { EngineNat } from '../../agent/network/host-firewall/engine-nat.ts'
 import type { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
 import { newPrivateKey } from '../../agent/network/wireguard/key.ts'
 import { KernelProber } from '../../agent/network/paths/prober.ts'
@@ -102,6 +103,7 @@ export class AgentRuntime {
   readonly #watchdog: ProcessWatchdog
   readonly #memory: MemoryKeeper
   readonly #executor: DockerExecutor
+  readonly #nat: EngineNat
   readonly #networks: OverlayNetworks
   readonly #proxy: NodeProxy
   readonly #docker: Dockerode
@@ -138,6 +140,7 @@ export class AgentRuntime {
     const metrics = new AgentMetrics(registry)
     this.#metrics = metrics
     metrics.watchDisks(registry, config.dataDir, path => nodeFs.freeBytes(path))
+    this.#nat = new EngineNat(options.commands)
     this.#networks = agentNetworks(options, this.#docker, this.#keys, () => this.#listeners(), {
       problemsChanged: () => this.agent.networksChanged(),
       engineStamp: () => this.#executor.networkStamp.value,
@@ -410,6 +413,7 @@ export class AgentRuntime {
       hasWatchdog: this.#watchdog.isWorking,
       diskPressure: this.disk.pressure,
       memory: this.#memory.condition,
+      natMissing: await this.#nat.isMissing(),
       dataPathAddress,
       ipv6: hasIpv6(this.#options.interfaces()),
       metricsAddress: joinAddress(metricsHost, metrics.port),

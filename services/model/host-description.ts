@@ -19,6 +19,7 @@ const HOST_FIELDS = [
   'logFormat',
   'diskPressure',
   'memory',
+  'natMissing',
   'listeners',
   'sshPorts',
 ] as const

@@ -1,5 +1,11 @@
 // The problems of nodes, managers and the paths between nodes.
-import { type Node, NodeAvailability, NodeState, Reachability } from '../../proto/index.ts'
+import {
+  type Node,
+  NodeAvailability,
+  NodeRole,
+  NodeState,
+  Reachability,
+} from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText, pluralize } from '../format/counted.ts'
@@ -14,7 +20,7 @@ import { nodeReference } from '../model/node.ts'
 import { nodeName } from '../model/object-names.ts'
 import { tolerance } from '../model/quorum.ts'
 import { isRunnable } from '../model/task.ts'
-import type { Finding, StatusState } from './problem.ts'
+import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 import { shortageFinding } from './memory.ts'
 
 const EXPIRING_MS = 7 * 86_400_000
@@ -42,6 +48,8 @@ export function nodeFindings(
         own,
         ...hostFindings(state, node, name, nowMs),
         shortageFinding(node),
+        natFinding(state, node, name),
+        promotionFinding(node, name, nowMs),
         pathFinding(paths.get(node.id)),
       ],
     ]
@@ -135,6 +143,28 @@ function hostFindings(
       sinceMs: drain.startedAtMs,
     },
   ]
+}
+
+function natFinding(state: StatusState, node: Node, name: string): Finding | undefined {
+  if (!node.description?.natMissing || node.status?.state !== NodeState.NODE_READY) return undefined
+  if (!state.tasksOnNode(node.id).some(isRunnable)) return undefined
+  return {
+    code: 'node-nat-missing',
+    message:
+      "has lost Docker Engine's NAT rules, so its containers cannot reach external addresses",
+    remedy: `on ${name}, run: skein doctor`,
+  }
+}
+
+function promotionFinding(node: Node, name: string, nowMs: number): Finding | undefined {
+  const { spec, manager, meta } = node
+  if (spec?.role !== NodeRole.MANAGER || (manager && !manager.learner)) return undefined
+  if (nowMs - (meta?.updatedAtMs ?? nowMs) < REPORT_AFTER_MS) return undefined
+  return {
+    code: 'manager-not-joined',
+    message: 'was promoted, but has not joined the managers and does not count towards the quorum',
+    remedy: `check that the leader can reach the manager port of ${name}, and run: skein manager status`,
+  }
 }
 
 function pathFinding(paths: readonly BrokenPath[] = []): Finding | undefined {

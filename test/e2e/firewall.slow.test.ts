@@ -183,6 +183,9 @@ t.test('the doctors name a closed port and flushed NAT rules', async t => {
   const request = wget((await nftables.docker('inspect', '-f', format, id)).trim())
   t.equal(await inTask(nftables, 'secret-web', request), 'h3\n')
   t.equal(await inTask(nftables, 'plain-web', request), '', 'networks stay isolated')
+  const status = async (): Promise<string> => (await cluster.skein(ufw, 'status')).stdout
+  await until(async () => /h3 .*NAT rules/.test(await status()), 40_000, status)
+  t.notMatch(await status(), /h[12] .*NAT rules/)
 })
 
 t.test('a node that leaves removes its rules', async t => {

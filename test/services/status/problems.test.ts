@@ -6,6 +6,7 @@ import type { ControlDeps } from '../../../manager/api/deps.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import {
   CertificateIssuer,
+  NodeRole,
   NodeState,
   Reachability,
   RolloutCode,
@@ -49,6 +50,16 @@ t.test('a lost manager is listed once, with its effect on the quorum', async t =
     'warning: m5 is unreachable as a manager; the cluster tolerates 1 more manager failure',
   ])
   t.match(await managers([READY, DOWN, DOWN], true), [/only one manager is left$/, /is left$/])
+})
+
+t.test('a promotion is a problem once it has stalled', async t => {
+  const world = await frozen({})
+  await world.store.update(tx =>
+    tx.create('node', aNode('n1', { spec: { role: NodeRole.MANAGER } })),
+  )
+  t.same(await problemsIn(world), [])
+  world.clock.advance(30_000)
+  t.match(await problemsIn(world), [{ code: 'manager-not-joined' }])
 })
 
 t.test('without a leader, only that is listed, because the state may be outdated', async t => {
