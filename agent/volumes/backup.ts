@@ -12,17 +12,17 @@ import type {
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
-import { requireData } from './marks.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
-import type { AcquireCache, ResticCaches } from './restic/cache.ts'
-import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
-import { tagValue } from './restic/snapshots.ts'
-import { Restic } from './restic/restic.ts'
-import { RECORD_DIRECTORY, hasRecord } from './seed/record.ts'
+import { requireData } from './marks.ts'
 import { whileQuiesced } from './quiesce.ts'
+import type { AcquireCache, ResticCaches } from './restic/cache.ts'
+import { historyTags, withDataIds } from './restic/history.ts'
+import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
+import { Restic } from './restic/restic.ts'
+import { tagValue } from './restic/snapshots.ts'
+import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
 import { allFinished, type SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
-import { historyTags, withDataIds } from './restic/history.ts'
 
 /**
  * Tag for a backup whose root directory includes the volume's seed record, which lists the files
@@ -68,6 +68,12 @@ interface Read extends OpenRepository {
   readonly reading: UnverifiedSnapshot
 }
 
+interface Accepted {
+  readonly volume: string
+  readonly report: Partial<VolumeReport>
+  readonly prune: () => Promise<void>
+}
+
 interface Capture {
   readonly reads: readonly Read[]
   /** The backup includes all writes made before this monotonic time. */
@@ -78,6 +84,7 @@ interface Capture {
 /**
  * Backs up volumes on this node and verifies the backups.
  * @param onPhase notifies the managers when service tasks must stop and when they may start again
+ * @param onVerified receives each report before old backups are pruned, which can take long
  * @returns a report for each volume
  * @throws StatusError describing the first failure
  */
@@ -86,8 +93,14 @@ export function backupVolumes(
   set: BackupSet,
   signal: AbortSignal,
   onPhase: (phase: BackupPhase) => void,
+  onVerified?: (report: Partial<VolumeReport>) => void,
 ): Promise<readonly Partial<VolumeReport>[]> {
-  return deps.caches.use(acquire => runSteps(deps, acquire, set, signal, onPhase))
+  return deps.caches.use(async acquire => {
+    const accepted = await runSteps(deps, acquire, set, signal, onPhase)
+    for (const { report } of accepted) onVerified?.(report)
+    await forEach(accepted, ({ prune }) => prune())
+    return accepted.map(({ report }) => report)
+  })
 }
 
 async function runSteps(
@@ -96,7 +109,7 @@ async function runSteps(
   { id, members }: BackupSet,
   signal: AbortSignal,
   onPhase: (phase: BackupPhase) => void,
-): Promise<readonly Partial<VolumeReport>[]> {
+): Promise<readonly Accepted[]> {
   const { clock } = deps
   const orderedAtMs = clock.monotonic()
   const requireMember = ({ volume, order }: BackupMember): Promise<void> =>
@@ -114,16 +127,20 @@ async function runSteps(
   await forEach(capture.reads, async ({ volume, restic, reading }) =>
     damage.set(volume, await restic.verify(reading.snapshot)),
   )
-  // Accepting a snapshot deletes older ones, and the data may have disappeared during the backup.
+  // An accepted snapshot expires older ones, and the data may have disappeared during the backup.
   await forEach(members, requireMember)
-  return forEach(capture.reads, async ({ volume, restic, reading, backup, knownRepositories }) => ({
-    ...(await restic.accept(reading, backup)),
-    volume,
-    knownRepositories,
-    capturedAfterMs: Math.floor(capture.atMs - orderedAtMs),
-    pausedMs: capture.pausedMs,
-    damage: damage.get(volume) ?? '',
-  }))
+  return forEach(capture.reads, async ({ volume, restic, reading, backup, knownRepositories }) => {
+    const { summary, prune } = await restic.accept(reading, backup)
+    const report = {
+      ...summary,
+      volume,
+      knownRepositories,
+      capturedAfterMs: Math.floor(capture.atMs - orderedAtMs),
+      pausedMs: capture.pausedMs,
+      damage: damage.get(volume) ?? '',
+    }
+    return { volume, report, prune }
+  })
 }
 
 async function open(

@@ -1,5 +1,3 @@
-import { onAbort } from '../../runtime/abort.ts'
-import { LatestWork } from './latest-work.ts'
 import { make } from '../../proto/codec.ts'
 import {
   type BackupMember,
@@ -7,28 +5,30 @@ import {
   type SeedOrder,
   type SeedReport,
   type StreamRequest,
-  v1,
   type VolumeOrder,
   type VolumeReport,
+  v1,
 } from '../../proto/index.ts'
+import { onAbort } from '../../runtime/abort.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
 import { type BackupDeps, backupVolumes, listBackups } from './backup.ts'
-import { checkData, requireData } from './marks.ts'
-import { probeStorage } from './probe.ts'
 import { withDirectories } from './directories.ts'
-import { changedVolume, cleanUpLeftover } from './leftover.ts'
-import { restoreVolume } from './restore.ts'
 import { copyRepository } from './holder/copy.ts'
 import { type HolderDeps, Repositories } from './holder/repositories.ts'
 import { linkedOrder, type OpenLink, withTunnels } from './holder/tunnel.ts'
+import { LatestWork } from './latest-work.ts'
+import { changedVolume, cleanUpLeftover } from './leftover.ts'
+import { checkData, requireData } from './marks.ts'
+import { probeStorage } from './probe.ts'
+import { restoreVolume } from './restore.ts'
 import { RollbackPriority } from './seed/priority.ts'
 import { Seeder, type SeederDeps } from './seed/seeder.ts'
 import { isSeedWrite } from './seed/step.ts'
 import { resumeAll } from './suspension.ts'
 import { fetchVolume, offerVolume } from './transfer.ts'
-import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
 
 /**
  * Interval between progress reports. The managers consider the node lost if reports stop arriving
@@ -167,13 +167,12 @@ export class VolumeOrders {
       const onPhase = (backupPhase: BackupPhase): void => report({ backupPhase })
       const set = { id: moveId, members: membersOf(order) }
       const deps = { ...this.#deps, onProgress: (copiedBytes: number) => report({ copiedBytes }) }
-      const results = await withDirectories(
+      await withDirectories(
         deps,
         directoriesOf(order),
-        reading => backupVolumes(reading, set, signal, onPhase),
+        reading => backupVolumes(reading, set, signal, onPhase, report),
         [...destinationsOf(order).values()].toSorted().join(),
       )
-      for (const result of results) report(result)
       return
     }
     if (order.kind === 'restore')

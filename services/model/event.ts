@@ -118,6 +118,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'backup-failed': 'backup failed',
   'backup-damaged': 'backups are damaged',
   'backup-late': 'backup is overdue',
+  'backup-postponed': 'backup was postponed',
   'backup-copies-missing': 'backup has too few copies',
   'backup-copies-complete': 'backup has all copies',
   failover: 'failed over',

@@ -1,8 +1,12 @@
 import type { KnownRepository } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { parseRestoredRepository } from '../../../services/model/backup-lineage.ts'
+import type { RetentionScope, RetentionSettings } from '../../../services/model/retention.ts'
 import { evictSnapshots } from './files.ts'
+import { DATA_TAG, expiredSnapshots, snapshotsOfData } from './history.ts'
 import { runLocking } from './locks.ts'
-import { type RepositoryHistory, openRepository, repositoryId } from './open.ts'
+import { markedRestoreIds, writeMarker } from './markers.ts'
+import { openRepository, type RepositoryHistory, repositoryId } from './open.ts'
 import {
   LIST_MS,
   type ResticDeps,
@@ -11,26 +15,22 @@ import {
   type RunOptions,
 } from './process.ts'
 import {
-  type ResticBackupSummary,
   type ReadOptions,
-  type UnverifiedSnapshot,
+  type ResticBackupSummary,
   readDirectory,
+  type UnverifiedSnapshot,
 } from './read.ts'
 import { restoreSnapshot } from './restore.ts'
 import {
   FLUSHED_TAG,
-  type ResticSnapshot,
-  UNVERIFIED_TAG,
   isVerified,
   parseSnapshots,
+  type ResticSnapshot,
   tagValue,
+  UNVERIFIED_TAG,
 } from './snapshots.ts'
-import { DATA_TAG, expiredSnapshots, snapshotsOfData } from './history.ts'
-import type { RetentionScope, RetentionSettings } from '../../../services/model/retention.ts'
 import { StagingRepository } from './staging.ts'
 import { verifySnapshot } from './verify.ts'
-import { markedRestoreIds, writeMarker } from './markers.ts'
-import { parseRestoredRepository } from '../../../services/model/backup-lineage.ts'
 
 /**
  * A backup normally waits until it has finished before removing the snapshots that failed backups
@@ -111,18 +111,22 @@ export class Restic {
   /** Verifies a snapshot, marks it as verified, and applies the retention policy. */
   async commit(reading: UnverifiedSnapshot, retention: Retention): Promise<ResticBackupSummary> {
     await this.verify(reading.snapshot)
-    return this.accept(reading, retention)
+    const { summary, prune } = await this.accept(reading, retention)
+    await prune()
+    return summary
   }
 
-  /** Performs the steps of commit() that follow verification of the snapshot. */
+  /** Marks a snapshot as verified. The returned `prune` applies the retention policy. */
   async accept(
     reading: UnverifiedSnapshot,
     { keep, retention = null, snapshot: previous }: Retention,
-  ): Promise<ResticBackupSummary> {
+  ): Promise<{ readonly summary: ResticBackupSummary; readonly prune: () => Promise<void> }> {
     const { snapshot, all } = await this.#mark(reading.snapshot, reading.staged)
     const dataId = tagValue(reading.tags, DATA_TAG)
-    await this.#retain(all, { keep, retention, dataId }, [snapshot, previous])
-    return { snapshot, totalBytes: reading.totalBytes, addedBytes: reading.addedBytes }
+    return {
+      summary: { snapshot, totalBytes: reading.totalBytes, addedBytes: reading.addedBytes },
+      prune: () => this.#retain(all, { keep, retention, dataId }, [snapshot, previous]),
+    }
   }
 
   /** @returns a description of any damage to other snapshots (see verify.ts) */

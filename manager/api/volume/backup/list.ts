@@ -1,25 +1,27 @@
-import { abortAfter } from '../../../../runtime/deadline.ts'
-import type { ListVolumeBackupsRequest, VolumeSnapshot } from '../../../../proto/index.ts'
+import type { ListVolumeBackupsRequest, Volume, VolumeSnapshot } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../../../proto/timeouts.ts'
+import { abortAfter } from '../../../../runtime/deadline.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
+import { listLineage } from '../../../../services/model/backup-lineage.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { userOf } from '../../../access/principal.ts'
-import { isTransient } from '../../../data/volumes/node-orders.ts'
+import { requirePermission } from '../../../access/require.ts'
+import { nodeLister } from '../../../data/volumes/backup/node-lister.ts'
 import { resolveRepository, restoresOf } from '../../../data/volumes/backup/repository.ts'
 import { withRepositoryLink } from '../../../data/volumes/backup/repository-link.ts'
+import { backupSources } from '../../../data/volumes/backup/sources.ts'
 import { unlistedWarnings } from '../../../data/volumes/holders/unlisted.ts'
+import { isTransient } from '../../../data/volumes/node-orders.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
+import { ownerOf } from '../../../state/owner.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { authorizeRestore, authorizeTarget } from './access.ts'
+import { withOwnData } from './choose-data.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
-import { withOwnData } from './choose-data.ts'
 import { sourceVolume } from './source.ts'
-import { requirePermission } from '../../../access/require.ts'
-import { ownerOf } from '../../../state/owner.ts'
-import { nodeLister } from '../../../data/volumes/backup/node-lister.ts'
-import { listLineage } from '../../../../services/model/backup-lineage.ts'
 
 /**
  * Lists the backups of a volume, newest first.
@@ -69,9 +71,27 @@ export async function listVolumeBackups(
       throw new StatusError('FailedPrecondition', message, { cause: error })
     }
   })
-  const warnings = store.view(tx => unlistedWarnings(tx, source, holderId))
+  const warnings = store.view(tx => [
+    ...unlistedWarnings(tx, source, holderId),
+    ...failoverWarnings(tx, sourceVolume(tx, request), listed.backups),
+  ])
   return {
     backups: withOwnData(listed.backups, source),
     warnings: [...warnings, ...listed.warnings],
   }
+}
+
+/** A run that is interrupted just before its report leaves a snapshot that is not recorded. */
+function failoverWarnings(
+  tx: ReadTx,
+  volume: Volume | undefined,
+  backups: readonly VolumeSnapshot[],
+): readonly string[] {
+  if (!volume?.failover) return []
+  const sources = backupSources(tx, volume)
+  const recorded = backups.find(({ id }) => sources.some(({ snapshot }) => snapshot === id))
+  if (!recorded || recorded === backups[0]) return []
+  return [
+    `a failover cannot use the backups after ${recorded.id.slice(0, 8)}, because the managers have not recorded them`,
+  ]
 }

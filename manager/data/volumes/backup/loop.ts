@@ -2,29 +2,29 @@ import { TaskState, type VolumeBackup } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { RESOURCE_LIMITS } from '../../../../runtime/resource-limits.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
 import { type OperationPlan, OperationRunner } from '../../../loops/operations.ts'
+import type { LoopWriter } from '../../../loops/writer.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isLate, nextCheckMs, plannedBackup } from './schedule.ts'
-import { backupOperation, type SetSummary } from './operation.ts'
-import {
-  isCurrent,
-  joinRun,
-  readySet,
-  runKey,
-  type SetMembers,
-  exclusionKey,
-  perDestination,
-  type SetMember,
-  storedRun,
-  updateRun,
-  isDefaultRun,
-} from './set.ts'
-import { awaitsFirstData } from './first-backup.ts'
-import { awaitsStackStart } from './stopped-users.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
+import { awaitsFirstData } from './first-backup.ts'
 import { groupKeys } from './groups.ts'
+import { backupOperation, type SetSummary } from './operation.ts'
+import { isLate, nextCheckMs, plannedBackup } from './schedule.ts'
+import {
+  exclusionKey,
+  isCurrent,
+  isDefaultRun,
+  joinRun,
+  perDestination,
+  readySet,
+  runKey,
+  type SetMember,
+  type SetMembers,
+  storedRun,
+  updateRun,
+} from './set.ts'
+import { awaitsStackStart } from './stopped-users.ts'
 
 /**
  * Backups to other destinations than a volume's most frequent one may use half of the leader's
@@ -42,6 +42,7 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
   let sets: readonly SetMembers[] = []
   /** Whether the start of a task could cause a delayed backup to become due. */
   let awaitsTasks = false
+  const interruptions = new Map<string, number>()
   const configured = (): readonly SetMember[] =>
     store.view(tx => {
       const volumes = tx
@@ -59,7 +60,11 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
     const nowMs = clock.now()
     for (const each of configured()) await schedule(writer, each, nowMs)
     sets = await wantedSets(writer)
-    const operations = sets.map(set => runner.active(runKey(set)) ?? backupOperation(deps, set))
+    const keys = new Set(sets.map(runKey))
+    for (const key of interruptions.keys()) if (!keys.has(key)) interruptions.delete(key)
+    const operations = sets.map(
+      set => runner.active(runKey(set)) ?? backupOperation(deps, set, interruptions),
+    )
     const backups = configured().map(({ backup }) => backup)
     return { operations, dueMs: nextCheckMs(backups, nowMs) }
   }
@@ -127,6 +132,7 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
         ? awaitsTasks && change.after?.status?.state === TaskState.RUNNING
         : change.kind === 'volume' && Boolean(change.before?.backup ?? change.after?.backup),
     plan,
+    stopped: () => interruptions.clear(),
   })
   return runner
 }

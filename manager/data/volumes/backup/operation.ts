@@ -1,32 +1,34 @@
 import { type BackupOrder, BackupPhase, type VolumeOrder } from '../../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { incrementCounter } from '../../../metrics/instruments.ts'
+import { groupObstacle, requireMembers } from '../../../gate/group.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
+import { incrementCounter } from '../../../metrics/instruments.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { afterRun, type BackupRunSummary } from './schedule.ts'
-import { backupOrder } from './order.ts'
-import { backupHome } from './home.ts'
 import { type BackupDestination, withDestination } from '../holders/first-holder.ts'
+import { isTransient, type NodeLoopDeps, orderNode } from '../node-orders.ts'
+import { stopForBackup } from '../stop-tasks.ts'
+import { tasksUsingAny } from '../users.ts'
+import { awaitGroups, usersOfAll } from './groups.ts'
+import { backupHome } from './home.ts'
+import { storableSummary } from './known-repositories.ts'
+import { backupOrder } from './order.ts'
+import { afterRun, type BackupRunSummary, withSnapshot } from './schedule.ts'
 import {
   isCurrent,
+  isDefaultRun,
   runKey,
   type SetMember,
   type SetMembers,
   storedRun,
   updateRun,
-  isDefaultRun,
 } from './set.ts'
-import { storableSummary } from './known-repositories.ts'
-import { isTransient, orderNode, type NodeLoopDeps } from '../node-orders.ts'
-import { stopForBackup } from '../stop-tasks.ts'
-import { tasksUsingAny } from '../users.ts'
-import { groupObstacle, requireMembers } from '../../../gate/group.ts'
-import { awaitGroups, usersOfAll } from './groups.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
 const RETRY_TIMEOUT_MS = 120_000
+/** However old a run is, each leader retries it for this long after its first interruption. */
+const RECONNECT_MS = 60_000
 const RETRY_MS = 5_000
 
 /** The result for each volume in a backup set, keyed by volume ID. */
@@ -35,22 +37,45 @@ export type SetSummary = ReadonlyMap<string, BackupRunSummary>
 /**
  * Creates the operation that backs up a set of volumes once. It sends the backup request to the
  * node and stores the results.
+ * @param interruptions the monotonic time at which each run first failed, by runKey()
  */
 export function backupOperation(
   deps: NodeLoopDeps,
   members: SetMembers,
+  interruptions: Map<string, number>,
 ): LeaderOperation<SetSummary> {
-  const { clock, registry, log } = deps
+  const { store, clock, registry, log } = deps
+  const key = runKey(members)
   const requestedAtMs = Math.max(...members.map(({ backup }) => backup.askedAtMs))
   return {
-    key: runKey(members),
+    key,
     subject: { kind: 'volume', id: members[0].id },
-    run: context =>
-      withDestination(deps, members, members[0].backup.repository, context, destination =>
-        runBackup(deps, members, context, destination),
-      ),
-    retryInMs: error =>
-      isTransient(error) && clock.now() < requestedAtMs + RETRY_TIMEOUT_MS ? RETRY_MS : undefined,
+    run(context) {
+      let recorded: Promise<void> | undefined
+      const record = (summaries: SetSummary): void => {
+        recorded = context
+          .write(tx => recordSnapshots(tx, members, summaries, clock.now()))
+          .catch((error: unknown) =>
+            log.debug('failed to record backup', { error: messageOf(error) }),
+          )
+      }
+      // Wait for the record, because the next attempt must exempt that snapshot from retention.
+      return withDestination(deps, members, members[0].backup.repository, context, destination =>
+        runBackup(deps, members, context, destination, record),
+      ).finally(() => recorded)
+    },
+    retryInMs(error) {
+      if (!isTransient(error)) return undefined
+      const sinceMs = interruptions.get(key) ?? clock.monotonic()
+      interruptions.set(key, sinceMs)
+      if (clock.now() < requestedAtMs + RETRY_TIMEOUT_MS) return RETRY_MS
+      // Do not repeat a pause that timed out, or keep stopped tasks waiting for another attempt.
+      const holdsTasks = store.view(tx =>
+        members.some(each => storedRun(tx, each)?.backup.stoppedSinceMs),
+      )
+      if (holdsTasks || error.code === 'DeadlineExceeded') return undefined
+      return clock.monotonic() < sinceMs + RECONNECT_MS ? RETRY_MS : undefined
+    },
     store(tx, ended) {
       if (!isCurrent(tx, members)) return false
       for (const member of members) {
@@ -70,11 +95,19 @@ export function backupOperation(
   }
 }
 
+/** Makes verified snapshots available to a failover, even if the rest of the run is interrupted. */
+function recordSnapshots(tx: Tx, members: SetMembers, summaries: SetSummary, nowMs: number): void {
+  if (!isCurrent(tx, members)) return
+  for (const member of members)
+    updateRun(tx, member, backup => withSnapshot(backup, summaryOf(summaries, member.id), nowMs))
+}
+
 async function runBackup(
   deps: NodeLoopDeps,
   members: SetMembers,
   context: OperationContext,
   destination: BackupDestination,
+  onVerified: (summaries: SetSummary) => void,
 ): Promise<SetSummary> {
   const { store, clock, random, log } = deps
   const [first] = members
@@ -126,6 +159,7 @@ async function runBackup(
         holderId: destination.holderId,
         damage: report.damage,
       })
+      if (summaries.size === members.length) onVerified(summaries)
     }
     if (backupPhase === BackupPhase.BACKUP_LIVE) return
     wasRead ||= backupPhase === BackupPhase.BACKUP_READ

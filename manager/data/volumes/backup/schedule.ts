@@ -1,13 +1,15 @@
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import type { OperationOutcome } from '../../../loops/operations.ts'
-import { endRun, runningExtra, startNextRequest } from './requests.ts'
 import { withVerification } from '../holders/damage.ts'
 import { withHolder } from '../holders/records.ts'
+import { endRun, runningExtra, startNextRequest } from './requests.ts'
 
 /** Retry interval after a failed backup, unless the scheduled interval is shorter. */
 const RETRY_MS = 600_000
 /** Maximum interval between checks for overdue backups. */
 const CHECK_INTERVAL_MS = 60_000
+/** The first backup uploads everything, so it may run for this long without being overdue. */
+const FIRST_RUN_MS = 3_600_000
 
 /** The result of a successful backup run. */
 export type BackupRunSummary = Pick<VolumeBackup, 'snapshot' | 'totalBytes' | 'addedBytes'> &
@@ -59,10 +61,13 @@ export function nextCheckMs(backups: readonly VolumeBackup[], nowMs: number): nu
  */
 export function plannedBackup(
   backup: VolumeBackup,
-  late: boolean,
+  isOverdue: boolean,
   nowMs: number,
   newRunId: () => string,
 ): VolumeBackup | undefined {
+  const isFirstRun = backup.runId !== '' && backup.succeededAtMs === 0 && backup.error === ''
+  const isExcused = isFirstRun && !backup.late && nowMs < backup.askedAtMs + FIRST_RUN_MS
+  const late = isOverdue && !isExcused
   const requested = startNextRequest(backup, nowMs)
   if (requested) return { ...requested, late }
   const isDue = backup.runId === '' && nowMs >= (nextBackupMs(backup) ?? Infinity)
@@ -76,31 +81,46 @@ export function afterRun(
   outcome: OperationOutcome<BackupRunSummary>,
   nowMs: number,
 ): VolumeBackup {
-  const after = endRun(
-    backup,
-    'error' in outcome ? { error: outcome.error.message } : outcome.result,
-  )
-  // The address of a repository held by another node changes with each run, so that repository is
-  // not recorded.
-  const reported = 'error' in outcome || outcome.result.holderId ? undefined : outcome.result
-  const knownRepositories = reported?.knownRepositories ?? backup.knownRepositories
+  const after =
+    'error' in outcome
+      ? endRun(backup, { error: outcome.error.message })
+      : endRun(withSnapshot(backup, outcome.result, nowMs), outcome.result)
   // A one-off backup to another destination leaves the other fields unchanged, because they
   // describe the repository for scheduled backups.
-  if (runningExtra(backup)) return { ...after, knownRepositories }
+  if (runningExtra(backup)) return after
   const ended = { ...after, cancelled: false }
   if ('error' in outcome) return { ...ended, error: outcome.error.message }
+  return { ...withVerification(ended, outcome.result.damage ?? '', nowMs), error: '' }
+}
+
+/** Records the current run's verified snapshot, unless it is recorded already. */
+export function withSnapshot(
+  backup: VolumeBackup,
+  { holderId: nodeId, damage: _, ...result }: BackupRunSummary,
+  nowMs: number,
+): VolumeBackup {
+  // The address of a repository held by another node changes with each run, so that repository is
+  // not recorded.
+  const knownRepositories = (!nodeId && result.knownRepositories) || backup.knownRepositories
+  if (runningExtra(backup)) return { ...backup, knownRepositories }
+  if (result.snapshot === backup.snapshot && result.setId === backup.setId) return backup
   // The backup started after it was requested, so it includes all data written before the request.
   const capture = { setId: backup.runId, capturedAtMs: backup.askedAtMs, pausedMs: 0 }
-  const { holderId: nodeId, damage = '', ...result } = { ...outcome.result, knownRepositories }
   const succeeded = {
-    ...withVerification(ended, damage, nowMs),
+    ...backup,
     ...capture,
     ...result,
-    error: '',
+    knownRepositories,
     succeededAtMs: nowMs,
     late: false,
   }
   if (!nodeId) return succeeded
   const { snapshot, setId, capturedAtMs } = succeeded
   return withHolder(succeeded, { nodeId, snapshot, setId, capturedAtMs })
+}
+
+/** Whether the current run has recorded its snapshot, and has yet to remove expired ones. */
+export function isPruning(backup: VolumeBackup | null): boolean {
+  if (!backup || backup.runId === '' || runningExtra(backup)) return false
+  return backup.capturedAtMs >= backup.askedAtMs
 }

@@ -1,15 +1,19 @@
 // Replicates backups to the nodes that should hold them, and removes them from other nodes.
-import { equal } from '../../../../runtime/equal.ts'
+
 import type { BackupHolder, Volume, VolumeBackup, VolumeRestore } from '../../../../proto/index.ts'
+import { equal } from '../../../../runtime/equal.ts'
 import { newId } from '../../../../runtime/random.ts'
+import { isAgentUp } from '../../../../services/model/node.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
 import {
   type LeaderOperation,
   type OperationPlan,
   OperationRunner,
 } from '../../../loops/operations.ts'
-import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
+import type { LoopWriter } from '../../../loops/writer.ts'
+import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
+import { awaitsFirstData } from '../backup/first-backup.ts'
+import { isPruning } from '../backup/schedule.ts'
 import { backupSources } from '../backup/sources.ts'
 import { isTransient, type NodeLoopDeps } from '../node-orders.ts'
 import {
@@ -20,11 +24,11 @@ import {
   recordCopies,
 } from './copy.ts'
 import {
+  type BackupPlacement,
   chosenFor,
   firstHolder,
   holderOn,
   isHeldByNodes,
-  type BackupPlacement,
   placementOf,
   placements,
 } from './placement.ts'
@@ -35,9 +39,7 @@ import {
   replacedHolders,
   updateBackup,
 } from './records.ts'
-import { awaitsFirstData } from '../backup/first-backup.ts'
 import { RepositorySweeper } from './sweeps.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
 
 const TRANSIENT_RETRY_MS = 5_000
 const RETRY_MS = 60_000
@@ -148,6 +150,8 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
     // The running backup writes directly to this node, so no copy is needed.
     if (nodeId === firstHolder(tx, placement) && volumes.some(({ backup }) => backup?.runId !== ''))
       return undefined
+    // Pruning rewrites the files that a copy would read.
+    if (volumes.some(({ backup }) => isPruning(backup))) return runner.active(key)
     const newer = missingOn(tx, volumes, nodeId)
     const missing = newer.length > 0 ? newer : historyMissingOn(tx, placement, nodeId)
     const hasFailed = volumes

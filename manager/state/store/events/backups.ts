@@ -15,6 +15,9 @@ export function emitVolumeBackupEvents(
     const destination = after.otherBackups.length > 0 ? destinationName(after, backup) : ''
     emitBackupEvents(earlier, backup, subject, to, destination)
   }
+  const isMoveStart = after.move !== null && before?.move === null
+  if (isMoveStart && backupsOf(after).some(({ runId }) => runId !== ''))
+    to.tell(subject, 'backup-postponed', { detail: 'until the move ends' })
 }
 
 export function emitBackupEvents(
@@ -35,8 +38,11 @@ export function emitBackupEvents(
   for (const { nodeId, atMs, detail } of damage)
     if (!before?.damage.some(each => each.nodeId === nodeId && each.atMs === atMs))
       to.tell(subject, 'backup-damaged', detailOf(detail))
-  // Emit a result only when a backup run has just finished.
-  if (runId !== '' || !before || before.runId === '') return
+  if (!before || before.runId === '') return
+  // A snapshot can be recorded before its run ends. Other results are known only at the end.
+  if (runId === before.runId && succeededAtMs > before.succeededAtMs)
+    to.tell(subject, 'backup', detailOf(''))
+  if (runId !== '') return
   const extra = requests.find(({ id, extra }) => id === before.runId && extra !== null)
   if (extra)
     to.tell(subject, extra.error === '' ? 'backup' : 'backup-failed', { detail: extra.error })

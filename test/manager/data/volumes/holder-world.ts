@@ -8,11 +8,11 @@ import {
   type RepositoryLink,
   type StreamFrame,
   type StreamRequest,
-  v1,
   type Volume,
   type VolumeBackup,
   type VolumeOrder,
   type VolumeReport,
+  v1,
 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
@@ -30,6 +30,8 @@ export class HolderWorld {
   /** Maps a node ID to the error that the node returns when asked to open a repository. */
   readonly rejections = new Map<string, StatusError>()
   rejected = 0
+  /** If set, a backup set reports this many snapshots and never ends. */
+  hangsAfterSnapshots: number | undefined
   /** A "from>to" entry for each backup or copy that a backup node has received. */
   readonly writes: string[] = []
   /** Maps the token of each open repository to its writer. */
@@ -131,8 +133,10 @@ export class HolderWorld {
     const { volume: order } = request
     const work = (): void => {
       try {
-        for (const report of this.#execute(nodeId, order, request.id))
+        const limit = order.kind === 'backupSet' ? this.hangsAfterSnapshots : undefined
+        for (const report of this.#execute(nodeId, order, request.id).slice(0, limit))
           send({ volume: make(v1.VolumeReport, report) })
+        if (limit !== undefined) return
         if (order.kind !== 'serve' && order.kind !== 'offer') send({ end: true })
       } catch (thrown) {
         const { message, code } = toStatusError(thrown)
