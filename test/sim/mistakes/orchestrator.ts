@@ -124,8 +124,8 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     edits: [
       edit(
         'services/model/task-constraints.ts',
-        'own.filter(text => current.includes(text))',
-        'current',
+        'const own = task.spec?.placement?.constraints ?? []',
+        'const own = current',
       ),
     ],
   },

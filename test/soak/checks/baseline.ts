@@ -13,13 +13,16 @@ export interface Check {
 
 /** A manager's document process, which starts on demand and stops when it is idle. */
 const DOCUMENTS = /\/daemon\/documents\.js$/
+/** The kernel monitors have no standard streams. */
+const MONITOR = /^(ip|nft) monitor /
 /**
  * The agent keeps a pool of tool processes that fills on demand (agent/tools): up to four shells,
- * and one process for each batch command.
+ * and one process for each batch command and monitor.
  */
 const POOLED: readonly (readonly [RegExp, number])[] = [
   [/^sh$/, 4],
   [DOCUMENTS, 1],
+  [MONITOR, 1],
   [/^(ip|bridge) .*-batch -$|^nft (-[sy] )?-i$/, 1],
 ]
 /** A tool has sockets for its three standard streams, the document process for errors and IPC. */
@@ -54,7 +57,7 @@ function descriptors(before: Sample, after: Sample): Check {
   // Log segment file names contain a sequence number.
   const own = ({ fds, children }: Sample): readonly string[] =>
     missingFrom(
-      children.flatMap(socketsOf),
+      children.filter(command => !MONITOR.test(command)).flatMap(socketsOf),
       fds.map(fd => fd.replace(/\d+\.wal$/, 'N.wal')),
     )
   return {
