@@ -50,7 +50,7 @@ export function backupOperation(
   return {
     key,
     subject: { kind: 'volume', id: members[0].id },
-    run(context) {
+    async run(context) {
       let recorded: Promise<void> | undefined
       const record = (summaries: SetSummary): void => {
         recorded = context
@@ -59,10 +59,18 @@ export function backupOperation(
             log.debug('failed to record backup', { error: messageOf(error) }),
           )
       }
-      // Wait for the record, because the next attempt must exempt that snapshot from retention.
-      return withDestination(deps, members, members[0].backup.repository, context, destination =>
-        runBackup(deps, members, context, destination, record),
-      ).finally(() => recorded)
+      try {
+        return await withDestination(
+          deps,
+          members,
+          members[0].backup.repository,
+          context,
+          destination => runBackup(deps, members, context, destination, record),
+        )
+      } finally {
+        // Wait for the record, because the next attempt must exempt that snapshot from retention.
+        await recorded
+      }
     },
     retryInMs(error) {
       if (!isTransient(error)) return undefined

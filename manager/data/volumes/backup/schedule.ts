@@ -96,9 +96,10 @@ export function afterRun(
 /** Records the current run's verified snapshot, unless it is recorded already. */
 export function withSnapshot(
   backup: VolumeBackup,
-  { holderId: nodeId, damage: _, ...result }: BackupRunSummary,
+  summary: BackupRunSummary,
   nowMs: number,
 ): VolumeBackup {
+  const { holderId: nodeId, damage: _, ...result } = summary
   // The address of a repository held by another node changes with each run, so that repository is
   // not recorded.
   const knownRepositories = (!nodeId && result.knownRepositories) || backup.knownRepositories
