@@ -3,7 +3,7 @@ import { shortName } from '../../services/spec/image.ts'
 import { usage } from '../failure.ts'
 import { imagesUsedBy } from './dockerfile.ts'
 
-const IMAGE_CONTEXT = 'docker-image://'
+export const IMAGE_CONTEXT = 'docker-image://'
 
 /**
  * Sorts builds so that each build comes after the builds whose images it uses. The order is
@@ -48,25 +48,26 @@ export function basesOf(
       [each.image, ...valuesOf(each, '--tag')].map(name => [shortName(name), each] as const),
     ),
   )
-  return inputsOf(build, dockerfileOf(build, readFile))
+  return [...dockerfileImagesOf(build, readFile), ...contextImagesOf(build)]
     .flatMap(image => producers.get(shortName(image)) ?? [])
     .filter(producer => producer !== build)
 }
 
-/**
- * Returns the images that a build uses as input. An additional build context replaces the image of
- * the same name.
- */
-function inputsOf(build: ComposeBuild, dockerfile: string): readonly string[] {
-  const contexts = pairsOf(build, '--build-context')
-  const replaced = new Set([...contexts.keys()].map(shortName))
+/** Returns the images that the Dockerfile uses, unless an additional context replaces them. */
+export function dockerfileImagesOf(
+  build: ComposeBuild,
+  readFile: (path: string) => Uint8Array,
+): readonly string[] {
+  const replaced = new Set([...pairsOf(build, '--build-context').keys()].map(shortName))
   const options = { args: pairsOf(build, '--build-arg'), target: valuesOf(build, '--target')[0] }
-  return [
-    ...imagesUsedBy(dockerfile, options).filter(image => !replaced.has(shortName(image))),
-    ...[...contexts.values()]
-      .filter(source => source.startsWith(IMAGE_CONTEXT))
-      .map(source => source.slice(IMAGE_CONTEXT.length)),
-  ]
+  const images = imagesUsedBy(dockerfileOf(build, readFile), options)
+  return images.filter(image => !replaced.has(shortName(image)))
+}
+
+function contextImagesOf(build: ComposeBuild): readonly string[] {
+  return [...pairsOf(build, '--build-context').values()]
+    .filter(source => source.startsWith(IMAGE_CONTEXT))
+    .map(source => source.slice(IMAGE_CONTEXT.length))
 }
 
 /** Returns the Dockerfile's content, or an empty string if it is missing or in a remote context. */

@@ -4,6 +4,7 @@
 import type {
   Network,
   Node,
+  Role,
   Service,
   StandaloneContainer,
   Task,
@@ -12,6 +13,8 @@ import type {
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { FieldPolicy, SpecReference } from '../../services/fields/field.ts'
+import { isLinkRole } from '../../services/git/role.ts'
+import { PermissionSet } from '../../services/model/permissions.ts'
 import { DESCRIPTORS } from '../../services/kinds/descriptors.ts'
 import type { ReferringWorkload } from '../state/name-binding.ts'
 import { labelledStack, type OwnedObject, ownerOf } from '../state/owner.ts'
@@ -20,6 +23,7 @@ import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { boundDirectory } from '../../services/model/bound-volume.ts'
 import { requireMountableSecrets } from './backup-password.ts'
 import { claimedOwner, requireName } from './claim.ts'
+import { requireGrantable } from './deps.ts'
 import { requireDnsHookAccess } from './dns-hook.ts'
 import { requireNoLinkSecret } from './git-links.ts'
 import { allowsHostName } from './host-names.ts'
@@ -151,8 +155,13 @@ function authorize(tx: ReadTx, user: Principal, write: AdmissionRequest): void {
   const { kind, stored, requested } = write
   const what = describe(kind, (stored ?? requested) as StoreObject)
   switch (DESCRIPTORS[kind].visibility) {
-    case 'administrators':
+    case 'administrators': {
+      // No user or token can have the role of a Git link, so creating it does not manage users.
+      const role = kind === 'role' && !stored ? (requested as Role) : undefined
+      if (role?.spec && isLinkRole(nameOf('role', role)))
+        return requireGrantable(user, new PermissionSet([role.spec]), what)
       return requireEverywhere(user, 'people', what)
+    }
     case 'hosts':
       if (kind === 'channel') return requireEverywhere(user, 'cluster', what)
       if (user.rights.allowsAnyStack('host')) return

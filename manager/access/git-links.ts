@@ -1,7 +1,8 @@
 // Who may set up a Git link, and which secrets a repository must not be able to mount.
-import type { GitLink, GitLinkSpec, GitSecrets, Secret, TaskSpec } from '../../proto/index.ts'
+import type { GitLink, GitLinkSpec, GitSecrets, RoleSpec, Secret, TaskSpec } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { linkRoleName, linkRoleSpec } from '../../services/git/role.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -34,14 +35,23 @@ export function requireLinkAccess(
   const name = specName(spec)
   if (user && (renewsWebhook || !stored || !equal(connectionOf(stored), connectionOf(change))))
     requireEverywhere(user, 'cluster', SETTING_CONNECTION)
-  checkRoles(tx, spec.roles)
+  checkRoles(tx, spec.roles.filter(role => role !== linkRoleName(name)))
   requireGrantableRoles(tx, user, [...new Set([...spec.roles, ...(stored?.spec?.roles ?? [])])])
+  // Admission authorizes the creation of that role.
+  if (missingLinkRole(tx, spec)) return
   const rights = permissionsOf(tx, spec.roles)
   if (!rights.allows('deploy', name) || !rights.allows('view', name))
     throw new StatusError(
       'InvalidArgument',
       `a Git link needs the "view" and "deploy" permissions on stack ${name}, which ${spec.roles.join(', ')} does not grant; see: skein role ls`,
     )
+}
+
+/** Returns the link's default role, if the link uses it and it does not exist yet. */
+export function missingLinkRole(tx: ReadTx, spec: GitLinkSpec): RoleSpec | undefined {
+  const role = linkRoleSpec(specName(spec))
+  const name = specName(role)
+  return spec.roles.includes(name) && tx.byName('role', name).length === 0 ? role : undefined
 }
 
 /**

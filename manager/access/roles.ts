@@ -3,6 +3,7 @@ import { type Role, type RoleSpec, type UpdateRoleRequest, v1 } from '../../prot
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
+import { isLinkRole } from '../../services/git/role.ts'
 import { checkObjectName } from '../../services/model/names.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
 import { PermissionSet } from '../../services/model/permissions.ts'
@@ -56,6 +57,7 @@ export async function updateRole(
   const updated = await store.update(tx => {
     const before = tx.resolve('role', request.id)
     const name = nameOf(before)
+    rejectLinkRole(name, 'changed')
     const { annotations = null } = before.spec ?? {}
     const spec = { ...given, annotations, domains: given.domains.map(normalizeHost) }
     checkGrant(name, spec)
@@ -68,6 +70,14 @@ export async function updateRole(
     return { ...before, spec }
   })
   return { role: store.view(tx => tx.get('role', updated.id)) ?? updated }
+}
+
+function rejectLinkRole(name: string, verb: string): void {
+  if (isLinkRole(name))
+    throw new StatusError(
+      'FailedPrecondition',
+      `role ${name} is reserved for the Git link of that stack and cannot be ${verb}; create another role, and pass it with --role`,
+    )
 }
 
 function rejectBuiltIn(name: string, verb: string): void {
@@ -97,8 +107,9 @@ export async function removeRole(
   return {}
 }
 
-/** @throws StatusError NotFound if one of the roles does not exist */
+/** @throws StatusError NotFound, or FailedPrecondition if a role cannot be assigned */
 export function checkRoles(tx: ReadTx, roles: readonly string[]): void {
+  for (const role of roles) rejectLinkRole(role, 'assigned')
   const unknown = roles.find(role => grantOf(tx, role) === undefined)
   if (unknown !== undefined)
     throw new StatusError(

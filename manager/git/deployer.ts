@@ -19,7 +19,7 @@ import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
 import { failureLines } from './failures.ts'
 import { OutputTail } from './output.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
-import { unusedTokens } from './tokens.ts'
+import { hasOrphanedTokens, unusedRoles, unusedTokens } from './tokens.ts'
 
 const RECHECK_MS = 5_000
 const FETCH_RETRY_MAX_MS = 30_000
@@ -52,6 +52,10 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
       await writer.one({ kind: 'credential', id }, tx => {
         if (unusedTokens(tx).some(each => each.id === id)) tx.delete('credential', id)
       })
+    for (const { id } of store.view(unusedRoles))
+      await writer.one({ kind: 'role', id }, tx => {
+        if (unusedRoles(tx).some(each => each.id === id)) tx.delete('role', id)
+      })
   }
 
   const plan = async (writer: LoopWriter): Promise<OperationPlan<void>> => {
@@ -68,7 +72,7 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
       if (operation) keys.set(settings, operation.key)
       return operation ?? []
     })
-    hasWork = store.view(followedLinks).length > 0
+    hasWork = store.view(followedLinks).length > 0 || store.view(hasOrphanedTokens)
     return { operations, dueMs: hasWork ? clock.now() + RECHECK_MS : undefined }
   }
 

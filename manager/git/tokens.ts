@@ -1,10 +1,11 @@
 // The tokens of Git links. A link's token has its roles and no secret, and authorizes automatic
 // rollbacks. Each attempt authenticates with a child of it, whose removal fences the attempt.
 import { make } from '../../proto/codec.ts'
-import { type Credential, CredentialKind, type GitLink, v1 } from '../../proto/index.ts'
+import { type Credential, CredentialKind, type GitLink, type Role, v1 } from '../../proto/index.ts'
 import { formatUserToken, hashOfSecret } from '../../proto/user-token.ts'
 import { equal } from '../../runtime/equal.ts'
 import { newId, type Random } from '../../runtime/random.ts'
+import { isLinkRole } from '../../services/git/role.ts'
 import { isProvisional, isUndecided } from '../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { newSecret } from '../access/credentials.ts'
@@ -38,6 +39,21 @@ export function issueAttemptToken(
   const secretHash = hashOfSecret(secret)
   tx.create('credential', make(v1.Credential, { id, spec: own, secretHash, parentId }))
   return { id, token: formatUserToken({ id, secret, digest: tx.cluster().rootCa?.digest ?? '' }) }
+}
+
+/** Whether the token of a removed link is waiting for the outcome of its last deploy. */
+export function hasOrphanedTokens(tx: ReadTx): boolean {
+  const linked = new Set(tx.list('link').map(({ credentialId }) => credentialId))
+  return tx.list('credential').some(each => isLinkToken(each) && !linked.has(each.parentId || each.id))
+}
+
+/** Returns the default roles that neither a link nor its token has any longer. */
+export function unusedRoles(tx: ReadTx): readonly Role[] {
+  const roles = tx.list('role').filter(role => isLinkRole(nameOf(role)))
+  if (roles.length === 0) return []
+  const holders = [...tx.list('link'), ...tx.list('credential').filter(isLinkToken)]
+  const used = new Set(holders.flatMap(({ spec }) => spec?.roles ?? []))
+  return roles.filter(role => !used.has(nameOf(role)))
 }
 
 /** The token of a removed link stays until its last deploy can no longer be rolled back. */

@@ -3,6 +3,7 @@ import type { GitLinkSpec } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { checkObjectName } from '../model/names.ts'
 import { specName } from '../model/object-names.ts'
+import { linkRoleName } from './role.ts'
 import { parseGitUrl } from './url.ts'
 
 const EVERY_MS = { default: 30_000, min: 1_000, max: 24 * 3_600_000 }
@@ -31,13 +32,14 @@ export function normalizeGitSpec(given: GitLinkSpec): GitLinkSpec {
       reject(`${what} must be single lines of at most ${TEXT_CHARACTERS_MAX} characters`)
     return [...new Set(values.map(each => each.trim()).filter(Boolean))]
   }
+  const roles = listOf('roles', given.roles)
   const spec: GitLinkSpec = {
     annotations: { name, labels: {} },
     url: given.url.trim(),
     branch: given.branch.trim().replace(/^refs\/heads\//, ''),
     files: listOf('Compose files', given.files).map(path => inRepository(path, reject)),
     profiles: listOf('profiles', given.profiles),
-    roles: listOf('roles', given.roles),
+    roles: roles.length > 0 ? roles : [linkRoleName(name)],
     everyMs: given.everyMs || EVERY_MS.default,
     watch: listOf('watched paths', given.watch).map(path => watched(path, reject)),
     status: given.status.trim().toLowerCase(),
@@ -50,11 +52,10 @@ export function normalizeGitSpec(given: GitLinkSpec): GitLinkSpec {
 }
 
 function validate(spec: GitLinkSpec, reject: Reject): void {
-  const { branch, roles, everyMs, status, apiUrl, hostKeys, caPem, profiles } = spec
+  const { branch, everyMs, status, apiUrl, hostKeys, caPem, profiles } = spec
   const { protocol } = parseGitUrl(spec.url)
   if (branch.length > 255 || INVALID_BRANCH.test(branch))
     reject(`"${branch.slice(0, 100)}" is not a valid branch name`)
-  if (roles.length === 0) reject('specify the role that deploys the stack, with --role')
   if (profiles.some(profile => profile.startsWith('-'))) reject('a profile cannot start with -')
   if (everyMs < EVERY_MS.min || everyMs > EVERY_MS.max)
     reject('the polling interval must be between 1s and 24h')

@@ -4,11 +4,11 @@ export const GIT_EXAMPLES: ExampleTable = {
   'git link': [
     [
       'Deploy every push to main, and report the outcome on the commit',
-      'shop https://git.example.com/acme/shop.git --branch main --role shop-git --token-file token.txt --status gitea',
+      'shop https://git.example.com/acme/shop.git --branch main --token-file token.txt --status gitea',
     ],
     [
       'Use SSH, and print a new deploy key to add to the repository',
-      'shop git@git.example.com:acme/shop.git --role shop-git',
+      'shop git@git.example.com:acme/shop.git',
     ],
     ['Change a variable, and deploy the newest commit with it', 'shop --env LOG_LEVEL=debug'],
   ],

@@ -80,7 +80,6 @@ t.test('link rejects bad input without repeating a password', async t => {
     ['shop --token-file - --env-file -', 'only one of the files'],
     ['shop --env UNSET', 'UNSET has no value'],
     ['blog', 'a URL is required'],
-    [`blog ${URL}`, 'requires --role'],
   ] as const) {
     const result = await skein('git', 'link', ...line.split(' '))
     t.match(result, { code: 125, stderr }, line)
@@ -180,4 +179,12 @@ t.test('sync reports the watch, and waits for it with --wait-watch', async t => 
   ]
   t.match(await play('git sync shop', steps()), { code: 0, stderr: 'keep watching shop' })
   t.match(await play('git sync --wait-watch shop', steps()), { code: 4 })
+})
+
+t.test('without --role, or with an empty one, a link gets a role for its stack', async t => {
+  const { skein, store } = await linked(t)
+  await skein('git', 'link', 'blog', URL, '-d')
+  await skein('git', 'link', 'shop', '--role', '', '-d')
+  for (const name of ['blog', 'shop'])
+    t.strictSame(store.view(tx => tx.resolve('link', name)).spec?.roles, [`git:${name}`])
 })

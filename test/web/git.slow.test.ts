@@ -21,7 +21,7 @@ const links = (): readonly GitLink[] => store.view(tx => tx.list('link'))
 async function link(stack: string): Promise<void> {
   await page.goto(`http://${host}/#/stacks`)
   await user.press('Deploy from Git')
-  const fields = { 'Stack name': stack, 'Repository URL': ` ${URL} `, Roles: 'deployer' }
+  const fields = { 'Stack name': stack, 'Repository URL': ` ${URL} ` }
   await user.fill({ ...fields, 'Access token': 'hush-token', Variables: 'A=hush-value\nB=2' })
   await user.press('Save and deploy', dialog)
 }

@@ -14,7 +14,7 @@ import { waitForAttempt } from '../../git/wait.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { withFreshVersion } from '../each.ts'
 
-const USAGE = 'skein git link STACK URL --role ROLE'
+const USAGE = 'skein git link STACK URL'
 
 export function command(context: CommandContext): Command {
   return addCredentialOptions(addSettingOptions(addWaitOptions(new Command('link'))))
@@ -33,7 +33,7 @@ export function command(context: CommandContext): Command {
 
 function addSettingOptions(link: Command): Command {
   return link
-    .option('--role <role>', 'role with which the stack is deployed (repeatable)', collect)
+    .option('--role <role>', 'role with which the stack is deployed (repeatable; default: a role for this stack alone)', collect)
     .option('--branch <name>', "branch to deploy (default: the repository's default branch)")
     .option(
       '-f, --file <path>',
@@ -90,7 +90,7 @@ async function link(
   const response = await withFreshVersion(async () => {
     const stored = (await unlessMissing(readLink(api, stack)))?.link
     return api.control.linkGit({
-      spec: { ...baseSettings(stack, url, stored?.spec, flags), ...given },
+      spec: { ...baseSettings(stack, url, stored?.spec), ...given },
       specVersion: stored?.meta?.specVersion ?? 0,
       secrets,
       removedVariables: flags.envRm ?? [],
@@ -111,15 +111,9 @@ function baseSettings(
   name: string,
   url: string | undefined,
   stored: GitLinkSpec | null | undefined,
-  flags: GitLinkFlags,
 ): Partial<GitLinkSpec> {
   if (stored) return settingsKeptFor(url ?? stored.url, stored)
   if (url === undefined) throw usage(`stack ${name} has no link yet, so a URL is required`, USAGE)
-  if (flags.role === undefined)
-    throw usage(
-      'a new link requires --role, which limits what the repository can deploy',
-      `to create a role for this stack: skein role create ${name}-git --permission view --permission deploy --stack ${name}`,
-    )
   return { annotations: { name, labels: {} }, url }
 }
 

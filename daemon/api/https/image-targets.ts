@@ -16,6 +16,7 @@ import {
   exactContentOf,
 } from '../../../services/docker/images/content.ts'
 import { inspectedVersion } from '../../../services/docker/images/version.ts'
+import { isLinkRole } from '../../../services/git/role.ts'
 import { isImageReference, repositoryOf, withTag } from '../../../services/spec/image.ts'
 import { imageOnNodes } from '../docker/images/name.ts'
 import type { HttpResponse } from '../http/response.ts'
@@ -230,7 +231,11 @@ function buildKitCheck(request: ImageRequest): CheckCall {
 }
 
 /** Keeps `RUN --mount=type=cache` from writing to the caches of other teams' builds. */
-const cacheNamespace = ({ roles }: Principal): string => `roles:${roles.toSorted().join('+')}`
+function cacheNamespace({ roles, credential }: Principal): string {
+  // A later link of the same stack has a role with the same name, but another token.
+  if (roles.some(isLinkRole)) return `link:${credential.parentId}`
+  return `roles:${roles.toSorted().join('+')}`
+}
 
 function requireNeeds(tx: ReadTx, user: Principal, needs: readonly BuildPermission[]): void {
   const names = new Set<string>()

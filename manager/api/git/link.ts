@@ -21,6 +21,7 @@ import { hostAccessOf } from '../../access/container-access.ts'
 import { newSecret } from '../../access/credentials.ts'
 import {
   authorizedSourceSecret,
+  missingLinkRole,
   requireLinkAccess,
   requireUnmountedSource,
 } from '../../access/git-links.ts'
@@ -65,6 +66,7 @@ export async function linkGit(
   const isRenewed = request.renewWebhookSecret || !draft.stored
   const webhookSecret = isRenewed ? newSecret(random) : ''
   const fresh = make(v1.GitLink, { id: newId(random), credentialId: newId(random) })
+  const roleId = newId(random)
   const link = await store.update(tx => {
     const { stored, spec, secrets, sourceSecretId, isMoved } = draftIn(tx)
     if (stored?.meta?.specVersion !== draft.stored?.meta?.specVersion)
@@ -85,6 +87,8 @@ export async function linkGit(
       head: isSameBranch ? base.head : '',
       ...((isMoved || spec.status === '') && { reports: [], reportError: '' }),
     }
+    const role = missingLinkRole(tx, spec)
+    if (role) tx.create('role', make(v1.Role, { id: roleId, spec: role }))
     if (stored) tx.update('link', next, { spec: true })
     else tx.create('link', next)
     return next

@@ -3,8 +3,11 @@
 import type { ServiceSpec, StackStep } from '../../../proto/index.ts'
 import type { Bundle } from '../../model/bundle.ts'
 import type { ClassifiedStack, DeployClient } from '../request/locate.ts'
+import type { Stack } from '../stack.ts'
 
 export interface LocalProject extends Pick<DeployClient, 'isOutdated' | 'nodeId' | 'pack'> {
+  /** Gives the built images the names that they have in the cluster. */
+  nameImages(stack: Stack): Promise<Stack>
   /** Decides what to build and copy, without doing it. */
   planWork(located: ClassifiedStack): Promise<LocalWork>
 }

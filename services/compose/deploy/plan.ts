@@ -55,7 +55,8 @@ export async function planDeploy(
     locatePaths: queries.locatePaths,
     services: async () => objects.services,
   }
-  const located = await locate(read, client).catch((error: unknown) => {
+  const named = (await local?.nameImages(read)) ?? read
+  const located = await locate(named, client).catch((error: unknown) => {
     throw withSourcePositions(error, read.places)
   })
   const { stack, locations, bundles, dataReasons } = located

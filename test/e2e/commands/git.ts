@@ -7,7 +7,6 @@ export const GIT: readonly CommandScenario[] = [
   scenario('git link', async c => {
     const closed = `${c.h3.address}:8098/acme/linked.git`
     await c.misused('linked', /URL is required/)
-    await c.misused(`linked https://${closed}`, /requires --role/)
     await c.misused(`linked https://me:hush@${closed} --role deployer`, /^(?![^]*hush)Error: URL/)
     await c.ok(
       `linked https://${closed} --role deployer --token-file - --env A=1 --detach`,

@@ -45,7 +45,6 @@ t.test('invalid settings name their cause', async t => {
     ),
     ...['../x', '/etc/x', '-f'].map(file => [{ files: [file] }, /inside the repository/] as const),
     [{ watch: ['*.yml'] }, /not a pattern/],
-    [{ roles: [] }, /--role/],
     [{ everyMs: 10 }, /between 1s and 24h/],
     [{ status: 'bitbucket' }, /github, gitea, gitlab/],
     [{ apiUrl: 'http://git.test' }, /https:/],

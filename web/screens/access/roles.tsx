@@ -2,6 +2,7 @@
 import { Plus } from 'lucide-preact'
 import type { Role } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { isLinkRole } from '../../../services/git/role.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { PERMISSIONS } from '../../../services/model/permissions.ts'
 import { access } from '../../live/call.ts'
@@ -38,8 +39,8 @@ export function Roles({ roles, done }: RoleDialogProps) {
           { head: 'Stacks', cell: ({ spec }) => stacksText(spec?.stacks ?? []) },
           { head: 'Domains', cell: ({ spec }) => spec?.domains.join(', ') },
           actionsColumn<Role>(role =>
-            role.id === '' ? (
-              <span class="soft">built in</span>
+            role.id === '' || isLinkRole(nameOf(role)) ? (
+              <span class="soft">{role.id === '' ? 'built in' : 'Git link'}</span>
             ) : (
               <RoleActions key={role.meta?.specVersion} role={role} done={done} />
             ),

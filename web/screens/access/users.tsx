@@ -1,5 +1,6 @@
 import { KeyRound, Users } from 'lucide-preact'
 import type { Credential, Role, User } from '../../../proto/index.ts'
+import { isLinkRole } from '../../../services/git/role.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { access } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
@@ -32,7 +33,8 @@ export function UsersPage() {
   const { data, error, run: done } = useQuery(listAll, [])
   const alert = <Alert text={error} />
   if (!data) return <Page title="Users">{error === '' ? <Loading what="users" /> : alert}</Page>
-  const { users, roles, credentials } = data
+  const { users, credentials } = data
+  const roles = data.roles.filter(role => !isLinkRole(nameOf(role)))
   const owner = ({ spec }: Credential): string => {
     const user = users.find(({ id }) => id === spec?.userId)
     return user ? nameOf(user) : (spec?.roles ?? []).join(', ')
@@ -48,7 +50,7 @@ export function UsersPage() {
       <Section title="Accounts">
         <UserTable users={users} roles={roles} done={done} />
       </Section>
-      <Roles roles={roles} done={done} />
+      <Roles roles={data.roles} done={done} />
       <Section title="Tokens and sessions" actions={createToken}>
         <Credentials
           credentials={credentials}

@@ -38,7 +38,7 @@ export function LinkInputs({ form, fields, status }: LinkInputsProps) {
         <TextInput
           label="Roles"
           hint="They limit what the repository can deploy, and need view and deploy on the stack."
-          required
+          placeholder="A role for this stack alone"
           {...fields.roles}
         />
         {may('cluster') && (

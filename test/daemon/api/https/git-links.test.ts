@@ -39,3 +39,21 @@ t.test("a limited role changes its link's variables, and nothing more", async t 
   t.notMatch(JSON.stringify(describeChanges(changes)), /git-token|hidden-value/)
   await shop.call('unlinkGit', { stack: 'shop' })
 })
+
+t.test('the default role gives no user a permission', async t => {
+  const { admin, shop, store, roleOf, tokenOf, userOf, call } = await startTeams(t)
+  const spec = specOf('shop', [])
+  await roleOf('weak', ['view', 'deploy', 'cluster'], ['*'])
+  await t.rejects((await userOf('weak')).call('linkGit', { spec }), /"exec" permission on shop/)
+  t.strictSame(store.view(tx => [...tx.byName('role', 'git:shop'), ...tx.list('link')]), [])
+  await roleOf('linker', ['view', 'deploy', 'exec', 'cluster'], ['*'])
+  await (await userOf('linker')).call('linkGit', { spec })
+  await t.rejects(shop.call('linkGit', { spec }), /"exec" permission on shop/)
+
+  const reserved = /reserved for the Git link/
+  await t.rejects(tokenOf('ci', 'GIT:shop'), reserved)
+  await t.rejects(admin.call('linkGit', { spec: specOf('blog', ['git:shop']) }), reserved)
+  const wider = { id: 'git:shop', spec: { rights: ['host'], stacks: ['*'] } }
+  await t.rejects(call(admin.token, 'Access', 'updateRole', wider), reserved)
+  await t.rejects(roleOf('git:blog', ['view'], ['*']), /invalid name/)
+})
