@@ -59,7 +59,7 @@ export interface DaemonSelection {
 
 /** What distinguishes the deploy of a commit for a Git link from a user's deploy. */
 export interface Attempt {
-  /** Replaces the environment for interpolation. No program receives it. */
+  /** Replaces the environment for interpolation, and missing env files. No program receives it. */
   readonly variables: Readonly<Record<string, string>>
   readonly files: CheckoutFiles
   readonly builds: {

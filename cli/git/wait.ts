@@ -43,6 +43,11 @@ export async function waitForAttempt(
     const link = await read()
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined
+    if (requested.pin && !current.commit.startsWith(requested.pin.commit))
+      throw new Failure(
+        `commit ${shortCommit(current.commit)} has superseded commit ${shortCommit(requested.pin.commit)}`,
+        { next: polling.next },
+      )
     printer.printOutput(current)
     if (current.watched && announced !== current.number && !flags.quiet) {
       announced = current.number
@@ -59,17 +64,18 @@ export async function waitForAttempt(
   if (state === GitState.GIT_SUCCEEDED) return context.stdout.write(`${name} is up at ${commit}.\n`)
   if (state === GitState.GIT_ROLLING_OUT)
     return context.stdout.write(`${name} is awaiting promotion of ${commit}.\n`)
-  throwLast(context, await failuresOf(context, api, name, attempt, left()))
+  throwLast(context, await failuresOf(context, api, requested, attempt, left()))
 }
 
 /** Waits for the rollback, if there is one. The last failure has the exit code. */
 async function failuresOf(
   context: CommandContext,
   api: Api,
-  name: string,
+  link: GitLink,
   attempt: GitAttempt,
   flags: WaitFlags,
 ): Promise<readonly Failure[]> {
+  const name = nameOf(link)
   const { commit, state, revision } = attempt
   const isRolledBack = state === GitState.GIT_ROLLED_BACK
   if (isRolledBack) {
@@ -78,7 +84,9 @@ async function failuresOf(
   }
   const message = sanitizeLine(`commit ${shortCommit(commit)} ${attemptResult(attempt)}`)
   const exit = isRolledBack ? Exit.ROLLED_BACK : Exit.FAILED
-  const next = [`push a fix, or try again with: skein git sync ${name}`]
+  const next = link.pin
+    ? [`to list the commits that were deployed, run: skein stack history ${name}`]
+    : [`push a fix, or try again with: skein git sync ${name}`]
   return [new Failure(message, { exit, next })]
 }
 
@@ -101,7 +109,7 @@ function servingAttempt(link: GitLink, generation: number): GitAttempt | undefin
   const { attempt, paused, checkError, errorGeneration } = link
   const name = nameOf(link)
   const serving = attempt && attempt.generation >= generation ? attempt : undefined
-  if (paused !== '' && (!serving || serving.state === GitState.GIT_CANCELLED))
+  if (paused !== '' && !link.pin?.ignoresPause && (!serving || serving.state === GitState.GIT_CANCELLED))
     throw new Failure(`the link of ${name} is paused: ${paused}`, {
       exit: Exit.PAUSED,
       next: [`skein git resume ${name}`],

@@ -18,6 +18,7 @@ import type { ComposeNode } from '../../services/compose/file/tree.ts'
 import { sopsFormatOf } from '../../services/format/sops.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import { isObjectName } from '../../services/model/names.ts'
+import { storedVariables } from '../attempt/env-files.ts'
 import { requireVariables } from '../attempt/variables.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
@@ -92,7 +93,8 @@ export async function composeFiles(
   for (const message of shown) context.stderr.write(`Warning: ${unsetWarning(message)}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)
   const { readFileSync: readFile, findPath } = context
-  const options = { fileName, env, directory, profiles, readFile, findPath, decryptor }
+  const stored = context.attempt && { storedVariables: storedVariables(context.attempt, directory) }
+  const options = { fileName, env, directory, profiles, readFile, findPath, decryptor, ...stored }
   return { files, legacyEnv, options: { ...options, hasDecryptedInput: reader.hasDecrypted } }
 }
 

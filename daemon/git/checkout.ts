@@ -6,6 +6,7 @@ import type { CheckoutRequest, GitRemote } from '../../manager/git/runner.ts'
 import { StatusError, hasCode } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { changeTree, removeTree } from './directory.ts'
+import { fetchRequested } from './history.ts'
 import { mebibytes } from './limits.ts'
 import { SANDBOX_ID } from './mounts.ts'
 import { type GitRun, gitSandbox, runRemote } from './remote.ts'
@@ -28,6 +29,7 @@ export interface CheckoutDeps extends SandboxDeps {
 export interface CheckedOutCommit extends CommitTree {
   readonly commit: string
   readonly subject: string
+  readonly head?: string | undefined
   /** The directory on the host to mount at CHECKOUT_MOUNT. */
   readonly source: string
   /** The directory of the files in a sandbox. */
@@ -61,10 +63,12 @@ export async function checkOut(
     await chmod(source, 0o755)
     await chown(source, SANDBOX_ID, SANDBOX_ID)
     await runLocal(deps, { ...step, argv: ['sh', '-c', INIT, 'sh', root] })
-    await fetchCommit(deps, remote, request.branch, source, step)
+    const fetch = (ref: string, depth: number): Promise<void> =>
+      fetchCommit(deps, remote, { ref, depth }, source, step)
+    const { revision, head } = await fetchRequested({ fetch, git }, refOf(request.branch), request)
     const [description, listing] = await Promise.all([
-      git('log', '-1', '--format=%H%n%s', 'FETCH_HEAD', '--'),
-      git('ls-tree', '-r', '-t', '-l', '-z', '--full-tree', 'FETCH_HEAD'),
+      git('log', '-1', '--format=%H%n%s', revision, '--'),
+      git('ls-tree', '-r', '-t', '-l', '-z', '--full-tree', revision),
     ]).catch((error: unknown) => {
       throw hasCode(error, 'ResourceExhausted') ? tooManyFiles(limits) : error
     })
@@ -75,7 +79,7 @@ export async function checkOut(
     // Owners are copied to volumes. Root is the only user that every container has.
     await changeTree('chown', '-hR', '0:0', source)
     const shown = sanitizeLine(subject.slice(0, SUBJECT_CHARACTERS))
-    return { ...tree, commit, subject: shown, source, root }
+    return { ...tree, commit, head, subject: shown, source, root }
   } catch (error) {
     await removeTree(source)
     throw error
@@ -85,15 +89,15 @@ export async function checkOut(
 async function fetchCommit(
   deps: CheckoutDeps,
   remote: GitRemote,
-  branch: string,
+  { ref, depth }: { readonly ref: string; readonly depth: number },
   source: string,
   step: Omit<GitRun, 'argv'>,
 ): Promise<void> {
   const { fetchedBytes } = deps.limits
   const fileBytes = Math.min(fetchedBytes, await usableBytes(deps))
   if (fileBytes <= 0) throw diskFull()
-  const flags = ['-q', '--depth=1', '--no-tags', '--no-recurse-submodules']
-  const argv = ['git', 'fetch', ...flags, '--', remote.url, refOf(branch)]
+  const flags = ['-q', `--depth=${depth}`, '--no-tags', '--no-recurse-submodules']
+  const argv = ['git', 'fetch', ...flags, '--', remote.url, ref]
   try {
     await runRemote(deps, remote, { ...step, title: 'the fetch', argv, fileBytes })
   } catch (error) {

@@ -32,6 +32,7 @@ export function sandboxedGit(deps: GitRunnerDeps): GitRunner {
       const { commit, subject, digest, missingPaths, source } = checkout
       return {
         commit,
+        head: checkout.head,
         subject,
         digest,
         missingPaths,

@@ -25,6 +25,23 @@ export function isUnderway(attempt: GitAttempt | null): boolean {
   return attempt !== null && attempt.state <= GitState.GIT_ROLLING_OUT
 }
 
+/** Whether a pause keeps the link from deploying. A user can deploy a commit during a pause. */
+export function isHalted({ paused, pin }: GitLink): boolean {
+  return paused !== '' && !pin?.ignoresPause
+}
+
+/** Whether the pinned commit has yet to be tried. A push ends its wait for an image. */
+export function isPinPending({ pin, attempt, generation, head, paused }: GitLink): boolean {
+  if (!pin) return false
+  if (!attempt || attempt.generation < generation) return true
+  const isOvertaken = paused === '' && head !== pin.skippedHead && head !== pin.commit
+  return isPreparing(attempt) && !(isOvertaken && attempt.state === GitState.GIT_AWAITING_IMAGE)
+}
+
+export function withPin({ pin: _, ...link }: GitLink, pin: GitLink['pin']): GitLink {
+  return { ...link, ...(pin && { pin }) }
+}
+
 export function hasFailedRollout(attempt: GitAttempt | null): boolean {
   return attempt?.state === GitState.GIT_FAILED || attempt?.state === GitState.GIT_ROLLED_BACK
 }

@@ -8,7 +8,7 @@ import {
   type Revision,
 } from '../../proto/index.ts'
 import { isFailure, isProvisional, outcomeLines } from '../../services/model/deploy-outcome.ts'
-import { isPreparing, withAttempt } from './attempt.ts'
+import { isHalted, isPinPending, isPreparing, withAttempt } from './attempt.ts'
 import type { GitCheckout } from './runner.ts'
 
 /** How long a new commit waits for the previous commit's rollout. */
@@ -26,12 +26,17 @@ const STATES: Readonly<Record<DeployState, GitState>> = {
   [DeployState.DEPLOY_SUPERSEDED]: GitState.GIT_CANCELLED,
 }
 
-/** Whether the branch's newest commit has yet to be tried with the current settings. */
+/** Whether the newest or the pinned commit has yet to be tried with the current settings. */
 export function isUntried(link: GitLink): boolean {
   const { attempt, head } = link
   if (!attempt || attempt.generation < link.generation || isPreparing(attempt)) return true
-  if (attempt.state === GitState.GIT_CANCELLED && attempt.revision === 0) return true
+  if (attempt.state === GitState.GIT_CANCELLED && attempt.revision === 0 && !link.pin) return true
   return head !== attempt.commit && head !== link.skippedCommit
+}
+
+/** Whether the link has a commit to try, and no pause prevents that. */
+export function willFetch(link: GitLink): boolean {
+  return link.paused === '' ? isUntried(link) : !isHalted(link) && isPinPending(link)
 }
 
 /**
@@ -41,10 +46,24 @@ export function isUntried(link: GitLink): boolean {
  */
 export function isDeployDue(link: GitLink, revision: Revision | undefined, nowMs: number): boolean {
   const { attempt, generation } = link
-  if (link.paused !== '' || !isUntried(link)) return false
+  if (!willFetch(link)) return false
   if (attempt?.state !== GitState.GIT_ROLLING_OUT || attempt.generation < generation) return true
   const isBusy = revision?.outcome?.state === DeployState.DEPLOY_IN_PROGRESS
   return !isBusy || Math.abs(nowMs - revision.atMs) > ROLLOUT_WAIT_MS
+}
+
+/** Records the full ID of the pinned commit. Only a push after this fetch replaces it. */
+export function withVerifiedPin(
+  link: GitLink,
+  { commit, head = '' }: Pick<GitCheckout, 'commit' | 'head'>,
+): GitLink {
+  const { pin, forcedCommit } = link
+  if (!pin || pin.isVerified) return link
+  return {
+    ...link,
+    pin: { ...pin, commit, isVerified: true, skippedHead: head },
+    forcedCommit: forcedCommit === pin.commit ? commit : forcedCommit,
+  }
 }
 
 /** Returns the paths whose content decides whether a commit is deployed, or none for all. */

@@ -14,7 +14,7 @@ import type { LoopWriter } from '../loops/writer.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome-state.ts'
-import { hasFailedRollout } from './attempt.ts'
+import { hasFailedRollout, isHalted } from './attempt.ts'
 import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
 import { failureLines } from './failures.ts'
 import { OutputTail } from './output.ts'
@@ -66,7 +66,7 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
     const operations = links.flatMap(link => {
       const settings = `${link.id}/${link.meta?.specVersion}`
       // A new commit does not interrupt a build, or frequent pushes would never be deployed.
-      const running = link.paused === '' ? runner.active(before.get(settings) ?? '') : undefined
+      const running = !isHalted(link) ? runner.active(before.get(settings) ?? '') : undefined
       const isDue = store.view(tx => isDeployDue(link, revisionOf(tx, link), clock.now()))
       const operation = running ?? (isDue ? operationOf(link) : undefined)
       if (operation) keys.set(settings, operation.key)

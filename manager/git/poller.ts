@@ -12,7 +12,7 @@ import {
 } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
 import { withCheckError } from './attempt.ts'
-import { isUntried } from './decide.ts'
+import { willFetch } from './decide.ts'
 import { remoteOf } from './remote.ts'
 import type { GitHeads, GitRunner } from './runner.ts'
 
@@ -129,8 +129,4 @@ function storePoll(
   const next = error === '' && willFetch(seen) ? seen : withCheckError(seen, error, nowMs)
   const isNews = link.checkError === '' || error === '' || !willFetch(link)
   if (isNews && !equal(next, link)) tx.update('link', next)
-}
-
-function willFetch(link: GitLink): boolean {
-  return link.paused === '' && isUntried(link)
 }

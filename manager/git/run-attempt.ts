@@ -1,6 +1,6 @@
 // Runs one attempt, from the fetch until the managers have accepted or rejected the deploy.
 import { make } from '../../proto/codec.ts'
-import { type GitAttempt, type GitLink, GitState, v1 } from '../../proto/index.ts'
+import { type GitAttempt, type GitLink, type GitPin, GitState, v1 } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
 import { equal } from '../../runtime/equal.ts'
 import { hasCode, messageOf, StatusError } from '../../runtime/errors.ts'
@@ -11,12 +11,15 @@ import type { OperationContext } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
 import {
   hasFailedRollout,
+  isHalted,
+  isPinPending,
   isPreparing,
   isUnderway,
   withAttempt,
   withCheckError,
+  withPin,
 } from './attempt.ts'
-import { isUntried, isUnwatched, lostPaths, watchedPaths } from './decide.ts'
+import { isUntried, isUnwatched, lostPaths, watchedPaths, withVerifiedPin } from './decide.ts'
 import { OutputTail } from './output.ts'
 import { remoteOf } from './remote.ts'
 import type { GitCheckout, GitDeployResult, GitRunner } from './runner.ts'
@@ -40,6 +43,8 @@ export class AttemptRun {
   readonly #context: OperationContext
   /** The link at the start. A change of its settings cancels this run. */
   readonly #link: GitLink
+  /** If undefined, this run deploys the newest commit. */
+  readonly #pin: GitPin | undefined
   readonly #output = new OutputTail()
   #credential = { id: '', token: '' }
 
@@ -47,6 +52,7 @@ export class AttemptRun {
     this.#deps = deps
     this.#context = context
     this.#link = link
+    this.#pin = link.pin && isPinPending(link) ? link.pin : undefined
   }
 
   /** @throws StatusError if the repository cannot be read now */
@@ -69,21 +75,28 @@ export class AttemptRun {
   async #checkOut(): Promise<GitCheckout | undefined> {
     const { git, clock } = this.#deps
     const { spec, head } = this.#link
+    const pin = this.#pin
+    const commit = pin?.commit ?? head
     const paths = spec ? watchedPaths(spec) : []
-    const request = { stack: nameOf(this.#link), branch: spec?.branch ?? '', paths }
+    const request = { stack: nameOf(this.#link), branch: spec?.branch ?? '', paths, pin }
     try {
       return await git.checkOut(remoteOf(this.#link), request, this.#context.signal)
     } catch (error) {
       const message = messageOf(error)
-      if (!hasCode(error, 'InvalidArgument') || head === '') {
+      if (!hasCode(error, 'InvalidArgument') || commit === '') {
         await this.#write(link => ({
           ...withCheckError(link, message, clock.now()),
           errorGeneration: this.#link.generation,
         }))
         throw error
       }
-      const attempt = { commit: head, state: GitState.GIT_REJECTED, message }
-      await this.#write(link => this.#next(withCheckError(link, '', clock.now()), attempt))
+      const attempt = { commit, state: GitState.GIT_REJECTED, message }
+      await this.#write(link => {
+        if (link.generation !== this.#link.generation) return link
+        const next = this.#next(withCheckError(link, '', clock.now()), attempt)
+        // A commit that is not in the branch gets no status.
+        return pin ? { ...next, reports: next.reports.filter(each => each.commit !== commit) } : next
+      })
       return undefined
     }
   }
@@ -91,9 +104,13 @@ export class AttemptRun {
   #begin(tx: Tx, stored: GitLink, checkout: GitCheckout): GitLink {
     const { commit, subject, digest } = checkout
     const { clock, random } = this.#deps
+    // A later sync may have asked for another commit.
+    if (stored.generation !== this.#link.generation) return stored
+    const fetched = this.#pin ? (checkout.head ?? stored.head) : commit
     // A poll may already have found a commit that is newer than this one.
-    const head = stored.head === this.#link.head ? commit : stored.head
-    const link = { ...withCheckError(stored, '', clock.now()), head }
+    const head = stored.head === this.#link.head ? fetched : stored.head
+    const seen = { ...withCheckError(stored, '', clock.now()), head }
+    const link = this.#pin ? withVerifiedPin(seen, checkout) : seen
     if (!isUntried({ ...link, head: commit })) return link
     if (isUnwatched(link, checkout)) return { ...link, skippedCommit: commit }
     this.#credential = issueAttemptToken(tx, link, random, clock.now())
@@ -110,7 +127,9 @@ export class AttemptRun {
       : link
     const { generation } = this.#link
     const blank = make(v1.GitAttempt, { number: number + 1, generation, startedAtMs: nowMs })
-    return { ...withAttempt(ended, { ...blank, builds, ...fields }, nowMs), skippedCommit: '' }
+    const pin = this.#pin && link.pin
+    const next = withAttempt(withPin(ended, pin), { ...blank, builds, ...fields }, nowMs)
+    return { ...next, skippedCommit: pin?.skippedHead ?? '' }
   }
 
   /** Repeats the command while an image is missing or the cluster is unavailable. */
@@ -160,8 +179,8 @@ export class AttemptRun {
     for (let waitedMs = 0; ; waitedMs += GLANCE_MS) {
       const link = this.#current()
       if (!link?.attempt || !isPreparing(link.attempt)) return false
-      if (link.head !== link.attempt.commit || link.generation !== link.attempt.generation)
-        return false
+      const isWanted = link.head === link.attempt.commit || isPinPending(link)
+      if (!isWanted || link.generation !== link.attempt.generation) return false
       if (waitedMs >= RETRY_MS) return true
       await sleep(this.#deps.clock, GLANCE_MS, this.#context.signal)
     }
@@ -198,7 +217,7 @@ export class AttemptRun {
     let isDone = false
     await this.#context.write(tx => {
       const link = tx.get('link', this.#link.id)
-      if (link?.paused !== '' || link.meta?.specVersion !== this.#link.meta?.specVersion) return
+      if (!link || isHalted(link) || link.meta?.specVersion !== this.#link.meta?.specVersion) return
       const next = change(link, tx)
       if (!equal(next, link)) tx.update('link', next)
       isDone = true

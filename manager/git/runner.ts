@@ -1,5 +1,5 @@
 // The programs that Git links need. The daemon provides them, and runs each in a sandbox.
-import type { GitSecrets } from '../../proto/index.ts'
+import type { GitPin, GitSecrets } from '../../proto/index.ts'
 
 /** A repository, and what is needed to read it. */
 export interface GitRemote extends Pick<GitSecrets, 'token' | 'username' | 'sshKey'> {
@@ -17,6 +17,8 @@ export interface CheckoutRequest {
   readonly stack: string
   /** The branch's newest commit is checked out, even if it is newer than the latest poll's. */
   readonly branch: string
+  /** The commit to check out instead. */
+  readonly pin?: Pick<GitPin, 'commit' | 'isVerified'> | undefined
   /** The files and directories that `digest` covers. If empty, the whole repository. */
   readonly paths: readonly string[]
 }
@@ -48,6 +50,8 @@ export interface GitDeployResult {
 export interface GitCheckout {
   readonly commit: string
   readonly subject: string
+  /** The branch's newest commit, if its history was searched for the pinned one. */
+  readonly head?: string | undefined
   /** Changes when the content of `paths` changes. */
   readonly digest: string
   /** Those of `paths` that the commit does not have. */

@@ -6,7 +6,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import type { CallerIdentity } from '../access/principal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
-import { isPreparing, withAttempt, withoutPreparation } from './attempt.ts'
+import { isHalted, isPreparing, withAttempt, withoutPreparation, withPin } from './attempt.ts'
 import { isLinkToken } from './tokens.ts'
 
 /**
@@ -47,8 +47,10 @@ export function pauseLink(
   nowMs: number,
 ): readonly string[] {
   const [link] = tx.byName('link', stack ?? '')
-  if (!link || link.paused !== '') return []
-  tx.update('link', { ...withoutPreparation(link, 'the link was paused', nowMs), paused: reason })
+  if (!link || isHalted(link)) return []
+  const halted = withPin(link, link.pin && { ...link.pin, ignoresPause: false })
+  tx.update('link', { ...withoutPreparation(halted, 'the link was paused', nowMs), paused: reason })
+  if (link.paused !== '') return []
   const name = shellQuote(nameOf(link))
   return [`the Git link of ${name} is now paused; to deploy pushes again: skein git resume ${name}`]
 }

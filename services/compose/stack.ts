@@ -248,6 +248,7 @@ export interface ComposeOptions {
    * directory is known. May throw.
    */
   readonly readFile?: (path: string) => Uint8Array
+  readonly storedVariables?: StoredVariables
   /** Decrypts the files whose content becomes a value, but not those that are mounted. */
   readonly decryptor?: FileDecryptor
   /** Whether a compose file or a file of variables was decrypted. If so, neither is stored. */
@@ -259,4 +260,11 @@ export interface ComposeOptions {
   readonly storedName?: (content: ExternalContent) => string | undefined
   /** Returns information about an absolute path, or undefined if it does not exist. */
   readonly findPath?: (path: string) => FoundPath | undefined
+}
+
+/** The variables of a Git link, which supply the env files that a repository does not contain. */
+export interface StoredVariables {
+  readonly values: ReadonlyMap<string, string>
+  /** Whether they replace the env file at this absolute path if it is missing. */
+  standsFor(path: string, isRequired: boolean): boolean
 }

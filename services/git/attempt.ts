@@ -13,7 +13,7 @@ export interface AttemptInput {
   readonly ageKey: string
   /** A Docker config.json, or empty. */
   readonly registryAuth: string
-  /** Used only for interpolation. */
+  /** Used only for interpolation and env files. */
   readonly variables: Readonly<Record<string, string>>
   /** The paths of the commit's submodules, relative to the checkout. */
   readonly submodules: readonly string[]

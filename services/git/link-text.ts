@@ -65,17 +65,24 @@ export function linkFindings(status: GitLinkStatus): readonly string[] {
     paused && `paused: ${paused}`,
     checkError && `cannot read the repository: ${checkError}`,
     attempt?.message && `commit ${shortCommit(attempt.commit)} ${attemptResult(attempt)}`,
-    head === skippedCommit && head && `commit ${shortCommit(head)} changes no watched path`,
+    head === skippedCommit && head && skipReason(status),
     !paused && syncAdvice(status),
     changed.length > 0 && `changed by hand until the next deploy: ${namesText(changed)}`,
     reportError && `the commit status was not accepted: ${reportError}`,
   ].filter((text): text is string => Boolean(text))
 }
 
+function skipReason(status: GitLinkStatus): string {
+  const { pin, head = '', paused } = status.link ?? {}
+  if (pin?.skippedHead !== head) return `commit ${shortCommit(head)} changes no watched path`
+  if (paused || [pin.commit, status.commit].includes(head) || status.commit === '') return ''
+  return `stays at commit ${shortCommit(status.commit)} until the next push; to deploy the newest commit, run: skein git sync ${linkedStack(status)}`
+}
+
 function syncAdvice(status: GitLinkStatus): string {
-  const { attempt, head = '' } = status.link ?? {}
+  const { attempt, head = '', skippedCommit } = status.link ?? {}
   const sync = `run: skein git sync ${linkedStack(status)}`
-  if (attempt?.state === GitState.GIT_ROLLING_OUT && head !== '' && head !== attempt.commit)
+  if (attempt?.state === GitState.GIT_ROLLING_OUT && !['', attempt.commit, skippedCommit].includes(head))
     return `commit ${shortCommit(head)} is waiting for the previous rollout; to deploy it now, ${sync}`
   if (attempt?.state === GitState.GIT_SUCCEEDED && ![attempt.commit, ''].includes(status.commit))
     return `rolled back to commit ${shortCommit(status.commit)}; to deploy the newest commit again, ${sync}`

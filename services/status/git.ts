@@ -1,4 +1,4 @@
-// The problems of a Git link. A paused link is expected to deploy nothing.
+// The problems of a Git link. A paused link deploys only what a user requests.
 import { type GitLink, GitState } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { nameOf } from '../model/object-names.ts'
@@ -7,7 +7,7 @@ import type { Finding } from './problem.ts'
 export function linkFinding(link: GitLink): Finding | undefined {
   const { attempt, checkError, failingSinceMs, paused } = link
   const name = shellQuote(nameOf(link))
-  if (paused !== '') return undefined
+  if (paused !== '' && !link.pin?.ignoresPause) return undefined
   if (checkError !== '')
     return {
       code: 'git-check-failed',
@@ -22,7 +22,7 @@ export function linkFinding(link: GitLink): Finding | undefined {
   return {
     code: hasFailed ? 'git-deploy-failed' : 'git-rolled-back',
     message: hasFailed ? `could not deploy commit ${commit}` : `rolled back commit ${commit}`,
-    remedy: `push a fix; for details, run: skein git logs ${name}`,
+    remedy: `${link.pin ? 'deploy another commit, or correct the variables' : 'push a fix'}; for details, run: skein git logs ${name}`,
     output: attempt.message.split('\n').slice(0, 4),
     sinceMs: attempt.endedAtMs,
   }

@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander'
 import type { GitLinkSpec, LinkGitResponse } from '../../../proto/index.ts'
 import { settingsKeptFor } from '../../../services/git/link-change.ts'
-import { setupSteps } from '../../../services/git/link-text.ts'
+import { setupSteps, shortCommit } from '../../../services/git/link-text.ts'
 import { parseGitUrl } from '../../../services/git/url.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
@@ -56,7 +56,7 @@ function addSettingOptions(link: Command): Command {
       ]),
     )
     .option('--api-url <url>', "root of the server's API, if it cannot be derived from the URL")
-    .option('-e, --env <name=value>', 'store a variable for interpolation (repeatable)', collect)
+    .option('-e, --env <name=value>', 'store a variable of the stack (repeatable)', collect)
     .option('--env-file <path>', 'store the variables of an env file (repeatable)', collect)
     .option('--env-rm <name>', 'remove a stored variable (repeatable)', collect)
 }
@@ -100,7 +100,13 @@ async function link(
   })
   printSaved(context, stack, response)
   const saved = response.status?.link
-  if (saved?.paused)
+  if (saved?.pin) {
+    const next = saved.paused
+      ? 'The link stays paused.'
+      : `To deploy the newest commit, run: skein git sync ${stack}`
+    context.stdout.write(`Applying the change to commit ${shortCommit(saved.pin.commit)}. ${next}\n`)
+  }
+  if (saved?.paused && !saved.pin)
     context.stdout.write(`The link is paused. To deploy, run: skein git resume ${stack}\n`)
   else if (response.generatedKey)
     context.stdout.write(`After adding the key, run: skein git sync ${stack}\n`)

@@ -26,7 +26,8 @@ import {
   requireUnmountedSource,
 } from '../../access/git-links.ts'
 import { type Principal, permissionsOf, userOf } from '../../access/principal.ts'
-import { withoutPreparation } from '../../git/attempt.ts'
+import { withoutPreparation, withPin } from '../../git/attempt.ts'
+import { pinAfterChange } from '../../git/pin.ts'
 import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { servicesOf } from '../../workloads/stack/history.ts'
@@ -67,7 +68,7 @@ export async function linkGit(
   const webhookSecret = isRenewed ? newSecret(random) : ''
   const fresh = make(v1.GitLink, { id: newId(random), credentialId: newId(random) })
   const roleId = newId(random)
-  const link = await store.update(tx => {
+  const { link, notices } = await store.update(tx => {
     const { stored, spec, secrets, sourceSecretId, isMoved } = draftIn(tx)
     if (stored?.meta?.specVersion !== draft.stored?.meta?.specVersion)
       throw new StatusError('Aborted', `the Git link of ${specName(spec)} was changed; try again`)
@@ -89,9 +90,10 @@ export async function linkGit(
     }
     const role = missingLinkRole(tx, spec)
     if (role) tx.create('role', make(v1.Role, { id: roleId, spec: role }))
-    if (stored) tx.update('link', next, { spec: true })
+    const choice = stored && pinAfterChange(tx, stored, next, givesVariables(request))
+    if (choice) tx.update('link', withPin(next, choice.pin), { spec: true })
     else tx.create('link', next)
-    return next
+    return { link: next, notices: choice?.warnings ?? [] }
   })
   deps.gitLinks?.()?.poller.request(link.id)
   return {
@@ -100,7 +102,7 @@ export async function linkGit(
     webhookSecret,
     generatedKey: ssh !== undefined && draft.secrets.sshKey === '',
     pinnedFingerprints: ssh?.pinned ?? [],
-    warnings: store.view(tx => warningsOf(tx, draft)),
+    warnings: [...store.view(tx => warningsOf(tx, draft)), ...notices],
   }
 }
 
@@ -132,6 +134,10 @@ function draftOf(tx: ReadTx, user: Principal | undefined, request: LinkGitReques
     throw new StatusError('InvalidArgument', 'an SSH key needs an SSH URL, such as git@HOST:PATH')
   const sourceSecretId = source?.id ?? stored?.sourceSecretId ?? ''
   return { stored, spec, secrets, sourceSecretId, isMoved }
+}
+
+function givesVariables({ secrets, removedVariables, secret }: LinkGitRequest): boolean {
+  return secret !== '' || [...Object.keys(secrets?.variables ?? {}), ...removedVariables].length > 0
 }
 
 /** A client that changes only the URL sends back the host keys of the previous server. */

@@ -8,6 +8,8 @@ import type {
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { withoutPreparation, withPin } from '../../git/attempt.ts'
+import { requestedPin } from '../../git/pin.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -40,15 +42,18 @@ export const pollGit: Handler = async (deps, { stack }) =>
     return { status: linkStatus(deps, tx, link) }
   })
 
-export const syncGit = changing((tx, link, { stack, force }: SyncGitRequest) => {
+export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs) => {
+  const { stack, force } = request
   if (isDrill(tx)) throw disabledInDrill('Git links')
-  if (link.paused !== '')
+  const pin = requestedPin(tx, link, request)
+  if (link.paused !== '' && !pin)
     throw failedPrecondition(
       `the Git link of ${stack} is paused (${link.paused}); first run: skein git resume ${shellQuote(stack)}`,
     )
   // The user has seen the risks of the rejected commit, but not those of a newer one.
-  const forcedCommit = force ? (link.attempt?.commit ?? '') : ''
-  tx.update('link', { ...link, forcedCommit, generation: link.generation + 1 })
+  const forcedCommit = force ? (pin?.commit ?? link.attempt?.commit ?? '') : ''
+  const base = pin ? withoutPreparation(link, 'a user chose a commit', nowMs) : link
+  tx.update('link', { ...withPin(base, pin), forcedCommit, generation: link.generation + 1 })
 })
 
 export const pauseGit = changing((tx, _link, { stack }, nowMs) => {

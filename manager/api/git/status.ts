@@ -3,6 +3,7 @@ import { DeployState, type GitLink, type GitLinkStatus, GitState } from '../../.
 import { NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { waitReason } from '../../workloads/orchestrator/update/wait.ts'
 import { revisionsOf, servicesOf } from '../../workloads/stack/history.ts'
@@ -35,6 +36,7 @@ export function linkStatus(
     changed: running && running === revisions.at(-1) ? changedServices(tx, running) : [],
     variables: Object.keys(variables).toSorted(),
     credentials: Object.entries(stored).flatMap(([name, value]) => (value === '' ? [] : name)),
+    syncsCommits: canPin(tx),
     webhookPath: `/api/git/${link.id}/webhook`,
   }
 }

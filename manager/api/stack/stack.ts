@@ -42,6 +42,7 @@ import {
   pauseLink,
   recordAttemptDeploy,
 } from '../../git/stack-changes.ts'
+import { revertWarnings } from '../../git/reverted-variables.ts'
 import { authorOf } from '../author.ts'
 import { declaredSettings } from '../volume/backup/declared-settings.ts'
 import { spansNodes } from '../../workloads/scheduler/data-groups/advice.ts'
@@ -115,9 +116,11 @@ export async function rollBackStack(
   const specs = deps.store.view(tx => revisionAt(tx, name, number)).stack?.services ?? []
   await discoverMountedData(deps, specs)
   await requireOriginalDirectories(deps, name, specs)
-  return applyStack(deps, request, caller, specs, tx =>
+  const reverted = deps.store.view(tx => revertWarnings(tx, name, number))
+  const response = await applyStack(deps, request, caller, specs, tx =>
     declaredAt(tx, name, number, () => newId(deps.random), about),
   )
+  return { ...response, warnings: [...reverted, ...response.warnings] }
 }
 
 async function applyStack(

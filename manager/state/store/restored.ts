@@ -13,6 +13,9 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './restored-backups.ts'
 import { type StoreState, encodeSnapshot, capture, decodeSnapshot } from './snapshot.ts'
 
+/** Why the Git links of a restored cluster are paused. */
+export const RESTORED = 'the cluster was restored from a backup'
+
 /** A backup's decoded state with its cluster object. */
 export interface RestorableState extends StoreState {
   readonly cluster: Cluster
@@ -75,10 +78,11 @@ function returned({ spec, description, meta }: Node, self: Node): Node {
  * former cluster may have finished. A resumed link repeats that attempt.
  */
 function pausedLink(link: GitLink, nowMs: number): GitLink {
-  const message = 'the cluster was restored from a backup'
+  const message = RESTORED
   const cancelled = { state: GitState.GIT_CANCELLED, revision: 0, message, endedAtMs: nowMs }
   const attempt = link.attempt?.endedAtMs === 0 ? { ...link.attempt, ...cancelled } : link.attempt
-  return { ...link, attempt, reports: [], paused: link.paused || message }
+  const pin = link.pin && { pin: { ...link.pin, ignoresPause: false } }
+  return { ...link, ...pin, attempt, reports: [], paused: link.paused || message }
 }
 
 function leftBehind(node: Node, version: number, nowMs: number): Node {

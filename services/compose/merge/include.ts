@@ -3,7 +3,7 @@
 import { parseDotEnv } from '../file/dotenv.ts'
 import { INCLUDE } from '../keys.ts'
 import { COMPOSE_LIMITS, limitExceededMessage } from '../limits.ts'
-import { readNamedText, resolvePath } from '../reader/path.ts'
+import { readNamedText, resolvePath, suppliedEnv } from '../reader/path.ts'
 import { ComposeReader } from '../reader/reader.ts'
 import type { ComposeOptions, ComposeText } from '../stack.ts'
 import type { ComposeVariables } from '../file/interpolate.ts'
@@ -142,6 +142,8 @@ function variablesOf(
 ): ComposeVariables {
   const added = new Map<string, string>()
   for (const { name, at } of files) {
+    // `outer` already has the variables of a link.
+    if (suppliedEnv(name, options, at, true)) continue
     const text = readNamedText(name, options, at)
     const { values } = at.tried(() =>
       parseDotEnv(text, outer, { earlier: added, quotesInput: true }),

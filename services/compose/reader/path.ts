@@ -36,6 +36,24 @@ export function projectDirectory(options: ComposeOptions): string {
   return options.directory ?? directoryOf(options.fileName) ?? '/'
 }
 
+/** Returns the variables of a Git link, if they replace this env file. */
+export function suppliedEnv(
+  path: string,
+  options: ComposeOptions,
+  reader: ComposeReader,
+  isRequired: boolean,
+): ReadonlyMap<string, string> | undefined {
+  const { storedVariables, findPath } = options
+  if (!storedVariables) return undefined
+  const absolute = resolvePath(path, options, reader)
+  if (findPath?.(absolute) || !storedVariables.standsFor(absolute, isRequired)) return undefined
+  if (storedVariables.values.size > 0) return storedVariables.values
+  const problem = `${path} is not in the repository, and the link has no variables; to store them, run: skein git link ${options.projectName ?? 'STACK'} --env-file FILE`
+  if (isRequired) return reader.fail(problem)
+  reader.warn(problem)
+  return storedVariables.values
+}
+
 /** Reads a file that the compose file refers to. */
 export function readNamedFile(
   path: string,

@@ -1,7 +1,7 @@
 import { type DotEnv, parseDotEnv, parseRawEnv } from '../file/dotenv.ts'
 import { unsetMessage, type VariableLookup, variableOf } from '../file/interpolate.ts'
 import { ENV_FILE } from '../keys.ts'
-import { readNamedText, resolvePath } from '../reader/path.ts'
+import { readNamedText, resolvePath, suppliedEnv } from '../reader/path.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { envValue } from '../reader/templates.ts'
 import type { ComposeContext } from '../context.ts'
@@ -30,6 +30,15 @@ export function readEnv(service: ComposeReader, context: ComposeContext): readon
       variableOf(key === 'COMPOSE_PROJECT_NAME' ? file.env : context.options.env, key) ??
       own.get(key),
   )
+  const shadowed = [...(context.options.storedVariables?.values ?? [])]
+    .filter(([key, value]) => env.has(key) && env.get(key) !== value && !own.has(key))
+    .map(([key]) => key)
+  if (shadowed.length > 0)
+    service
+      .get('env_file')
+      ?.warn(
+        `a committed file sets ${shadowed.join(', ')}; to use the link's values instead, list these names under "environment"`,
+      )
   // A variable that is listed without a value also unsets any value that an env file gave it.
   for (const key of bare) env.delete(key)
   for (const [key, value] of own)
@@ -45,11 +54,13 @@ export function readLabels(
   service: ComposeReader,
   context: ComposeContext,
 ): Readonly<Record<string, string>> {
+  // Labels are public, so the variables of a link never become labels.
+  const { storedVariables: _stored, ...options } = context.options
   // In a label file, `${VAR}` refers to a label from the same file or an earlier one, not to a
   // variable.
   const labels = readFiles(
     service.get('label_file'),
-    context,
+    { ...context, options },
     (_, earlier) => key => earlier.get(key),
   )
   return { ...Object.fromEntries(labels), ...service.get('labels')?.record() }
@@ -80,6 +91,11 @@ function readFile(
   const name = reader.isMap ? (reader.get('path') ?? reader.fail('"path" is required')) : reader
   const required = reader.peek('required')?.boolean() ?? true
   const path = name.text()
+  const supplied = suppliedEnv(path, context.options, name, required)
+  if (supplied) {
+    name.spendOnFile('', supplied)
+    return supplied
+  }
   const { findPath } = context.options
   if (!required && findPath?.(resolvePath(path, context.options, name)) === undefined) {
     name.warn(`optional file "${path}" does not exist`)
