@@ -4,6 +4,7 @@ import { AlertLoop, type CurrentProblems } from './alerts/loop.ts'
 import type { Addresses } from './allocator/addresses.ts'
 import { clusterBackups } from './data/backups/loop.ts'
 import { acmeCertificates } from './certificates/acme/loop.ts'
+import type { AttemptHistory } from './git/history/history.ts'
 import { type GitLinks, gitLinks } from './git/links.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
@@ -31,6 +32,7 @@ export interface LeaderTerm {
 
 interface TermOptions extends Omit<LeaderDeps, 'store'>, OutboundClients {
   readonly problems: () => Promise<CurrentProblems>
+  readonly gitHistory?: AttemptHistory | undefined
 }
 
 /** The caller starts and stops the loops. */
@@ -39,7 +41,7 @@ export function leaderTerm(
   member: ManagerGroupMember,
   options: TermOptions,
 ): LeaderTerm {
-  const { clock, random, registry, log, isReachable, problems } = options
+  const { clock, random, registry, log, isReachable, problems, gitHistory } = options
   // In a drill, the loops that need these clients could only report failures.
   const clients: OutboundClients = member.store.view(isDrill) ? {} : options
   const { save, internet, alerts } = clients
@@ -60,7 +62,7 @@ export function leaderTerm(
   const current = (): Promise<void> => member.readIndex()
   const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
   const alertLoop = new AlertLoop(loopDeps(deps), problems)
-  const git = clients.git && gitLinks(loopDeps(deps), clients.git, internet)
+  const git = clients.git && gitLinks({ ...loopDeps(deps), gitHistory }, clients.git, internet)
   const optional = [
     alerts && alertLoop,
     alerts && alertDelivery({ ...loopDeps(deps), alerts }),

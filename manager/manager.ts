@@ -60,6 +60,7 @@ export interface ManagerOptions extends RaftMemberOptions, OutboundClients {
   /** If undefined, this manager does not relay the calls of agents that cannot reach the leader. */
   readonly dialLeader?: DialLeader | undefined
   readonly listSaved?: ListSavedStates
+  readonly gitHistory?: ControlDeps['gitHistory']
   readonly rateLimits?: ControlDeps['rateLimits']
 }
 

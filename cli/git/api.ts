@@ -8,13 +8,19 @@ import { Failure } from '../failure.ts'
 export async function withGitApi(
   context: CommandContext,
   work: (api: Api) => Promise<void>,
+  release = '0.4',
 ): Promise<void> {
   try {
     await work(await context.connect())
   } catch (error) {
     if (!hasCode(error, 'Unimplemented')) throw error
-    throw new Failure('Git links require Skein 0.4 on the managers', { next: ['skein upgrade'] })
+    throw outdatedManagers(release)
   }
+}
+
+export function outdatedManagers(release: string): Failure {
+  const next = ['skein upgrade']
+  return new Failure(`this command requires Skein ${release} on the managers`, { next })
 }
 
 /** Reads a link, without its attempt's output. */

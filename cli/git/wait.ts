@@ -1,6 +1,6 @@
 // Waits for the attempt that serves a request. The managers store all of its state, so the wait
 // continues across a leader change.
-import { DeployState, type GitAttempt, type GitLink, GitState } from '../../proto/index.ts'
+import { DeployState, type GitAttempt, type GitLink, type GitLinkStatus, GitState } from '../../proto/index.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { attemptResult, shortCommit } from '../../services/git/link-text.ts'
@@ -38,9 +38,13 @@ export async function waitForAttempt(
     continues: `the managers continue to deploy ${name}`,
     next: [`skein git logs --follow ${name}`],
   }
+  let awaited = ''
   let announced: number | undefined
   const attempt = await poll(context, polling, async () => {
-    const link = await read()
+    const { link, migrating } = (await read()) ?? {}
+    if (migrating && migrating !== awaited && !flags.quiet)
+      context.stderr.write(`Waiting for ${migrating}, which may be migrating data.\n`)
+    awaited = migrating ?? awaited
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined
     if (requested.pin && !current.commit.startsWith(requested.pin.commit))
@@ -91,16 +95,16 @@ async function failuresOf(
 }
 
 /** A user who may deploy but not read logs gets the link without its output. */
-function linkReader(api: Api, stack: string): () => Promise<GitLink | null | undefined> {
+function linkReader(api: Api, stack: string): () => Promise<GitLinkStatus | null | undefined> {
   let mayReadLogs = true
   return async () => {
     try {
-      if (mayReadLogs) return (await api.control.getGitLog({ stack })).status?.link
+      if (mayReadLogs) return (await api.control.getGitLog({ stack })).status
     } catch (error) {
       if (!hasCode(error, 'PermissionDenied')) throw error
       mayReadLogs = false
     }
-    return (await readLink(api, stack))?.link
+    return readLink(api, stack)
   }
 }
 
@@ -108,7 +112,9 @@ function linkReader(api: Api, stack: string): () => Promise<GitLink | null | und
 function servingAttempt(link: GitLink, generation: number): GitAttempt | undefined {
   const { attempt, paused, checkError, errorGeneration } = link
   const name = nameOf(link)
-  const serving = attempt && attempt.generation >= generation ? attempt : undefined
+  const isReplaced =
+    attempt?.state === GitState.GIT_CANCELLED && attempt.generation < link.generation
+  const serving = attempt && attempt.generation >= generation && !isReplaced ? attempt : undefined
   if (paused !== '' && !link.pin?.ignoresPause && (!serving || serving.state === GitState.GIT_CANCELLED))
     throw new Failure(`the link of ${name} is paused: ${paused}`, {
       exit: Exit.PAUSED,

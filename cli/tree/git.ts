@@ -5,13 +5,23 @@ export const GIT: CommandGroup = {
   summary: 'deploy stacks from Git repositories on every push',
   children: [
     {
+      name: 'cancel',
+      summary: 'end the build in progress',
+      load: () => import('../commands/git/cancel.ts'),
+    },
+    {
+      name: 'history',
+      summary: 'list the latest deploys from Git',
+      load: () => import('../commands/git/history.ts'),
+    },
+    {
       name: 'link',
       summary: 'link a stack to a branch, or change its link',
       load: () => import('../commands/git/link.ts'),
     },
     {
       name: 'logs',
-      summary: 'show the output of the latest deploy from Git',
+      summary: 'show the output of a deploy from Git',
       load: () => import('../commands/git/logs.ts'),
     },
     {

@@ -1,7 +1,6 @@
 // Runs one program in a sandbox, within limits on its time and output.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createInterface } from 'node:readline'
 import type { Duplex, Readable } from 'node:stream'
 import { atLowNiceness, atLowPriority, dropOomProtection } from '../../agent/tools/priority.ts'
 import { onAbort } from '../../runtime/abort.ts'
@@ -10,6 +9,7 @@ import { StatusError } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { RESULT_FD } from '../../services/git/attempt.ts'
 import { type GitLimits, mebibytes } from './limits.ts'
+import { onOutputLines } from './lines.ts'
 import { FIRST_FILE_FD, SYSTEM_FILES, type SandboxSpec, sandboxCommand } from './mounts.ts'
 
 export interface SandboxDeps {
@@ -55,7 +55,7 @@ export async function runSandboxed(deps: SandboxDeps, run: SandboxRun): Promise<
   const [stdout, stderr, result] = [1, 2, RESULT_FD].map(fd => {
     const [stream, chunks] = [child.stdio[fd] as Readable, [] as Buffer[]]
     const isStreamed = onLine !== undefined && fd !== RESULT_FD
-    if (isStreamed) createInterface({ input: stream, crlfDelay: Infinity }).on('line', onLine)
+    if (isStreamed) onOutputLines(deps.clock, stream, onLine)
     stream.on('data', (chunk: Buffer) => {
       if (!isStreamed || chunks.length === 0) chunks.push(chunk)
       bytes += chunk.length

@@ -29,6 +29,8 @@ import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { framesToLeader } from '../engine/leader.ts'
 import { notificationSender } from '../alerts/send.ts'
 import { openGitRunner } from '../git/lazy.ts'
+import { followAttempts } from '../../manager/git/history/follow.ts'
+import { openGitHistory, recordFetcher } from './git-history.ts'
 import { httpsApiAddress } from '../host/api-address.ts'
 import { healthHandlers } from '../api/rpc/health.ts'
 import { managerDisk } from './manager-disk.ts'
@@ -99,6 +101,7 @@ export class ManagerRuntime {
   readonly #dialer: Dialer
   readonly #logs: ResumedLogs
   readonly #engines: HandlersOf<'Engines'>
+  #closeGitHistory: (() => Promise<void>) | undefined
 
   private constructor(options: ManagerRuntimeOptions, manager: Manager, dialer: Dialer) {
     const { clock, log, clientCredentials } = options
@@ -172,10 +175,15 @@ export class ManagerRuntime {
     const dialLeader: DialLeader = (...call) => dialer.relay(...call)
     const own = { observer: metrics.observer, save, listSaved: stateLister(clock), dialLeader }
     const git = await openGitRunner(config, clock, () => managing.apiCertificatePem)
-    const manager: Manager = await Manager.open({ ...managerOptions(options), ...own, git })
+    const gitHistory = await openGitHistory(options, options.keys)
+    const all = { ...managerOptions(options), ...own, git, gitHistory }
+    const manager: Manager = await Manager.open(all)
     metrics.show(manager.member)
-    await options.keys.pruneUnused(manager.member.keysInUse())
+    const keysInUse = [...manager.member.keysInUse(), ...gitHistory.keysInUse]
+    await options.keys.pruneUnused(new Set(keysInUse))
     const managing: ManagerRuntime = new ManagerRuntime(options, manager, dialer)
+    const peers = { store: manager.store, fetchRecords: recordFetcher(options.clientCredentials) }
+    managing.#closeGitHistory = followAttempts({ ...options, ...peers }, gitHistory)
     try {
       await managing.#listen()
     } catch (error) {
@@ -244,6 +252,7 @@ export class ManagerRuntime {
     this.#proxy.close()
     this.#dialer.close()
     this.#server.forceShutdown()
+    await this.#closeGitHistory?.()
   }
 
   /**

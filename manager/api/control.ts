@@ -78,8 +78,8 @@ import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
 import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
 import { linkGit } from './git/link.ts'
+import { cancelGit, copyGitRecords, getGitLog, listGitAttempts } from './git/attempts.ts'
 import {
-  getGitLog,
   listGitLinks,
   pauseGit,
   pollGit,
@@ -212,6 +212,9 @@ export function controlHandlers(
 
     linkGit: call(linkGit),
     listGitLinks: read(listGitLinks),
+    listGitAttempts: read(listGitAttempts),
+    copyGitRecords: call(copyGitRecords),
+    cancelGit: call(cancelGit),
     getGitLog: read(getGitLog),
     syncGit: call(syncGit),
     pollGit: call(pollGit),
@@ -301,6 +304,7 @@ function depsFor(deps: ControlDeps, caller: Caller): ControlDeps {
 
 /** Methods that every manager serves locally from its replica. */
 export const LOCAL_METHODS = [
+  'copyGitRecords',
   'getManagerStatus',
   'watch',
 ] as const satisfies readonly (keyof HandlersOf<'Control'>)[]

@@ -14,6 +14,7 @@ import type { AlertLoop } from '../alerts/loop.ts'
 import type { AlertTransport } from '../alerts/send.ts'
 import type { Addresses } from '../allocator/addresses.ts'
 import type { InternetClient } from '../certificates/internet.ts'
+import type { AttemptHistory } from '../git/history/history.ts'
 import type { GitLinks } from '../git/links.ts'
 import type { GitRunner } from '../git/runner.ts'
 import type { ExternalCaClient } from '../nodes/ca/cfssl.ts'
@@ -85,6 +86,8 @@ export interface ControlDeps {
   readonly git?: GitRunner | undefined
   /** Only the leader has a result. */
   readonly gitLinks?: () => GitLinks | undefined
+  /** Undefined if this manager has only the latest attempt of each link. */
+  readonly gitHistory?: AttemptHistory | undefined
   /** Groups problems as the leader's alert loop does. Undefined without control loops. */
   readonly conditions?: AlertLoop['conditions']
   /** Predicts the effect of losing each node. Only the leader has a result. */

@@ -4,6 +4,11 @@ import { type GitAttempt, type GitLink, GitState } from '../../proto/index.ts'
 /** A server that is down for longer misses the oldest statuses. */
 const REPORTS_MAX = 20
 const MESSAGE_CHARACTERS_MAX = 2_000
+/**
+ * The stored revision of an attempt that a user cancelled. Every release repeats a cancelled attempt
+ * only if it has no revision, whereas a 0.4 manager would drop a new field and deploy the commit.
+ */
+const NEVER_DEPLOYED = 0xffff_ffff
 
 const REPORTS: Readonly<Record<GitState, readonly [state: string, description: string]>> = {
   [GitState.GIT_DEPLOYING]: ['pending', 'Deploying'],
@@ -72,6 +77,16 @@ export function withAttempt(link: GitLink, change: Partial<GitAttempt>, nowMs: n
 export function withoutPreparation(link: GitLink, message: string, nowMs: number): GitLink {
   if (!isPreparing(link.attempt)) return link
   return withAttempt(link, { state: GitState.GIT_CANCELLED, message }, nowMs)
+}
+
+/** Cancels the attempt, and counts its commit as tried. */
+export function withCancellation(link: GitLink, nowMs: number): GitLink {
+  const change = { state: GitState.GIT_CANCELLED, revision: NEVER_DEPLOYED, digest: '' }
+  return withAttempt(link, { ...change, message: 'stopped by a user' }, nowMs)
+}
+
+export function publicAttempt(attempt: GitAttempt): GitAttempt {
+  return attempt.revision === NEVER_DEPLOYED ? { ...attempt, revision: 0 } : attempt
 }
 
 /** Records why the repository cannot be read, or that it can if `error` is empty. */

@@ -41,7 +41,7 @@ export function willFetch(link: GitLink): boolean {
 
 /**
  * Whether to start an attempt now. A commit lets the previous rollout finish, so that it interrupts
- * no migration. A sync does not wait.
+ * no migration. A sync waits only for migratingService().
  * @param revision the revision of the link's attempt
  */
 export function isDeployDue(link: GitLink, revision: Revision | undefined, nowMs: number): boolean {

@@ -17,12 +17,14 @@ import { repeatedOutcome } from '../workloads/stack/outcome-state.ts'
 import { hasFailedRollout, isHalted } from './attempt.ts'
 import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
 import { failureLines } from './failures.ts'
+import { migratingService } from './migration.ts'
 import { OutputTail } from './output.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
 import { hasOrphanedTokens, unusedRoles, unusedTokens } from './tokens.ts'
 
 const RECHECK_MS = 5_000
 const FETCH_RETRY_MAX_MS = 30_000
+const STORED_CHARACTERS_MAX = 16 * 1024
 
 export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
   const { store, clock } = deps
@@ -63,16 +65,20 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
     const links = store.view(tx => tx.list('link'))
     const before = keys
     keys = new Map()
+    let isWaiting = false
     const operations = links.flatMap(link => {
+      if ([...runs].some(run => run.isObsolete(link))) return []
       const settings = `${link.id}/${link.meta?.specVersion}`
       // A new commit does not interrupt a build, or frequent pushes would never be deployed.
       const running = !isHalted(link) ? runner.active(before.get(settings) ?? '') : undefined
       const isDue = store.view(tx => isDeployDue(link, revisionOf(tx, link), clock.now()))
-      const operation = running ?? (isDue ? operationOf(link) : undefined)
+      const isHeld = isDue && store.view(tx => migratingService(tx, nameOf(link))) !== ''
+      isWaiting ||= isHeld
+      const operation = running ?? (isDue && !isHeld ? operationOf(link) : undefined)
       if (operation) keys.set(settings, operation.key)
       return operation ?? []
     })
-    hasWork = store.view(followedLinks).length > 0 || store.view(hasOrphanedTokens)
+    hasWork = isWaiting || store.view(followedLinks).length > 0 || store.view(hasOrphanedTokens)
     return { operations, dueMs: hasWork ? clock.now() + RECHECK_MS : undefined }
   }
 
@@ -126,9 +132,10 @@ function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
   const { attempt } = link
   const revision = revisionOf(tx, link)
   if (!attempt || !revision || !hasFailedRollout(attempt)) return link
-  const output = new OutputTail(attempt)
-  for (const line of failureLines(tx, revision)) output.add(line)
-  return { ...link, attempt: { ...attempt, ...output.fields } }
+  const output = new OutputTail(STORED_CHARACTERS_MAX)
+  for (const line of [...attempt.output, ...failureLines(tx, revision)]) output.add(line)
+  const droppedLines = attempt.droppedLines + output.count - output.lines.length
+  return { ...link, attempt: { ...attempt, output: output.lines, droppedLines } }
 }
 
 function outcomeOf(tx: ReadTx, link: GitLink, nowMs: number): DeployOutcome | undefined {

@@ -4,6 +4,7 @@ import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
 import { gitDeployer } from './deployer.ts'
 import { GitPoller } from './poller.ts'
 import { gitReporter } from './reporter.ts'
+import type { AttemptDeps } from './run-attempt.ts'
 import type { GitRunner } from './runner.ts'
 
 export interface GitLinks {
@@ -13,7 +14,11 @@ export interface GitLinks {
   awaitImages(credentialId: string, reason: string): void
 }
 
-export function gitLinks(deps: LoopDeps, git: GitRunner, internet?: InternetClient): GitLinks {
+export function gitLinks(
+  deps: LoopDeps & Pick<AttemptDeps, 'gitHistory'>,
+  git: GitRunner,
+  internet?: InternetClient,
+): GitLinks {
   const missingImages = new Map<string, string>()
   const poller = new GitPoller({ ...deps, git })
   const reporters = internet ? [gitReporter({ ...deps, internet })] : []

@@ -1,32 +1,27 @@
-// Keeps the end of an attempt's output, which is stored with its link.
-import type { GitAttempt } from '../../proto/index.ts'
+// Keeps the end of an attempt's output.
 import { sanitize } from '../../runtime/text.ts'
 
-const LINES_MAX = 200
-const CHARACTERS_MAX = 16 * 1024
+const LINES_MAX = 2_000
+const CHARACTERS_MAX = 256 * 1024
 const LINE_CHARACTERS_MAX = 1_000
 
 export class OutputTail {
-  readonly #lines: string[] = []
+  readonly lines: string[] = []
+  /** The number of lines, including those that were dropped. */
+  count = 0
+  readonly #charactersMax: number
   #characters = 0
-  #dropped: number
 
-  constructor(stored?: GitAttempt) {
-    this.#dropped = stored?.droppedLines ?? 0
-    for (const line of stored?.output ?? []) this.add(line)
+  constructor(charactersMax = CHARACTERS_MAX) {
+    this.#charactersMax = charactersMax
   }
 
   add(text: string): void {
     const line = sanitize(text.slice(0, LINE_CHARACTERS_MAX))
-    this.#lines.push(line)
+    this.lines.push(line)
+    this.count++
     this.#characters += line.length
-    while (this.#lines.length > LINES_MAX || this.#characters > CHARACTERS_MAX) {
-      this.#characters -= this.#lines.shift()?.length ?? 0
-      this.#dropped++
-    }
-  }
-
-  get fields(): Pick<GitAttempt, 'output' | 'droppedLines'> {
-    return { output: [...this.#lines], droppedLines: this.#dropped }
+    while (this.lines.length > LINES_MAX || this.#characters > this.#charactersMax)
+      this.#characters -= this.lines.shift()?.length ?? 0
   }
 }

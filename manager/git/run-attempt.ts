@@ -20,6 +20,8 @@ import {
   withPin,
 } from './attempt.ts'
 import { isUntried, isUnwatched, lostPaths, watchedPaths, withVerifiedPin } from './decide.ts'
+import type { AttemptHistory } from './history/history.ts'
+import { migratingService } from './migration.ts'
 import { OutputTail } from './output.ts'
 import { remoteOf } from './remote.ts'
 import type { GitCheckout, GitDeployResult, GitRunner } from './runner.ts'
@@ -34,6 +36,7 @@ const SUBJECT_CHARACTERS_MAX = 120
 
 export interface AttemptDeps extends LoopDeps {
   readonly git: GitRunner
+  readonly gitHistory?: AttemptHistory | undefined
   /** Why the API rejected a deploy for a missing image, by the attempt's credential ID. */
   readonly missingImages: Map<string, string>
 }
@@ -62,7 +65,7 @@ export class AttemptRun {
     try {
       await this.#write((link, tx) => this.#begin(tx, link, checkout))
       for (const path of lostPaths(this.#link, checkout))
-        this.#output.add(
+        this.#print(
           `Warning: watched path ${path} does not exist, so every commit is deployed`,
         )
       if (this.#current()) await this.#deploy(checkout)
@@ -132,27 +135,25 @@ export class AttemptRun {
     return { ...next, skippedCommit: pin?.skippedHead ?? '' }
   }
 
-  /** Repeats the command while an image is missing or the cluster is unavailable. */
+  /** Repeats the command while it waits for an image, a migration or an unavailable cluster. */
   async #deploy(checkout: GitCheckout): Promise<void> {
-    const { clock, missingImages } = this.#deps
-    const startedMs = clock.monotonic()
-    for (let isFirst = true; ; isFirst = false) {
+    const { clock, store, missingImages } = this.#deps
+    let startedMs = clock.monotonic()
+    for (;;) {
       missingImages.delete(this.#credential.id)
-      const lines = new OutputTail()
+      // A repeated command prints only what is new.
+      const printed = new Set(this.#output.lines)
       const { error, isTransient, builds } = await this.#command(checkout, line => {
-        if (isFirst) this.#progress(line)
-        else lines.add(line)
+        if (!printed.has(line)) this.#print(line)
       })
+      if (store.view(tx => migratingService(tx, nameOf(this.#link)))) startedMs = clock.monotonic()
       const missing = missingImages.get(this.#credential.id)
       const limitMs = missing ? IMAGE_WAIT_MS : isTransient ? OUTAGE_WAIT_MS : 0
       const waits = clock.monotonic() - startedMs < limitMs
-      if (!waits) for (const line of lines.fields.output) this.#output.add(line)
       const waiting = missing ? GitState.GIT_AWAITING_IMAGE : GitState.GIT_DEPLOYING
       const message = missing ?? (error || 'the deploy command ended without deploying')
       const failure = { state: waits ? waiting : GitState.GIT_REJECTED, message }
       await this.#change(attempt => ({
-        // A rollout that has already failed has added its own lines.
-        ...(!hasFailedRollout(attempt) && this.#output.fields),
         builds,
         ...(isPreparing(attempt) && failure),
       }))
@@ -186,12 +187,20 @@ export class AttemptRun {
     }
   }
 
-  #progress(line: string): void {
+  #print(line: string): void {
+    const link = this.#current()
+    // A rollout that has already failed has added its own lines.
+    if (!link || hasFailedRollout(link.attempt)) return
     this.#output.add(line)
-    this.#context.progress(tx => {
-      const link = tx.get('link', this.#link.id)
-      if (this.isOwn(link)) tx.update('link', withAttempt(link, this.#output.fields, 0))
-    })
+    this.#deps.gitHistory?.record(link, this.#output)
+  }
+
+  /** Whether this run's attempt was cancelled, or a sync has arrived before its rollout. */
+  isObsolete(link: GitLink): boolean {
+    const { id, generation, attempt } = link
+    const isOutdated = id === this.#link.id && generation !== this.#link.generation
+    if (!this.isOwn(link) || isPreparing(attempt)) return isOutdated
+    return attempt?.state === GitState.GIT_CANCELLED
   }
 
   /** Whether the link's latest attempt is this one. */

@@ -7,11 +7,12 @@ import type { CallerIdentity } from '../access/principal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 import { isHalted, isPreparing, withAttempt, withoutPreparation, withPin } from './attempt.ts'
+import { requireNoMigration } from './migration.ts'
 import { isLinkToken } from './tokens.ts'
 
 /**
  * Returns the link whose attempt is the caller, if it is one.
- * @throws StatusError FailedPrecondition if that attempt is outdated
+ * @throws StatusError FailedPrecondition if that attempt is outdated, or Aborted if it must wait
  */
 export function callingLink(
   tx: ReadTx,
@@ -21,8 +22,10 @@ export function callingLink(
   const token = tx.get('credential', person?.credentialId ?? '')
   if (!token || !isLinkToken(token)) return undefined
   const [link] = tx.byName('link', stack)
-  if (link?.attempt?.credentialId === token.id && isPreparing(link.attempt)) return link
-  throw new StatusError('FailedPrecondition', `stack ${stack}: this Git deploy was cancelled`)
+  if (link?.attempt?.credentialId !== token.id || !isPreparing(link.attempt))
+    throw new StatusError('FailedPrecondition', `stack ${stack}: this Git deploy was cancelled`)
+  requireNoMigration(tx, stack)
+  return link
 }
 
 /**

@@ -82,7 +82,12 @@ function skipReason(status: GitLinkStatus): string {
 function syncAdvice(status: GitLinkStatus): string {
   const { attempt, head = '', skippedCommit } = status.link ?? {}
   const sync = `run: skein git sync ${linkedStack(status)}`
-  if (attempt?.state === GitState.GIT_ROLLING_OUT && !['', attempt.commit, skippedCommit].includes(head))
+  if (status.migrating)
+    return `the next deploy is waiting for ${status.migrating}, which may be migrating data`
+  const isQueued = !['', attempt?.commit, skippedCommit].includes(head)
+  if (attempt?.state === GitState.GIT_DEPLOYING && isQueued)
+    return `commit ${shortCommit(head)} is waiting for the previous build; to deploy it now, ${sync}`
+  if (attempt?.state === GitState.GIT_ROLLING_OUT && isQueued)
     return `commit ${shortCommit(head)} is waiting for the previous rollout; to deploy it now, ${sync}`
   if (attempt?.state === GitState.GIT_SUCCEEDED && ![attempt.commit, ''].includes(status.commit))
     return `rolled back to commit ${shortCommit(status.commit)}; to deploy the newest commit again, ${sync}`

@@ -1,6 +1,8 @@
 import type { ExampleTable } from './example.ts'
 
 export const GIT_EXAMPLES: ExampleTable = {
+  'git cancel': [['End a build that hangs', 'shop']],
+  'git history': [['List the latest attempts', 'shop']],
   'git link': [
     [
       'Deploy every push to main, and report the outcome on the commit',
@@ -12,7 +14,7 @@ export const GIT_EXAMPLES: ExampleTable = {
     ],
     ['Change a variable, and deploy the stack with it', 'shop --env LOG_LEVEL=debug'],
   ],
-  'git logs': [['Follow the deploys of a stack', '--follow shop']],
+  'git logs': [['Follow the deploys of a stack', '--follow shop'], ['Show an earlier attempt', '--attempt 12 shop']],
   'git ls': [['List all links', '']],
   'git pause': [['Deploy nothing during an incident', 'shop']],
   'git resume': [['Deploy new commits again', 'shop']],

@@ -188,3 +188,22 @@ t.test('without --role, or with an empty one, a link gets a role for its stack',
   for (const name of ['blog', 'shop'])
     t.strictSame(store.view(tx => tx.resolve('link', name)).spec?.roles, [`git:${name}`])
 })
+
+t.test('history, logs --attempt and cancel work on the stored attempt', async t => {
+  const { skein, change, play } = await linked(t)
+  const building = attempt(GitState.GIT_DEPLOYING, { subject: 'Fix', output: ['step'] })
+  await change({ attempt: make(v1.GitAttempt, building.attempt) })
+  t.match(await skein('git', 'cancel', 'shop'), { code: 0, stdout: 'Attempt 2: cancelled' })
+  t.match((await skein('git', 'history', 'shop')).stdout, /^2 +bbbbbbb .*cancelled +Fix$/m)
+  const logs = (...flags: string[]) => skein('git', 'logs', 'shop', '--attempt', ...flags)
+  t.match((await logs('2')).stdout, '  step\nAttempt 2: cancelled: stopped by a user')
+  t.match(await logs('1'), { code: 1, stderr: 'skein git history shop' })
+  for (const flags of [['0'], ['x'], ['2', '--follow']]) t.match(await logs(...flags), { code: 2 })
+  t.match(await play('git logs shop --attempt 1', [building]), { code: 1, stderr: 'Skein 0.5' })
+})
+
+t.test('a sync whose build another sync ends waits for that one', async t => {
+  const { play } = await linked(t)
+  const replaced = { ...attempt(GitState.GIT_CANCELLED), generation: 100 }
+  t.match(await play('git sync shop', [replaced, attempt(GitState.GIT_SUCCEEDED)]), { code: 0 })
+})

@@ -1,16 +1,21 @@
 // Goal: a Git link can be created, found and managed in the console, even before it has a stack.
 // Method: use the dialogs in Chromium against an in-process cluster, and read and write its store.
 import t from 'tap'
+import { OutputTail } from '../../manager/git/output.ts'
 import { make } from '../../proto/codec.ts'
 import { type GitLink, GitState, v1 } from '../../proto/index.ts'
+import { aHistory } from '../manager/git/history.ts'
+import { World } from '../manager/world.ts'
 import { accessibilityViolations, browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'
 import { Harbour, MARKUP } from './harbour.ts'
 import { servedHost } from './served.ts'
 
 const URL = 'https://git.example.com/acme/blog.git'
+const STARTED_MS = Date.now()
 
-const harbour = await Harbour.start()
+const { history } = await aHistory(t, new World().deps)
+const harbour = await Harbour.start(history)
 const { store } = harbour.world
 const host = await servedHost(t, harbour)
 const { page, faults } = await watchedPage(await browserFor(t), [host], { bypassCSP: true })
@@ -61,8 +66,10 @@ t.test('a link whose first deploy failed is reachable from the list and its prob
   const problem = page.getByRole('listitem').filter({ hasText: 'could not deploy commit' })
   await problem.getByRole('link', { name: 'blog' }).click()
   await user.sees('Commit c0ffee1 rejected: no compose file')
-  await user.sees('<img src=x', page.getByLabel('Output of the latest attempt'))
+  await user.press('Log')
+  await user.sees('<img src=x', dialog.getByLabel('Output'))
   t.same(await accessibilityViolations(page), [])
+  await user.press('Close', dialog)
 })
 
 t.test('a viewer sees the link, but neither its actions nor its output', async t => {
@@ -72,9 +79,8 @@ t.test('a viewer sees the link, but neither its actions nor its output', async t
     await route.fulfill({ json: { ...(await (await route.fetch()).json()), grants } })
   })
   await viewer.page.goto(`http://${host}/#/stacks/blog`)
-  await viewer.sees('Webhook URL')
+  await viewer.sees('c0ffee1', viewer.page.getByRole('table', { name: 'Deploys' }))
   t.same(await viewer.offered(), [])
-  t.equal(await viewer.page.getByLabel('Output of the latest attempt').count(), 0)
   await viewer.page.close()
 })
 
@@ -108,5 +114,52 @@ t.test('the editor of a linked stack says that the next commit replaces a change
   await user.sees('Webhook URL')
   await user.follow('Edit')
   await user.sees('the next commit replaces this change')
+  t.same(faults, [])
+})
+
+const commitOf = (number: number): string => `${number}c0ffee`.padEnd(40, '0')
+
+/** Stores an attempt of shop, as a leader would. */
+async function record(number: number, state: GitState, lines: number): Promise<void> {
+  const [commit, subject] = [commitOf(number), `Fix the cart, part ${number}`]
+  const fields = { number, commit, subject, state, generation: 1, startedAtMs: STARTED_MS }
+  const change = { head: commit, deployedCommit: commitOf(7), attempt: make(v1.GitAttempt, fields) }
+  await store.update(tx => tx.update('link', { ...(links()[0] as GitLink), ...change }))
+  const output = new OutputTail()
+  while (output.count < lines) output.add(`#${number} step ${output.count + 1}`)
+  history.record(links()[0] as GitLink, output)
+}
+
+t.test('services come before the deploys, whose logs open at their end and follow it', async t => {
+  for (let number = 1; number < 8; number++) await record(number, GitState.GIT_SUCCEEDED, 3)
+  await record(8, GitState.GIT_DEPLOYING, 300)
+  await page.goto(`http://${host}/#/stacks/shop`)
+  await user.sees('part 8')
+  const headings = await page.getByRole('heading', { level: 2 }).allTextContents()
+  t.same(headings.slice(0, 2), ['Services', 'Deploys'])
+  t.same(await accessibilityViolations(page), [])
+  await user.press('Log')
+  const output = dialog.getByLabel('Output')
+  for (const lines of [300, 400]) {
+    await record(8, GitState.GIT_DEPLOYING, lines)
+    await user.sees(`#8 step ${lines}`, output)
+    const [frame, text] = [await output.boundingBox(), await output.locator('pre').boundingBox()]
+    const hiddenPx = text!.y + text!.height - frame!.y - frame!.height
+    t.ok(text!.y < frame!.y && Math.abs(hiddenPx) < 2, `${hiddenPx} px are below the end`)
+  }
+  await user.press('Close', dialog)
+  await user.press('Show all 8')
+  await user.press('Log', user.row('1c0ffee'))
+  await user.sees('#1 step 3', output)
+  await user.press('Close', dialog)
+})
+
+t.test('a build can be cancelled, and an earlier commit deployed', async t => {
+  await user.press('Cancel…')
+  await user.confirm('End the attempt')
+  await user.sees('cancelled', user.row('8c0ffee'))
+  await user.press('Deploy this commit…', user.row('6c0ffee'))
+  await user.confirm('Deploy this commit')
+  t.has(links(), [{ pin: { commit: commitOf(6) } }])
   t.same(faults, [])
 })

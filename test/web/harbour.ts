@@ -11,6 +11,7 @@ import { created, ok } from '../../daemon/api/http/response.ts'
 import type { UserCalls, ConsoleSite } from '../../daemon/api/https/site.ts'
 import { accessHandlers } from '../../manager/access/handlers.ts'
 import { controlHandlers } from '../../manager/api/control.ts'
+import type { AttemptHistory } from '../../manager/git/history/history.ts'
 import { explain } from '../../manager/workloads/scheduler/explain.ts'
 import { make } from '../../proto/codec.ts'
 import {
@@ -159,7 +160,7 @@ export class Harbour {
   readonly log = new MemoryLog()
   #running = true
 
-  private constructor() {
+  private constructor(gitHistory?: AttemptHistory) {
     const { store, random, clock } = this.world
     clock.wrongMs = Date.now() - clock.now() - PAST_MS
     const control = controlHandlers({
@@ -175,6 +176,7 @@ export class Harbour {
         const tasks = store.view(tx => tx.list('task'))
         return usageResponse(nodeId, request, tasks)
       },
+      gitHistory,
       internet: EMPTY_INTERNET,
       alerts: { send: async () => 'HTTP 200 ok', consoleAddress: '' },
       explain: (tx, task) => explain(task, tx, clock.now()),
@@ -226,8 +228,8 @@ export class Harbour {
     return harbour
   }
 
-  static async start(): Promise<Harbour> {
-    const harbour = new Harbour()
+  static async start(gitHistory?: AttemptHistory): Promise<Harbour> {
+    const harbour = new Harbour(gitHistory)
     const { world } = harbour
     await world.start(NODES)
     // The certificates are stored below, so that one of them can have an error.

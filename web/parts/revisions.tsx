@@ -29,6 +29,7 @@ export interface RevisionsProps {
   readonly stack: string
   /** A value that changes with each new revision, to trigger a refetch. */
   readonly at: string | number | undefined
+  readonly firstRows?: number | undefined
 }
 
 export function Revisions(props: RevisionsProps) {
@@ -53,6 +54,7 @@ export function Revisions(props: RevisionsProps) {
         label="Revisions"
         columns={may('deploy', stack) ? [...COLUMNS, rollbackColumn(props, present)] : COLUMNS}
         rows={revisions}
+        firstRows={props.firstRows}
         keyOf={revision => String(revision.number)}
       />
     </Section>

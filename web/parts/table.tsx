@@ -24,6 +24,8 @@ export interface TableProps<T> {
   readonly rows: readonly T[]
   /** Shown instead of the table if there are no rows. */
   readonly empty?: ComponentChildren
+  /** The number of rows that are shown until the user asks for all. */
+  readonly firstRows?: number | undefined
 }
 
 /** Rows that have an ID are keyed by it. */
@@ -31,14 +33,16 @@ type RowKeys<T> =
   | { readonly keyOf: (row: T) => string }
   | { readonly keyOf?: undefined; readonly rows: readonly { readonly id: string }[] }
 
-export function Table<T>({ label, columns, rows, keyOf, empty }: TableProps<T> & RowKeys<T>) {
+export function Table<T>({ label, columns, rows, keyOf, empty, firstRows = Infinity }: TableProps<T> & RowKeys<T>) {
   const [sorting, setSorting] = useState<{ readonly head: string; readonly isDown: boolean }>()
+  const [showsAll, setShowsAll] = useState(false)
   const drawn = useGradual(rows.length, 30)
   if (rows.length === 0)
     return isValidElement(empty) ? empty : <p class="soft no-rows">{empty ?? 'No items.'}</p>
   const by = columns.find(({ head }) => head === sorting?.head)?.sort
   const sorted = by ? rows.toSorted((a, b) => compare(by(a), by(b))) : rows
-  const shown = sorting?.isDown ? sorted.toReversed() : sorted
+  const ordered = sorting?.isDown ? sorted.toReversed() : sorted
+  const shown = showsAll ? ordered : ordered.slice(0, firstRows)
   const press = (head: string): void =>
     setSorting({ head, isDown: sorting?.head === head && !sorting.isDown })
   const order = (head: string) =>
@@ -80,6 +84,11 @@ export function Table<T>({ label, columns, rows, keyOf, empty }: TableProps<T> &
           ))}
         </tbody>
       </table>
+      {shown.length < rows.length && (
+        <button type="button" class="quiet" onClick={() => setShowsAll(true)}>
+          Show all {rows.length}
+        </button>
+      )}
     </div>
   )
 }

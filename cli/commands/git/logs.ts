@@ -1,29 +1,44 @@
-import { Command } from 'commander'
+import { Command, InvalidArgumentError, Option } from 'commander'
 import { sleep } from '../../../runtime/clock.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure, isTransient } from '../../failure.ts'
-import { withGitApi } from '../../git/api.ts'
+import { outdatedManagers, withGitApi } from '../../git/api.ts'
 import { AttemptPrinter } from '../../git/printer.ts'
 
 const FOLLOW_MS = 1_000
+
+interface GitLogsFlags {
+  readonly follow?: boolean
+  readonly attempt?: number
+}
 
 export function command(context: CommandContext): Command {
   return new Command('logs')
     .description("Show the output of a link's latest attempt to deploy a commit")
     .argument('<stack>')
     .option('-f, --follow', 'keep printing the output, including that of later attempts')
-    .action((stack: string, { follow = false }: { readonly follow?: boolean }) =>
-      withGitApi(context, api => logs(context, api, stack, follow)),
+    .addOption(
+      new Option('--attempt <number>', 'show this attempt from skein git history')
+        .argParser(attemptNumber)
+        .conflicts('follow'),
     )
+    .action((stack: string, flags: GitLogsFlags) =>
+      withGitApi(context, api => logs(context, api, stack, flags)),
+    )
+}
+
+function attemptNumber(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('It must be a positive integer.')
 }
 
 async function logs(
   { stdout, stderr, clock, interrupt, scope }: CommandContext,
   api: Api,
   stack: string,
-  follow: boolean,
+  { follow, attempt: number }: GitLogsFlags,
 ): Promise<void> {
   const printer = new AttemptPrinter(stdout)
   let lastNote = ''
@@ -32,7 +47,9 @@ async function logs(
     lastNote = text
   }
   const show = async (): Promise<void> => {
-    const { attempt, checkError } = (await api.control.getGitLog({ stack })).status?.link ?? {}
+    const request = { stack, ...(number && { attempt: number }) }
+    const { attempt, checkError } = (await api.control.getGitLog(request)).status?.link ?? {}
+    if (number && attempt?.number !== number) throw outdatedManagers('0.5')
     if (attempt) {
       printer.printOutput(attempt)
       printer.printState(attempt)

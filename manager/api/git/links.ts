@@ -32,9 +32,6 @@ export async function listGitLinks(
   })
 }
 
-export const getGitLog: Handler = async (deps, { stack }) =>
-  deps.store.view(tx => ({ status: linkStatus(deps, tx, linkOf(tx, stack), { withOutput: true }) }))
-
 export const pollGit: Handler = async (deps, { stack }) =>
   deps.store.view(tx => {
     const link = linkOf(tx, stack)
@@ -52,7 +49,7 @@ export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs) => {
     )
   // The user has seen the risks of the rejected commit, but not those of a newer one.
   const forcedCommit = force ? (pin?.commit ?? link.attempt?.commit ?? '') : ''
-  const base = pin ? withoutPreparation(link, 'a user chose a commit', nowMs) : link
+  const base = withoutPreparation(link, 'superseded by a sync', nowMs)
   tx.update('link', { ...withPin(base, pin), forcedCommit, generation: link.generation + 1 })
 })
 
@@ -66,7 +63,7 @@ export const resumeGit = changing((tx, link) => {
 
 export const unlinkGit = changing((tx, link) => tx.delete('link', link.id))
 
-function changing<Request extends GitLinkRequest = GitLinkRequest>(
+export function changing<Request extends GitLinkRequest = GitLinkRequest>(
   change: (tx: Tx, link: GitLink, request: Request, nowMs: number) => void,
 ): Handler<Request> {
   return async (deps, request) => {
@@ -80,7 +77,7 @@ function changing<Request extends GitLinkRequest = GitLinkRequest>(
   }
 }
 
-function linkOf(tx: ReadTx, stack: string): GitLink {
+export function linkOf(tx: ReadTx, stack: string): GitLink {
   const [link] = tx.byName('link', stack)
   if (link) return link
   throw new StatusError('NotFound', `stack ${stack} has no Git link; see: skein git ls`)

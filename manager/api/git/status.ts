@@ -3,6 +3,9 @@ import { DeployState, type GitLink, type GitLinkStatus, GitState } from '../../.
 import { NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { publicAttempt } from '../../git/attempt.ts'
+import { willFetch } from '../../git/decide.ts'
+import { migratingService } from '../../git/migration.ts'
 import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { waitReason } from '../../workloads/orchestrator/update/wait.ts'
@@ -25,11 +28,13 @@ export function linkStatus(
   const { token, sshKey, ageKey, registryAuth, variables } = link.secrets ?? NO_GIT_SECRETS
   const stored = { token, 'ssh-key': sshKey, 'age-key': ageKey, 'registry-auth': registryAuth }
   const attempt = link.attempt && {
-    ...link.attempt,
+    ...publicAttempt(link.attempt),
     message: link.attempt.message || rolloutObstacle(tx, link),
     ...(!withOutput && { output: [] }),
   }
+  const migrating = willFetch(link) && migratingService(tx, nameOf(link))
   return {
+    ...(migrating && { migrating }),
     link: redact('link', { ...link, attempt }),
     checkedAtMs: gitLinks?.()?.poller.checkedAtMs(link.id) ?? 0,
     commit: isDeployed(link, running?.number) ? link.deployedCommit : (running?.commit ?? ''),

@@ -9,7 +9,7 @@ type Rules<T> = Readonly<Record<keyof T, Rule>>
 const from = ['laptop', 'teammate', 'node']
 const part = ['code', 'settings', 'environment']
 
-const APP: Rules<Omit<App, 'flaw' | 'autoscaleTo' | 'priority'>> = {
+const APP: Rules<Omit<App, 'flaw' | 'buildHangs' | 'autoscaleTo' | 'priority'>> = {
   id: 'string',
   stack: STACKS,
   name: 'string',

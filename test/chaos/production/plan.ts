@@ -39,6 +39,7 @@ export interface App {
   readonly settings: number
   readonly environment: number
   readonly flaw?: Flaw
+  readonly buildHangs?: boolean
   /** The maximum number of replicas, if the application scales by its requests. */
   readonly autoscaleTo?: number
   /** An application with a priority also reserves CPU time. */

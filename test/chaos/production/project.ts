@@ -9,6 +9,7 @@ const POLICIES = {
   failover: { 'x-skein': { backup: BACKUP, failover: { after: '1m' } } },
 }
 
+export const HANGING_LINE = 'waiting for a mirror'
 export const REQUESTS_PER_REPLICA = 2
 
 export const imageOf = (app: App, registry: string): string =>
@@ -45,6 +46,7 @@ function appFiles(app: App, registry: string): Record<string, string> {
   const dockerfile = [
     `FROM ${registry}/base:1`,
     'COPY code /app/',
+    ...(app.buildHangs ? [`RUN echo ${HANGING_LINE} && sleep 1000`] : []),
     ...(app.storage === 'image' ? ['VOLUME /data'] : []),
     ...(app.isRoot ? [] : ['USER app']),
   ]

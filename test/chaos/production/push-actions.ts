@@ -6,6 +6,7 @@ import type { StepContext } from './actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import { expectedOutcome, type LinkRow, type Push } from './oracle/pushes.ts'
 import type { App, Part } from './plan.ts'
+import { HANGING_LINE } from './project.ts'
 import type { Site } from './site.ts'
 import { needsHost, type Team, WAIT } from './team.ts'
 
@@ -42,6 +43,8 @@ export async function push(
 ): Promise<boolean> {
   const { site, team, episode, app } = context
   const changed = (): readonly App[] => team.with(app, { [part]: team.nextVersion() })
+  const isCalmBuild = episode.step?.do === 'push' && part === 'code' && app.image === 'built'
+  if (!crashes && isCalmBuild && !(await cancelBuild(context))) return false
   if (!crashes) return pushVersion(context, changed())
   // A rollback is only predictable if the stack runs a commit.
   const before = await rowOf(site, team)
@@ -51,6 +54,22 @@ export async function push(
   // Skein can protect the remaining replicas only from a flaw that it can detect.
   if (app.replicas === 1 || !app.hasHealthCheck) episode.stopped.add(app.id)
   return pushVersion(context, team.with(app, { code: team.nextVersion(), flaw: 'crash' }))
+}
+
+/**
+ * Pushes a commit whose build hangs, and cancels it. Otherwise the next commit would never deploy.
+ * @returns whether the log showed the build's last line, and the command succeeded
+ */
+async function cancelBuild({ site, team, app }: StepContext): Promise<boolean> {
+  if ((await rowOf(site, team))?.Outcome === 'paused') return true
+  await team.commit(team.with(app, { buildHangs: true }))
+  const commit = await upload(site, team)
+  const hanging = new RegExp(`commit ${commit.slice(0, 7)}[^]*${HANGING_LINE}$`, 'm')
+  const isShown = async (): Promise<boolean> =>
+    hanging.test(await site.cluster.run(site.manager, 'git', 'logs', team.stack))
+  await waitFor(isShown, OUTCOME_TIMEOUT_MS, POLL_MS)
+  const wasShown = await isShown()
+  return (await team.skein(`git cancel ${team.stack}`)).code === 0 && wasShown
 }
 
 /** @returns whether the commit had the expected outcome */

@@ -29,9 +29,17 @@ export const GIT: readonly CommandScenario[] = [
     await c.follows('linked --follow', UNREADABLE)
     await c.fails('nope', /nope/)
   }),
+  scenario('git history', async c => {
+    await c.ok('linked', /^ATTEMPT +COMMIT/)
+    await c.fails('nope', /nope/)
+  }),
   scenario('git pause', async c => {
     await c.ok('linked', /^linked\n$/)
     await c.until('git ls', /^linked +live +paused/m)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('git cancel', async c => {
+    await c.ok('linked', /nothing to cancel/)
     await c.fails('nope', /nope/)
   }),
   scenario('git resume', async c => {

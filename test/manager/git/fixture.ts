@@ -20,10 +20,11 @@ import {
 import type { Caller } from '../../../proto/service.ts'
 import { parseUserToken } from '../../../proto/user-token.ts'
 import { abortable } from '../../../runtime/abort.ts'
-import { messageOf, StatusError } from '../../../runtime/errors.ts'
+import { hasCode, messageOf, StatusError } from '../../../runtime/errors.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { aCluster } from '../workloads/rollout/cluster.ts'
 import { SECOND, settle } from '../world.ts'
+import { aHistory } from './history.ts'
 
 export const SHOP = { stack: 'shop' }
 export const web = (image: string) => aSpec('shop_web', { task: { container: { image } } })
@@ -89,17 +90,22 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
           request.onLine(`deploying ${head.id}`)
           await abortable(server.building, signal, () => new StatusError('Cancelled', 'killed'))
           const { services } = head
+          let isTransient = false
+          const failed = (thrown: unknown): string => {
+            isTransient = hasCode(thrown, 'Aborted')
+            return messageOf(thrown)
+          }
           const error =
             typeof services === 'string'
               ? services
-              : await send(request, services).then(() => '', messageOf)
+              : await send(request, services).then(() => '', failed)
           if (server.hasStalled)
             await abortable(
               new Promise(() => undefined),
               signal,
               () => new StatusError('Cancelled', 'killed'),
             )
-          return { error, isTransient: false, builds: {} }
+          return { error, isTransient, builds: {} }
         },
       }
     },
@@ -116,8 +122,9 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
       return { status: server.statusCode, headers: {}, body: '' }
     },
   } as InternetClient
+  const { history: gitHistory } = await aHistory(t, w.deps)
   const lead = () => {
-    const links = gitLinks(loopDeps(w.deps), git, internet)
+    const links = gitLinks({ ...loopDeps(w.deps), gitHistory }, git, internet)
     for (const loop of links.loops) loop.start()
     return links
   }
@@ -129,6 +136,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     registry: new Registry(),
     nodeId: () => 'n1',
     git,
+    gitHistory,
     gitLinks: () => term,
     ...more,
   })
@@ -147,6 +155,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     ...cluster,
     control,
     server,
+    gitHistory,
     run,
     send,
     status,

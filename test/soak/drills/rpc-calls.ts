@@ -81,6 +81,7 @@ export const RPC_CALLS: readonly Drill[] = [
   ...['whoAmI', 'listUsers', 'listRoles', 'listCredentials'].map(name => ok(`Access.${name}`)),
   ok('Access.listAudit', () => ({ sinceMs: Date.now() - 1_000, limit: 5 })),
   ok('Access.noteUse', {}, manager),
+  ok('Control.copyGitRecords', {}, manager),
   ok('CA.getRootCertificate', {}, joiner),
   ok('Health.check'),
   ok('Local.info'),
@@ -156,6 +157,8 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Control.createAlertSilence', 'InvalidArgument'),
   rejected('Control.removeAlertSilence', 'NotFound', { name: 'unknown' }),
   rejected('Control.linkGit', 'InvalidArgument'),
+  rejected('Control.listGitAttempts', 'NotFound', { stack: 'unknown' }),
+  rejected('Control.cancelGit', 'NotFound', { stack: 'unknown' }),
   ...['getGitLog', 'syncGit', 'pollGit', 'pauseGit', 'resumeGit', 'unlinkGit'].map(name =>
     rejected(`Control.${name}`, 'NotFound', { stack: 'unknown' }),
   ),

@@ -12,7 +12,7 @@ const ACTIONS = {
     icon: RefreshCw,
     command: 'skein git sync',
     effect:
-      'The newest commit is deployed now, even if it has been tried. It replaces changes that were made by hand.',
+      'The newest commit is deployed now, even if it has been tried. It ends a build in progress, and replaces changes that were made by hand.',
     result: 'deploying the newest commit',
   },
   pause: {

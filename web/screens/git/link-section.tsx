@@ -1,8 +1,5 @@
 import type { GitLinkStatus } from '../../../proto/index.ts'
 import {
-  attemptResult,
-  attemptTitle,
-  type GitLinkState,
   linkedStack,
   linkFindings,
   linkOutcome,
@@ -10,41 +7,25 @@ import {
   shortCommit,
 } from '../../../services/git/link-text.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
-import { control } from '../../live/call.ts'
 import type { GitLinksQuery } from '../../live/git-links.ts'
 import { may } from '../../live/permissions.ts'
-import { useQuery } from '../../live/query.ts'
-import { plain } from '../../model/ansi.ts'
-import type { DisplayState } from '../../model/display-state.ts'
 import { Alert } from '../../parts/alert.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Facts } from '../../parts/facts.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { Ago } from '../../parts/time.tsx'
+import { Attempts } from './attempts.tsx'
+import { LINK_LOOKS } from './looks.ts'
 import { LinkActions } from './link-actions.tsx'
 import './git.css'
-
-const LOOKS: Readonly<Record<GitLinkState, DisplayState>> = {
-  pending: 'waiting',
-  deploying: 'starting',
-  'awaiting image': 'waiting',
-  'rolling out': 'starting',
-  succeeded: 'done',
-  rejected: 'failed',
-  failed: 'failed',
-  'rolled back': 'failed',
-  failing: 'failed',
-  cancelled: 'off',
-  paused: 'off',
-}
 
 interface StatusProps {
   readonly status: GitLinkStatus
 }
 
 export function LinkOutcome({ status }: StatusProps) {
-  return <Status look={LOOKS[linkState(status)]} text={linkOutcome(status)} />
+  return <Status look={LINK_LOOKS[linkState(status)]} text={linkOutcome(status)} />
 }
 
 export function LinkSection({ links: [status] = [], error, reload }: GitLinksQuery) {
@@ -52,7 +33,7 @@ export function LinkSection({ links: [status] = [], error, reload }: GitLinksQue
   const stack = linkedStack(status)
   return (
     <Section
-      title="Git"
+      title="Deploys"
       actions={may('deploy', stack) && <LinkActions status={status} reload={reload} />}
     >
       {error !== '' && <Alert text={capitalize(error)} />}
@@ -61,14 +42,21 @@ export function LinkSection({ links: [status] = [], error, reload }: GitLinksQue
           {capitalize(finding)}
         </p>
       ))}
-      <LinkFacts status={status} />
-      {may('logs', stack) && <Output status={status} />}
+      <Attempts status={status} reload={reload} />
+      <details class="git-settings git-link" open={!status.link?.deployedCommit}>
+        <summary>
+          Git link{status.commit && `, running commit ${shortCommit(status.commit)}`}
+        </summary>
+        <div>
+          <LinkFacts status={status} />
+        </div>
+      </details>
     </Section>
   )
 }
 
 function LinkFacts({ status }: StatusProps) {
-  const { spec, head = '', attempt, publicKey } = status.link ?? {}
+  const { spec, head = '', publicKey } = status.link ?? {}
   const commit = (hash: string) => hash && <code title={hash}>{shortCommit(hash)}</code>
   return (
     <Facts
@@ -77,7 +65,6 @@ function LinkFacts({ status }: StatusProps) {
         ['Repository', `${spec?.url}, ${spec?.branch || 'default branch'}`],
         ['Deployed commit', commit(status.commit)],
         ['Newest commit', commit(head)],
-        ['Latest attempt', attempt && capitalize(attemptTitle(attempt))],
         ['Last check', status.checkedAtMs && <Ago atMs={status.checkedAtMs} />],
         ['Compose files', spec?.files.join(', ')],
         ['Watched paths', spec?.watch.join(', ')],
@@ -88,20 +75,5 @@ function LinkFacts({ status }: StatusProps) {
         ['Webhook URL', status.webhookPath && <code>{location.origin + status.webhookPath}</code>],
       ]}
     />
-  )
-}
-
-/** The output is stored in the link, so it can change only with the link's version. */
-function Output({ status }: StatusProps) {
-  const { data } = useQuery(
-    () => control.getGitLog({ stack: linkedStack(status) }),
-    [status.link?.meta?.version],
-  )
-  const attempt = data?.status?.link?.attempt
-  if (!attempt?.output.length) return null
-  return (
-    <pre class="git-output" tabIndex={0} role="group" aria-label="Output of the latest attempt">
-      {[...attempt.output.map(plain), capitalize(attemptResult(attempt))].join('\n')}
-    </pre>
   )
 }

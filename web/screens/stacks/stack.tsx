@@ -1,4 +1,4 @@
-// The home of an application: its problems, services, domains, data and history.
+// The home of an application: its problems, services, deploys, domains, data and history.
 import { Layers } from 'lucide-preact'
 import { useGitLinks } from '../../live/git-links.ts'
 import { problems, services } from '../../live/store.ts'
@@ -21,6 +21,9 @@ import { LinkSection } from '../git/link-section.tsx'
 import { StackVolumes } from '../volumes/volumes.tsx'
 import { StackActions } from './stack-actions.tsx'
 import { StackState, type StackView } from './stack-state.tsx'
+
+/** The list of deploys already shows most of a linked stack's history. */
+const LINKED_REVISIONS = 2
 
 const SERVICES: readonly Column<ServiceView>[] = [
   { head: 'Service', cell: ({ id, name }) => <NameLink href={`#/services/${id}`} name={name} /> },
@@ -56,8 +59,10 @@ export function StackPage({ name }: { readonly name: string }) {
       actions={hasServices && <StackActions name={name} services={own} />}
     >
       {found.length > 0 && <ProblemList all={found} />}
+      {hasServices && (<Section title="Services">
+        <Table label="Services" columns={SERVICES} rows={own} /></Section>)}
       <LinkSection {...git} />
-      {hasServices && <Contents name={name} services={own} />}
+      {hasServices && <Contents name={name} services={own} isLinked={!!git.links?.length} />}
       {!hasServices && !git.links && <Loading what="the stack" />}
       {!hasServices && git.links?.length === 0 && (
         <Empty
@@ -75,13 +80,10 @@ export function StackPage({ name }: { readonly name: string }) {
   )
 }
 
-function Contents({ name, services: own }: StackView) {
+function Contents({ name, services: own, isLinked }: StackView & { readonly isLinked: boolean }) {
   const routed = own.filter(({ service }) => service.spec?.routes.length).map(({ id }) => id)
   return (
     <>
-      <Section title="Services">
-        <Table label="Services" columns={SERVICES} rows={own} />
-      </Section>
       {routed.length > 0 && <Domains key={routed.join()} serviceIds={routed} />}
       <StackVolumes stack={name} services={own.map(each => each.name)} />
       <Revisions
@@ -89,6 +91,7 @@ function Contents({ name, services: own }: StackView) {
         id={name}
         name={name}
         stack={name}
+        firstRows={isLinked ? LINKED_REVISIONS : undefined}
         at={own.map(({ service }) => service.meta?.specVersion).join()}
       />
     </>

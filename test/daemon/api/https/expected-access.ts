@@ -50,7 +50,7 @@ export const METHOD_ACCESS = byEntry({
     Control.getRouteTraffic, Control.listProblems, Control.listAlerts, Control.listGitLinks
     Control.getNetwork, Control.listNetworks, Control.explainName, Control.explainPath
     Control.getSecret, Control.listSecrets, Control.getConfig, Control.listConfigs
-    Control.listCertificates
+    Control.listCertificates, Control.listGitAttempts
     Control.listStacks, Control.listStackRevisions, Control.getStackSource, Control.listVolumes
     Control.getContainer, Control.listContainers, Control.listEvents, Control.watch`,
   exec: 'Control.createOneOff, Control.startOneOff, Control.waitOneOff',
@@ -65,7 +65,7 @@ export const METHOD_ACCESS = byEntry({
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
     Control.linkGit, Control.syncGit, Control.pollGit, Control.pauseGit, Control.resumeGit
-    Control.unlinkGit
+    Control.unlinkGit, Control.cancelGit
     Control.acceptData, Control.replaceSlot
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeBackup
@@ -91,7 +91,7 @@ export const METHOD_ACCESS = byEntry({
     Access.openSession, Access.noteUse, CA.issueCertificate, Control.leaveCluster
     Dispatcher.session, Dispatcher.image, Dispatcher.stream, Engines.call
     Local.init, Local.join, Local.leave, Local.unlock, Local.backup, Local.restore, Local.recover,
-    Local.unfence
+    Local.unfence, Control.copyGitRecords
     Raft.join, Raft.leave, Raft.messages`,
 })
 

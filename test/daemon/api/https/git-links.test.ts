@@ -30,7 +30,7 @@ t.test("a limited role changes its link's variables, and nothing more", async t 
   await admin.call('linkGit', { spec: specOf('shop', ['operator']) })
   await t.rejects(shop.call('linkGit', { spec }), DENIED)
 
-  for (const method of ['listGitLinks', 'syncGit', 'pollGit', 'pauseGit', 'resumeGit', 'unlinkGit'])
+  for (const method of ['listGitLinks', 'listGitAttempts', 'cancelGit', 'syncGit', 'pollGit', 'pauseGit', 'resumeGit', 'unlinkGit'])
     await t.rejects(shop.call(method, { stack: 'blog' }), /not found|permission denied/, method)
   const lists = ['listGitLinks', 'listEvents', 'listProblems'].map(method => shop.call(method, {}))
   const seen = JSON.stringify(await Promise.all(lists))

@@ -1,0 +1,40 @@
+// Finds the work of a rollout that a Git deploy must not interrupt.
+import { DeployState, TaskState } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { isJobTask, isRunnable, observedState } from '../../services/model/task.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { revisionsOf } from '../workloads/stack/history.ts'
+import { partsOf } from '../workloads/stack/labels.ts'
+
+/**
+ * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is
+ * a running hook or job, or a container that has started and is not healthy yet.
+ */
+export function migratingService(tx: ReadTx, name: string): string {
+  const [stack] = tx.byName('stack', name)
+  const [latest, before] = stack ? revisionsOf(tx, stack.id).toReversed() : []
+  if (latest?.outcome?.state !== DeployState.DEPLOY_IN_PROGRESS) return ''
+  // An automatic rollback only returns to code that has already run.
+  if (before?.outcome?.state === DeployState.DEPLOY_ROLLED_BACK) return ''
+  const service = partsOf(tx, 'service', name)
+    .filter(({ spec, oneOff }) => !spec?.schedule && !oneOff)
+    .find(({ id }) =>
+      tx.tasksOfService(id).some(task => {
+        if (!isRunnable(task) || (task.meta?.createdAtMs ?? 0) < latest.atMs) return false
+        const state = observedState(task)
+        return state === TaskState.STARTING || (state === TaskState.RUNNING && isJobTask(task))
+      }),
+    )
+  return service ? nameOf(service) : ''
+}
+
+/**
+ * A migration may start while the next attempt is building. That attempt then repeats its command.
+ * @throws StatusError Aborted
+ */
+export function requireNoMigration(tx: ReadTx, stack: string): void {
+  const service = migratingService(tx, stack)
+  if (service !== '')
+    throw new StatusError('Aborted', `waiting for ${service}, which may be migrating data`)
+}
