@@ -8,6 +8,7 @@ import { Exit, Failure } from '../failure.ts'
 import { renderObject } from '../output/object.ts'
 import type { ReportFlags } from '../output/report.ts'
 import { linesText } from '../output/table.ts'
+import type { ValueFlags } from '../output/values.ts'
 import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
 import type { WaitGoal } from '../wait/outcome.ts'
 import { atomicFailures } from './outcome.ts'
@@ -19,7 +20,7 @@ import { isRollback } from '../../services/model/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
 import { waitForFiles } from './seed/reverts.ts'
 
-export interface ApplyFlags extends ReportFlags, WaitFlags {
+export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
   readonly exitCode?: boolean
   readonly message?: string
@@ -40,7 +41,7 @@ export async function showDeploy(
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
   const title = isDryRun ? `Plan for ${name}` : name
   const hasChanges = steps.some(isChange)
-  if (flags.format === undefined) context.stdout.write(linesText([title, ...stepLines(steps)]))
+  if (flags.format === undefined) context.stdout.write(linesText([title, ...stepLines(steps, flags)]))
   else {
     const report = { Stack: name, HasChanges: hasChanges, Steps: stepReports(steps) }
     context.stdout.write(renderObject(report, flags.format))

@@ -1,5 +1,6 @@
 import { StackChange, type StackStep } from '../../proto/index.ts'
 import { fieldReport } from '../output/report.ts'
+import { shownChanges, type ValueFlags } from '../output/values.ts'
 
 const SIGN: Readonly<Record<StackChange, string>> = {
   [StackChange.KEEP]: '=',
@@ -23,13 +24,13 @@ const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'grou
  * Formats the deploy steps for display, with these markers: `+` new, `~` changed, `=` unchanged,
  * `-` removed, `!` no longer declared but kept.
  */
-export function stepLines(steps: readonly StackStep[]): readonly string[] {
+export function stepLines(steps: readonly StackStep[], flags: ValueFlags = {}): readonly string[] {
   return inOrder(steps).flatMap(step => {
     const text = remark(step)
     const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
     return [
       text === '' ? head : `${head}   ${text}`,
-      ...step.details.map(detail => `               ${detail}`),
+      ...shownChanges(step.details, flags).map(detail => `               ${detail}`),
     ]
   })
 }

@@ -58,6 +58,7 @@ export async function deployCheckout(
   const scrub = scrubber(
     [token, ageKey, ...registrySecrets(registryAuth)],
     Object.values(variables),
+    request.addresses,
   )
   const clean = (line: string): string =>
     scrub(line).replaceAll(`${checkout.root}/`, '').slice(0, limits.lineCharacters)

@@ -72,7 +72,11 @@ export function pinAfterChange(
   const isVariableChange = isRepeat
     ? givesVariables
     : !equal(before.secrets?.variables, after.secrets?.variables)
-  if (paused !== '') return isVariableChange ? runningCommit(tx, before) : NEWEST
+  if (paused !== '') {
+    // A change that waits for the end of the pause also keeps a pinned commit.
+    const kept = pin?.commit === before.deployedCommit && { pin: { ...pin, ignoresPause: false } }
+    return { ...kept, ...(isVariableChange ? runningCommit(tx, before) : NEWEST) }
+  }
   if (suppliesMissingVariable(before, after)) return { ...(pin && { pin }), warnings: [] }
   return (isVariableChange || pin) && !isUntried(before) ? runningCommit(tx, before) : NEWEST
 }

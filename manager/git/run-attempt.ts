@@ -9,6 +9,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import type { LoopDeps } from '../loops/loop.ts'
 import type { OperationContext } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
+import { addressesOf } from './addresses.ts'
 import {
   hasFailedRollout,
   isHalted,
@@ -167,7 +168,8 @@ export class AttemptRun {
     const { files = [], profiles = [] } = spec ?? {}
     const { builds = {}, subject: message = '' } = this.#current()?.attempt ?? {}
     const settings = { stack: nameOf(this.#link), files, profiles, ageKey, registryAuth, variables }
-    const request = { ...settings, message, builds, token: this.#credential.token, onLine }
+    const addresses = (): readonly string[] => this.#deps.store.view(tx => addressesOf(tx, settings.stack))
+    const request = { ...settings, addresses, message, builds, token: this.#credential.token, onLine }
     return checkout.deploy(request, this.#context.signal).catch((error: unknown) => ({
       error: messageOf(error),
       isTransient: hasCode(error, 'Unavailable'),

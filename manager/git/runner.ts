@@ -34,6 +34,8 @@ export interface GitDeployRequest
   readonly token: string
   /** From the previous attempt's result. */
   readonly builds: Readonly<Record<string, string>>
+  /** Returns the stack's current routes as `host/path`, which the output does not mask. */
+  readonly addresses?: () => readonly string[]
   /** Receives each line of the output, without any credential. */
   readonly onLine: (line: string) => void
 }

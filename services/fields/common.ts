@@ -23,7 +23,7 @@ export const LABELS: FieldPolicy<Strings> = {
   references: labels => stacksOfLabels(labels).map(name => ({ kind: 'stack', name })),
 }
 
-const variableName = (variable: string): string => variable.split('=', 1)[0] ?? ''
+export const variableName = (variable: string): string => variable.split('=', 1)[0] ?? ''
 
 export const ENVIRONMENT: FieldPolicy<readonly string[]> = list<string>(
   {

@@ -1,4 +1,5 @@
 import type { ServiceSpec, TaskSpec } from '../../proto/index.ts'
+import { variableName } from '../fields/common.ts'
 import { HIDDEN, hidden, redacted } from '../fields/field.ts'
 import { SERVICE_SPEC } from '../fields/specs.ts'
 import { withoutLiveFiles } from '../model/live-files.ts'
@@ -15,7 +16,7 @@ import { omitEmpty } from '../docker/json.ts'
  * have the field. Enum values are given by name.
  */
 export interface SpecChange {
-  /** Path such as `task.container.env[2]` or `routes[shop.example.com/api].port`. */
+  /** Path such as `task.container.args[2]` or `routes[shop.example.com/api].port`. */
   readonly path: string
   readonly before: unknown
   readonly after: unknown
@@ -24,18 +25,19 @@ export interface SpecChange {
 /**
  * Compares two specs field by field, in field order. Changed credentials are reported without their
  * values. If `hidesValues` is set, hidden fields are also reported without their values.
+ * @param variables how environments are compared. Paths in the JSON output have positions.
  */
 export function diffSpecs(
   before: ServiceSpec,
   after: ServiceSpec,
   hidesValues = false,
+  variables: 'by-name' | 'by-position' = 'by-position',
 ): readonly SpecChange[] {
   const shown = hidesValues ? hidden : redacted
-  const changes: SpecChange[] = []
   const [from, to] = [withPlainBinds(before), withPlainBinds(after)]
   const [had, has] = [from, to].map(spec => withKeyedRoutes(shown(SERVICE_SPEC, spec)))
-  collect('', [withKeyedRoutes(from), withKeyedRoutes(to)], [had, has], changes)
-  return changes
+  const specs: Pair = [withKeyedRoutes(from), withKeyedRoutes(to)]
+  return changesAt('', specs, [had, has], variables === 'by-name')
 }
 
 /** Formats a change for display, e.g. `task.container.image: nginx:1 → nginx:2`. */
@@ -68,27 +70,40 @@ function withKeyedRoutes(spec: ServiceSpec): object {
   return { ...spec, routes: Object.fromEntries(spec.routes.map(route => [routeId(route), route])) }
 }
 
-function collect(path: string, [before, after]: Pair, shown: Pair, changes: SpecChange[]): void {
-  if (equal(before, after)) return
+function changesAt(path: string, values: Pair, shown: Pair, byName: boolean): readonly SpecChange[] {
+  const [before, after] = values
+  if (equal(before, after)) return []
   if (
     !isContainer(before) ||
     !isContainer(after) ||
     Array.isArray(before) !== Array.isArray(after)
   ) {
     const [had, has] = shown.map(value => withEnumNames(path, value))
-    changes.push(
-      equal(had, has)
-        ? { path, before: had || HIDDEN, after: '(changed)' }
-        : { path, before: had, after: has },
-    )
-    return
+    return equal(had, has)
+      ? [{ path, before: had || HIDDEN, after: '(changed)' }]
+      : [{ path, before: had, after: has }]
   }
+  if (byName && path.endsWith('.env') && Array.isArray(before))
+    return variableChanges(path, values, shown)
   const [had, has] = shown as readonly [typeof before, typeof after]
-  for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
+  return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap(key => {
     const step =
       Array.isArray(before) || path === 'routes' ? `[${key}]` : path === '' ? key : `.${key}`
-    collect(`${path}${step}`, [before[key], after[key]], [had[key], has[key]], changes)
-  }
+    return changesAt(`${path}${step}`, [before[key], after[key]], [had[key], has[key]], byName)
+  })
+}
+
+function variableChanges(path: string, values: Pair, shown: Pair): readonly SpecChange[] {
+  const keyed = (list: unknown): ReadonlyMap<string, string> =>
+    new Map((list as readonly string[]).map(entry => [variableName(entry), entry]))
+  const [before, after] = [keyed(values[0]), keyed(values[1])]
+  const [had, has] = [keyed(shown[0]), keyed(shown[1])]
+  const changes = [...new Set([...before.keys(), ...after.keys()])].flatMap(name => {
+    const entries: Pair = [before.get(name), after.get(name)]
+    return changesAt(`${path}[${name}]`, entries, [had.get(name), has.get(name)], true)
+  })
+  // Another order also replaces the tasks.
+  return changes.length > 0 ? changes : [{ path, before: '(same values)', after: '(reordered)' }]
 }
 
 function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {

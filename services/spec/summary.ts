@@ -12,14 +12,14 @@ const HASH_LENGTH = 12
 /**
  * Like diffSpecs(), but a new image is one change, and a new version of a secret or config appears
  * only by name. The IDs, digests and platforms that follow from them are left out. A mount of
- * project files is also one change.
+ * project files is also one change, and variables are compared by name.
  */
 export function summarizeSpecs(
   before: ServiceSpec,
   after: ServiceSpec,
   hidesValues = false,
 ): readonly SpecChange[] {
-  const all = withProjectFiles(diffSpecs(before, after, hidesValues), [before, after])
+  const all = withProjectFiles(diffSpecs(before, after, hidesValues, 'by-name'), [before, after])
   const paths = new Set(all.map(({ path }) => path))
   const changes = all
     .filter(

@@ -207,3 +207,23 @@ t.test('a sync whose build another sync ends waits for that one', async t => {
   const replaced = { ...attempt(GitState.GIT_CANCELLED), generation: 100 }
   t.match(await play('git sync shop', [replaced, attempt(GitState.GIT_SUCCEEDED)]), { code: 0 })
 })
+
+t.test('sync --commit waits for that commit, even during a pause', async t => {
+  const { skein, play } = await linked(t)
+  await skein('git', 'pause', 'shop')
+  const line = 'git sync shop --commit aaaaaaa'
+  const paused = { paused: 'a user paused it', pin: { ignoresPause: true } }
+  const done = { ...paused, ...attempt(GitState.GIT_SUCCEEDED, { commit: OLD }) }
+  t.match(await play(line, [paused, done]), { code: 0, stdout: 'up at commit aaaaaaa' })
+  t.match(await play('git link shop -e A=1', [done]), { code: 0, stdout: /stays paused[^]*is up/ })
+  t.match(await play(line, [attempt(GitState.GIT_SUCCEEDED)]), { code: 1, stderr: 'superseded' })
+})
+
+t.test('sync --commit is not sent to a leader that would ignore the commit', async t => {
+  const { skein, control, stored } = await linked(t)
+  const listGitLinks = async () => ({ links: [{ ...make(v1.GitLinkStatus, {}), link: stored() }] })
+  const path = await serveControl(t, { ...control, listGitLinks }, {})
+  const result = await skein('-H', `unix://${path}`, 'git', 'sync', 'shop', '-d', '--commit', OLD)
+  t.match(result, { code: 1, stderr: 'requires Skein 0.5' })
+  t.equal(stored().generation, 1)
+})

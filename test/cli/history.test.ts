@@ -79,3 +79,31 @@ t.test('a job keeps running after --timeout', async t => {
     stderr: 'timed out: job nightly is still running',
   })
 })
+
+t.test('plans and histories compare variables by name, and mask them unless asked', async t => {
+  const { skein, files } = await realControl(t)
+  const write = (env: string) =>
+    files.set('/shop.yml', `services: { web: { image: web, environment: { ${env} } } }`)
+  const output = async (line: string) => (await skein(...line.split(' '))).stdout
+  const deploy = 'stack deploy -d -c /shop.yml shop'
+  for (const env of ['B: kept, C: hush1', '"A[0]": hush0, B: kept, C: hush2']) {
+    write(env)
+    await output(deploy)
+  }
+  write('B: kept, C: hush3')
+  for (const line of [
+    `${deploy} --dry-run`,
+    'stack rollback --to 1 --dry-run shop',
+    'stack history --no-trunc shop',
+    'stack diff shop',
+    'service history --no-trunc shop_web',
+    'service diff shop_web',
+  ]) {
+    const masked = await output(line)
+    t.match(masked, /env\[C]: C=•+ → C=•+/, line)
+    t.notMatch(masked, /hush|B=/, line)
+    t.match(await output(`${line} --show-values`), /env\[C]: C=hush\d → C=hush\d/, line)
+    t.match(await output(`${line} --format json`), 'C=hush2', line)
+  }
+  t.match(await output('stack diff shop --format json'), '"task.container.env[2]"')
+})

@@ -11,7 +11,7 @@ import {
   containerPath,
   containerViews,
 } from '../../web/model/containers.ts'
-import { maskedInspect } from '../../web/model/masking.ts'
+import { maskedInspect } from '../../services/format/masking.ts'
 import {
   appliesTo,
   fulfils,

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { maskChange } from '../model/masking.ts'
+import { maskChange } from '../../services/format/masking.ts'
 import { RevealButton } from './environment.tsx'
 
 /** The number of changes shown before the rest are collapsed. */

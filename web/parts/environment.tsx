@@ -1,6 +1,6 @@
 import { Eye, EyeOff } from 'lucide-preact'
 import { useState } from 'preact/hooks'
-import { maskEntry } from '../model/masking.ts'
+import { maskEntry } from '../../services/format/masking.ts'
 import { Button } from './button.tsx'
 
 /** Lists `NAME=value` entries. The values are not in the page until the user reveals them. */

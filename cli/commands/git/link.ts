@@ -100,13 +100,14 @@ async function link(
   })
   printSaved(context, stack, response)
   const saved = response.status?.link
-  if (saved?.pin) {
+  const isDeferred = saved?.paused && !saved.pin?.ignoresPause
+  if (saved?.pin && !isDeferred) {
     const next = saved.paused
       ? 'The link stays paused.'
       : `To deploy the newest commit, run: skein git sync ${stack}`
     context.stdout.write(`Applying the change to commit ${shortCommit(saved.pin.commit)}. ${next}\n`)
   }
-  if (saved?.paused && !saved.pin)
+  if (isDeferred)
     context.stdout.write(`The link is paused. To deploy, run: skein git resume ${stack}\n`)
   else if (response.generatedKey)
     context.stdout.write(`After adding the key, run: skein git sync ${stack}\n`)

@@ -6,6 +6,7 @@ import { pairOf } from '../../model/revision-rows.ts'
 import { renderObject } from '../../output/object.ts'
 import { type ReportFlags, fieldReport, formatOption } from '../../output/report.ts'
 import { linesText } from '../../output/table.ts'
+import { shownChanges, showValuesOption, type ValueFlags } from '../../output/values.ts'
 import { listRevisions, OWNER_HELP, type OwnerKind } from './owner.ts'
 
 type Argument = string | undefined
@@ -23,11 +24,13 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
     .argument('[from]', 'revision to compare from (default: the previous revision)')
     .argument('[to]', 'revision to compare to (default: the latest revision)')
     .addOption(formatOption())
-    .action(async (name: string, from: Argument, to: Argument, { format }: ReportFlags) => {
+    .addOption(showValuesOption())
+    .action(async (name: string, from: Argument, to: Argument, flags: ReportFlags & ValueFlags) => {
+      const { format } = flags
       const { revisions } = await listRevisions(await context.connect(), kind, name)
       const [before, after] = pairOf(revisions, { kind, name }, [from, to])
       if (format === undefined)
-        return context.stdout.write(linesText(changesBetween(before, after).map(sanitizeLine)))
+        return context.stdout.write(linesText(shownChanges(changesBetween(before, after), flags).map(sanitizeLine)))
       const changes = revisionChanges(before, after).map(change => ({
         Kind: change.kind,
         Name: change.name,

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { revisionFields, revisionRows } from '../../model/revision-rows.ts'
 import { renderList } from '../../output/list.ts'
+import { shownChanges, showValuesOption, type ValueFlags } from '../../output/values.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 import { listRevisions, OWNER_HELP, type OwnerKind } from './owner.ts'
 
@@ -11,13 +12,17 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
   return addListOptions(new Command('history'))
     .description(`List the revisions of a ${kind}, newest first (one for each ${each})`)
     .argument(`<${kind}>`, OWNER_HELP[kind])
-    .action(async (name: string, flags: ListFlags) => {
+    .addOption(showValuesOption())
+    .action(async (name: string, flags: ListFlags & ValueFlags) => {
       const api = await context.connect()
       const [{ revisions }, { nodes }] = await Promise.all([
         listRevisions(api, kind, name),
         api.control.listNodes({}),
       ])
-      const rows = revisionRows(revisions, nodes, context.clock.now())
+      const isTable = (flags.format ?? 'table').startsWith('table')
+      const rows = revisionRows(revisions, nodes, context.clock.now()).map(row =>
+        isTable ? { ...row, changes: shownChanges(row.changes, flags) } : row,
+      )
       const hasCommits = revisions.some(({ commit }) => commit)
       context.stdout.write(renderList(rows, revisionFields(!flags.trunc, kind, hasCommits), flags))
     })

@@ -13,6 +13,7 @@ import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { choice } from '../../flags/values.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
+import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
@@ -51,6 +52,7 @@ export function addDeployOptions(command: Command): Command {
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .addOption(formatOption('--dry-run'))
+    .addOption(showValuesOption())
     .option(
       '--build',
       'build the images of all services with a build section (default: only missing images)',

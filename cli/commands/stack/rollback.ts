@@ -5,6 +5,7 @@ import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { revisionNumber } from '../../model/revision-rows.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
+import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 
@@ -20,6 +21,7 @@ export function command(context: CommandContext): Command {
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .addOption(formatOption('--dry-run'))
+    .addOption(showValuesOption())
     .action(async (name: string, flags: ApplyFlags & { readonly to?: string }) => {
       requirePlanForFormat(flags)
       const api = await context.connect()

@@ -15,7 +15,7 @@ import {
   serviceOf,
 } from './plan.ts'
 import { greetingOf } from './project.ts'
-import { push } from './push-actions.ts'
+import { push, syncCommit } from './push-actions.ts'
 import { releaseBug } from './release-actions.ts'
 import { mistypeImage, removeLabel } from './replacement-actions.ts'
 import type { Site } from './site.ts'
@@ -116,6 +116,8 @@ const HANDLERS: {
   'release-bug': releaseBug,
 
   push,
+
+  'sync-commit': syncCommit,
 
   async 'roll-back'(context) {
     const { team, app } = context

@@ -62,6 +62,7 @@ const PARAMETERS: {
       part: program === 'web' && (crashes || choose(true, false)) ? 'code' : 'environment',
     }
   },
+  'sync-commit': () => ({}),
   'roll-back': () => ({}),
   restart: (_, choose) => ({ via: choose('cli', 'console') }),
   'restart-stack': () => ({}),

@@ -43,6 +43,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
     next: ['roll-back', 'resume', 'release-again'],
   },
   push: { part, crashes: 'boolean' },
+  'sync-commit': {},
   'roll-back': {},
   restart: { via: ['cli', 'console'] },
   'restart-stack': {},

@@ -66,6 +66,7 @@ export type Action = { readonly app: string } & (
       readonly next: 'roll-back' | 'resume' | 'release-again'
     }
   | { readonly do: 'push'; readonly part: Part; readonly crashes: boolean }
+  | { readonly do: 'sync-commit' }
   | { readonly do: 'roll-back' }
   | { readonly do: 'restart'; readonly via: 'cli' | 'console' }
   | { readonly do: 'restart-stack' }
@@ -132,7 +133,7 @@ export interface Plan {
 
 export const isFault = (step: Step): step is Fault => 'seconds' in step
 export const isPush = (step: Step): boolean =>
-  (isFault(step) ? step.meanwhile : step)?.do === 'push'
+  ['push', 'sync-commit'].includes((isFault(step) ? step.meanwhile : step)?.do ?? '')
 export const serviceOf = ({ stack, name }: App): string => `${stack}_${name}`
 export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.test`
 export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)

@@ -18,6 +18,9 @@ export const imageOf = (app: App, registry: string): string =>
 /** The value of GREETING, which identifies the version of the environment. */
 export const greetingOf = ({ id, environment }: App): string => `${id}-hello-${environment}`
 
+/** A variable that only a Git link sets. */
+export const passwordOf = ({ id }: App): string => `PASSWORD_${id.replaceAll('-', '_')}`
+
 export const absolutePathOf = ({ id }: App): string => `/opt/${id}`
 
 const usesBackend = (app: App): boolean => networksOf(app).includes('backend')
@@ -88,6 +91,7 @@ function serviceSection(app: App, registry: string): object {
     environment: {
       APP: id,
       GREETING: greetingOf(app),
+      [passwordOf(app)]: null,
       START_SECONDS: app.startSeconds,
       ...(app.storage !== 'none' && { DATA: dataDir }),
     },

@@ -5,8 +5,8 @@ import { webhookIn } from '../../support/webhook.ts'
 import type { StepContext } from './actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import { expectedOutcome, type LinkRow, type Push } from './oracle/pushes.ts'
-import type { App, Part } from './plan.ts'
-import { HANGING_LINE } from './project.ts'
+import { type App, type Part, serviceOf } from './plan.ts'
+import { HANGING_LINE, passwordOf } from './project.ts'
 import type { Site } from './site.ts'
 import { needsHost, type Team, WAIT } from './team.ts'
 
@@ -70,6 +70,34 @@ async function cancelBuild({ site, team, app }: StepContext): Promise<boolean> {
   await waitFor(isShown, OUTCOME_TIMEOUT_MS, POLL_MS)
   const wasShown = await isShown()
   return (await team.skein(`git cancel ${team.stack}`)).code === 0 && wasShown
+}
+
+/** Returns to the commit before a push, and sets and removes a variable, which must keep it. */
+export async function syncCommit(context: StepContext): Promise<boolean> {
+  const { site, team, episode, oracle, app } = context
+  const { link, stack } = team
+  const change = { part: 'environment', crashes: false } as const
+  if (!link || !(await push(context, change))) return false
+  const [commit, apps] = [link.goodCommit, team.live]
+  if (!(await push(context, change))) return false
+  const entry = `${passwordOf(app)}=rotated`
+  const run = (command: string) => site.attempt(site.manager, `skein ${command}`)
+  const sync = () => team.skein(`git sync ${stack} --commit ${commit.slice(0, 7)} ${WAIT}`)
+  if (!(await team.apply(episode, apps, sync))) return false
+  link.goodCommit = commit
+  const earlier = [...team.revisions]
+  for (const flag of [`--env ${entry}`, `--env-rm ${passwordOf(app)}`]) {
+    // The model of an application lacks the variable, so no rollback may return to it.
+    team.revisions = [...earlier]
+    if (!(await team.apply(episode, apps, () => run(`git link ${stack} ${flag} ${WAIT}`))))
+      return false
+    const isSet = (await run(`service inspect ${serviceOf(app)}`)).stdout.includes(entry)
+    const deployed = (await rowOf(site, team))?.Deployed
+    const evidence = `after ${flag} at ${commit}, ${deployed} runs ${isSet ? 'with' : 'without'} it`
+    if (deployed !== commit || isSet !== flag.includes(entry))
+      oracle.report({ check: 'wrong-version', app, evidence })
+  }
+  return true
 }
 
 /** @returns whether the commit had the expected outcome */

@@ -1,5 +1,6 @@
-// Goal: a Git link never deploys an empty string in place of a variable that has no value.
+// Goal: a link's variables reach its services unchanged, and a missing one is never left empty.
 // Method: run the deploy command as an attempt does, against the real control API.
+import { execFileSync } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { CheckoutFiles } from '../../../cli/attempt/checkout.ts'
 import { make } from '../../../proto/codec.ts'
@@ -9,14 +10,14 @@ import { realControl } from '../real-control.ts'
 
 const service = (line: string) => `name: shop\nservices:\n  web:\n    image: web:1\n    ${line}\n`
 
-async function deploy(t: Test, given: Record<string, string>, variables = {}) {
+async function deploy(t: Test, given: Record<string, string>, variables = {}, root = '/checkout') {
   const local = { info: async () => make(v1.LocalInfoResponse, {}) }
   const builds = { run: async () => undefined }
-  const attempt = { variables, files: new CheckoutFiles('/checkout', []), builds }
+  const attempt = { variables, files: new CheckoutFiles(root, []), builds }
   const { skein, files, store } = await realControl(t, local, {}, { attempt })
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
-  for (const [name, text] of Object.entries(given)) files.set(`/checkout/${name}`, text)
-  const result = await skein('deploy', '-d', '/checkout/compose.yml')
+  for (const [name, text] of Object.entries(given)) files.set(`${root}/${name}`, text)
+  const result = await skein('deploy', '-d', `${root}/compose.yml`)
   const env = store.view(tx => tx.list('service')[0]?.spec?.task?.container?.env)
   return { ...result, env }
 }
@@ -39,4 +40,37 @@ t.test('accepts an empty value, a default and an escaped dollar sign', async t =
   const text = service(`environment: ['A=\${EMPTY}', 'B=\${OPTIONAL:-}', 'C=$$DB', D]`)
   const { code, env } = await deploy(t, { 'compose.yml': text }, { EMPTY: '' })
   t.strictSame([code, env], [0, ['A=', 'B=', 'C=$DB']])
+})
+
+t.test('the variables supply a missing .env, unchanged and without the commit', async t => {
+  const A = ` pa$DB $$ \${X} "q" 'q' #c \\n\nline\r\n`
+  for (const file of ['.env', '[{ path: ./.env, required: false }]', '[{ path: .env, format: raw }]']) {
+    const text = service(`env_file: ${file}\n    environment: [B=own]`)
+    const { env, stderr } = await deploy(t, { 'compose.yml': text }, { A, B: 'b', SKEIN_COMMIT: 'c' })
+    t.strictSame(env, [`A=${A}`, 'B=own'], file)
+    t.notMatch(stderr, '.env')
+    t.match((await deploy(t, { 'compose.yml': text })).stderr, /skein git link \w+ --env-file/)
+  }
+})
+
+t.test('they supply another env file only if it is required and Git ignores it', async t => {
+  const root = t.testdir({ '.gitignore': '.env*\n' })
+  execFileSync('git', ['init', '-q', root])
+  for (const [text, expected] of [
+    [service('env_file: api/.env.production'), ['A=1']],
+    ['name: shop\ninclude: [{ path: web.yml, env_file: .env }]', ['B=1']],
+    [service('env_file: [{ path: .env.local, required: false }]'), []],
+    [service('env_file: mistyped.env'), undefined],
+    [service('label_file: .env'), undefined],
+  ] as const) {
+    const files = { 'compose.yml': text, 'web.yml': service('environment: [B=$A]') }
+    t.strictSame((await deploy(t, files, { A: '1' }, root)).env, expected, text)
+  }
+})
+
+t.test('a committed .env is used as it is, with a warning if the link disagrees', async t => {
+  const files = { 'compose.yml': service('env_file: .env'), '.env': 'A=file\nB=same\n' }
+  const { env, stderr } = await deploy(t, files, { A: 'link', B: 'same', C: 'other' })
+  t.strictSame(env, ['A=file', 'B=same'])
+  t.match(stderr, 'a committed file sets A;')
 })

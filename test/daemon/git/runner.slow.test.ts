@@ -141,6 +141,17 @@ t.test('the digest changes only with the watched paths', async t => {
   t.not(await digest('./app/'), app)
 })
 
+t.test('checks out an earlier commit of the branch', async t => {
+  for (const isVerified of [false, true]) {
+    const request = { stack: 'shop', branch: 'main', paths: [], pin: { commit: first, isVerified } }
+    const checkout = await runner().checkOut(remote, request, signal)
+    t.match(checkout, { commit: first, subject: 'First' })
+    const source = join(directory, readdirSync(directory)[0] ?? '')
+    t.equal(readFileSync(join(source, 'shop/app/main.js'), 'utf8'), 'one')
+    await checkout.remove()
+  }
+})
+
 t.test('rejects a commit that exceeds a limit, and leaves nothing behind', async t => {
   repository.commit('Grow', { large: randomBytes(2 ** 21).toString('hex') })
   for (const [limits, message] of [

@@ -29,10 +29,12 @@ import { aHistory } from './history.ts'
 export const SHOP = { stack: 'shop' }
 export const web = (image: string) => aSpec('shop_web', { task: { container: { image } } })
 
+/** A string is the error of an invalid file. */
+type Content = readonly ServiceSpec[] | string
+
 interface Commit {
   readonly id: string
-  /** A string is the error of an invalid file. */
-  readonly services: readonly ServiceSpec[] | string
+  readonly services: Content | ((variables: GitDeployRequest['variables']) => Content)
   readonly digest: string
 }
 
@@ -45,6 +47,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
   }
   const server = {
     head: undefined as Commit | undefined,
+    history: [] as Commit[],
     isDown: false,
     polls: 0,
     checkouts: 0,
@@ -74,12 +77,15 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
       const head = headNow()
       return new Map(head && branches.includes('main') ? [['main', head.id]] : [])
     },
-    async checkOut(_remote, { branch }) {
-      const head = headNow()
-      if (!head || branch !== 'main')
+    async checkOut(_remote, { branch, pin }) {
+      const newest = headNow()
+      if (!newest || branch !== 'main')
         throw new StatusError('NotFound', `branch ${branch} not found`)
+      const head = pin ? server.history.find(({ id }) => id.startsWith(pin.commit)) : newest
+      if (!head) throw new StatusError('InvalidArgument', 'branch main has no such commit')
       server.checkouts++
       return {
+        head: pin?.isVerified === false ? newest.id : undefined,
         commit: head.id,
         subject: `subject of ${head.id}`,
         digest: head.digest,
@@ -89,7 +95,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
           server.deploys.push(request)
           request.onLine(`deploying ${head.id}`)
           await abortable(server.building, signal, () => new StatusError('Cancelled', 'killed'))
-          const { services } = head
+          const services = typeof head.services === 'function' ? head.services(request.variables) : head.services
           let isTransient = false
           const failed = (thrown: unknown): string => {
             isTransient = hasCode(thrown, 'Aborted')
@@ -175,6 +181,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     /** Sends a webhook too, unless the stack is not linked yet. */
     async push(id: string, services: Commit['services'], waitMs = 20 * SECOND, digest = id) {
       server.head = { id, services, digest }
+      server.history.push(server.head)
       await control.pollGit(SHOP, caller).catch(() => undefined)
       await run(waitMs)
     },

@@ -1,5 +1,5 @@
 // Describes an edit in the form's own terms, one line per change.
-import { maskEntry } from '../../model/masking.ts'
+import { maskEntry } from '../../../services/format/masking.ts'
 import {
   changedText,
   filledRows,

@@ -1,7 +1,7 @@
 // Converts the body of a Docker create request to a `docker run` command.
 import { asObject } from '../../../runtime/json.ts'
 import type { Json } from '../../../services/docker/json.ts'
-import { maskEntry } from '../../model/masking.ts'
+import { maskEntry } from '../../../services/format/masking.ts'
 import { type CommandWord, csvOptions, labelFlags } from './command-line.ts'
 import { endpointsOf } from '../../../services/docker/containers/replacement.ts'
 import { hostOf, labelsOf, listIn, textIn } from './container-body.ts'

@@ -18,7 +18,7 @@ import { normalizeHost, normalizePath, parseAddress } from '../../../services/ro
 import { TLS_MODES } from '../../../services/routes/enum-names.ts'
 import { type CommandWord, csvOptions } from './command-line.ts'
 import type { MountFormRow, PortFormRow, RouteFormRow, SecretFormRow } from './fields.ts'
-import { MASK } from '../../model/masking.ts'
+import { MASK } from '../../../services/format/masking.ts'
 import { readPort } from './values.ts'
 
 /** A message for a request. The manager fills in the omitted fields, which the console cannot. */

@@ -21,7 +21,7 @@ import {
   variableEntry,
   variableRow,
 } from './fields.ts'
-import { maskEntry } from '../../model/masking.ts'
+import { maskEntry } from '../../../services/format/masking.ts'
 import * as entries from './service-entries.ts'
 import { networkName } from './service-form.ts'
 import type { FormContext } from './validate.ts'

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { messageOf } from '../../../runtime/errors.ts'
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
 import { ParseError } from '../../../services/format/parse-error.ts'
-import { MASK } from '../../model/masking.ts'
+import { MASK } from '../../../services/format/masking.ts'
 import { RevealButton } from '../../parts/environment.tsx'
 import { Section } from '../../parts/section.tsx'
 

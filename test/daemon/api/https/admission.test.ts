@@ -148,8 +148,8 @@ t.test('hidden values stay hidden, and are never stored as placeholders', async 
     dev('deployStack', { name: 'shop', services: [service('shop_web', secrets(value))], ...more })
   const changed = await plan('other', { dryRun: true })
   t.same(changed.steps[0].details, [
-    'task.container.env[0]: A=(hidden) → (changed)',
-    'task.container.postStart[0].env[0]: B=(hidden) → (changed)',
+    'task.container.env[A]: A=(hidden) → (changed)',
+    'task.container.postStart[0].env[B]: B=(hidden) → (changed)',
   ])
   t.same((await plan('(hidden)')).steps[0].details, [])
   t.same(stored('service', 'shop_web').spec?.task?.container?.env, ['A=marker'])

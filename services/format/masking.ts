@@ -1,5 +1,5 @@
 // Masks the values of environment variables, so that they are not on screen by accident.
-import { HIDDEN } from '../../services/fields/field.ts'
+import { HIDDEN } from '../fields/field.ts'
 
 export const MASK = '••••••••'
 
@@ -9,7 +9,7 @@ export function maskEntry(entry: string): string {
 }
 
 /** A change whose path ends in an entry of an environment. Stack changes start with the service. */
-const ENTRY_CHANGE = /^((?:service \S+: )?(?:\S+\.)?env(?:\[[^\]]*]|\.\S+?): )(.*)$/s
+const ENTRY_CHANGE = /^((?:service \S+: )?(?:\S+\.)?env(?:\[.*?]|\.\S+?): )(.*)$/s
 /** An environment in JSON, either as a field of a larger object or as the whole changed value. */
 const JSON_LIST = /("env":|\benv: [+-] )(\[(?:"(?:[^"\\]|\\.)*",?)*])/g
 
