@@ -1,6 +1,12 @@
 // Waits for the attempt that serves a request. The managers store all of its state, so the wait
 // continues across a leader change.
-import { DeployState, type GitAttempt, type GitLink, type GitLinkStatus, GitState } from '../../proto/index.ts'
+import {
+  DeployState,
+  type GitAttempt,
+  type GitLink,
+  type GitLinkStatus,
+  GitState,
+} from '../../proto/index.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { attemptResult, shortCommit } from '../../services/git/link-text.ts'
@@ -115,7 +121,11 @@ function servingAttempt(link: GitLink, generation: number): GitAttempt | undefin
   const isReplaced =
     attempt?.state === GitState.GIT_CANCELLED && attempt.generation < link.generation
   const serving = attempt && attempt.generation >= generation && !isReplaced ? attempt : undefined
-  if (paused !== '' && !link.pin?.ignoresPause && (!serving || serving.state === GitState.GIT_CANCELLED))
+  if (
+    paused !== '' &&
+    !link.pin?.ignoresPause &&
+    (!serving || serving.state === GitState.GIT_CANCELLED)
+  )
     throw new Failure(`the link of ${name} is paused: ${paused}`, {
       exit: Exit.PAUSED,
       next: [`skein git resume ${name}`],

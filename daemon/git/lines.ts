@@ -8,7 +8,11 @@ const SILENCE_MS = 2_000
 const PROMPT_END = /(?: |\.\.\.)$/
 
 /** A prompt such as `Continue? [y/N] ` counts as a line once the program has fallen silent. */
-export function onOutputLines(clock: Clock, stream: Readable, onLine: (line: string) => void): void {
+export function onOutputLines(
+  clock: Clock,
+  stream: Readable,
+  onLine: (line: string) => void,
+): void {
   const input = new PassThrough()
   createInterface({ input, crlfDelay: Infinity }).on('line', onLine)
   let cancel: (() => void) | undefined

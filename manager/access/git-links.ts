@@ -1,5 +1,12 @@
 // Who may set up a Git link, and which secrets a repository must not be able to mount.
-import type { GitLink, GitLinkSpec, GitSecrets, RoleSpec, Secret, TaskSpec } from '../../proto/index.ts'
+import type {
+  GitLink,
+  GitLinkSpec,
+  GitSecrets,
+  RoleSpec,
+  Secret,
+  TaskSpec,
+} from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { linkRoleName, linkRoleSpec } from '../../services/git/role.ts'
@@ -35,7 +42,10 @@ export function requireLinkAccess(
   const name = specName(spec)
   if (user && (renewsWebhook || !stored || !equal(connectionOf(stored), connectionOf(change))))
     requireEverywhere(user, 'cluster', SETTING_CONNECTION)
-  checkRoles(tx, spec.roles.filter(role => role !== linkRoleName(name)))
+  checkRoles(
+    tx,
+    spec.roles.filter(role => role !== linkRoleName(name)),
+  )
   requireGrantableRoles(tx, user, [...new Set([...spec.roles, ...(stored?.spec?.roles ?? [])])])
   // Admission authorizes the creation of that role.
   if (missingLinkRole(tx, spec)) return

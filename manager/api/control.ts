@@ -79,14 +79,7 @@ import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
 import { linkGit } from './git/link.ts'
 import { cancelGit, copyGitRecords, getGitLog, listGitAttempts } from './git/attempts.ts'
-import {
-  listGitLinks,
-  pauseGit,
-  pollGit,
-  resumeGit,
-  syncGit,
-  unlinkGit,
-} from './git/links.ts'
+import { listGitLinks, pauseGit, pollGit, resumeGit, syncGit, unlinkGit } from './git/links.ts'
 import { watch } from './watch/watch.ts'
 import { createOneOff, startOneOff, waitOneOff } from './service/one-off.ts'
 

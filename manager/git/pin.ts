@@ -1,5 +1,11 @@
 // Chooses the commit that a sync or a change of the settings deploys. @see docs/design/git.md
-import { type GitLink, type GitPin, GitState, NodeRole, type SyncGitRequest } from '../../proto/index.ts'
+import {
+  type GitLink,
+  type GitPin,
+  GitState,
+  NodeRole,
+  type SyncGitRequest,
+} from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { shellQuote } from '../../runtime/text.ts'
@@ -27,7 +33,9 @@ const NEWEST: PinChoice = { warnings: [] }
 
 /** A manager of 0.4 that became the leader would deploy the newest commit instead. */
 export function canPin(tx: ReadTx): boolean {
-  return !tx.list('node').some(node => node.spec?.role === NodeRole.MANAGER && runsEarlierRelease(node))
+  return !tx
+    .list('node')
+    .some(node => node.spec?.role === NodeRole.MANAGER && runsEarlierRelease(node))
 }
 
 /**
@@ -105,7 +113,8 @@ function runningCommit(tx: ReadTx, link: GitLink): PinChoice {
   const isNewest = commit === (link.pin ? link.head : attempt?.commit)
   const isRollingOut = !link.pin && attempt?.state === GitState.GIT_ROLLING_OUT
   if (paused === '' && (commit === '' || isNewest || isRollingOut)) return NEWEST
-  const obstacle = paused && obstacleOf(tx, link, commit, current ? changedServices(tx, current) : [])
+  const obstacle =
+    paused && obstacleOf(tx, link, commit, current ? changedServices(tx, current) : [])
   if (obstacle !== '') {
     const sync = `skein git sync ${shellQuote(name)} --commit ${shortCommit(commit) || 'COMMIT'}`
     const text = `the variables are stored but not deployed, because ${obstacle}; to deploy the whole stack with them, run: ${sync}`

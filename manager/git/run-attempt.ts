@@ -66,9 +66,7 @@ export class AttemptRun {
     try {
       await this.#write((link, tx) => this.#begin(tx, link, checkout))
       for (const path of lostPaths(this.#link, checkout))
-        this.#print(
-          `Warning: watched path ${path} does not exist, so every commit is deployed`,
-        )
+        this.#print(`Warning: watched path ${path} does not exist, so every commit is deployed`)
       if (this.#current()) await this.#deploy(checkout)
     } finally {
       this.#deps.missingImages.delete(this.#credential.id)
@@ -99,7 +97,9 @@ export class AttemptRun {
         if (link.generation !== this.#link.generation) return link
         const next = this.#next(withCheckError(link, '', clock.now()), attempt)
         // A commit that is not in the branch gets no status.
-        return pin ? { ...next, reports: next.reports.filter(each => each.commit !== commit) } : next
+        return pin
+          ? { ...next, reports: next.reports.filter(each => each.commit !== commit) }
+          : next
       })
       return undefined
     }

@@ -44,7 +44,9 @@ export function issueAttemptToken(
 /** Whether the token of a removed link is waiting for the outcome of its last deploy. */
 export function hasOrphanedTokens(tx: ReadTx): boolean {
   const linked = new Set(tx.list('link').map(({ credentialId }) => credentialId))
-  return tx.list('credential').some(each => isLinkToken(each) && !linked.has(each.parentId || each.id))
+  return tx
+    .list('credential')
+    .some(each => isLinkToken(each) && !linked.has(each.parentId || each.id))
 }
 
 /** Returns the default roles that neither a link nor its token has any longer. */

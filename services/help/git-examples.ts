@@ -14,10 +14,16 @@ export const GIT_EXAMPLES: ExampleTable = {
     ],
     ['Change a variable, and deploy the stack with it', 'shop --env LOG_LEVEL=debug'],
   ],
-  'git logs': [['Follow the deploys of a stack', '--follow shop'], ['Show an earlier attempt', '--attempt 12 shop']],
+  'git logs': [
+    ['Follow the deploys of a stack', '--follow shop'],
+    ['Show an earlier attempt', '--attempt 12 shop'],
+  ],
   'git ls': [['List all links', '']],
   'git pause': [['Deploy nothing during an incident', 'shop']],
   'git resume': [['Deploy new commits again', 'shop']],
-  'git sync': [['Try the newest commit again, and wait for the outcome', 'shop'], ['Return to an earlier commit, with the current variables', 'shop --commit 1a2b3c4']],
+  'git sync': [
+    ['Try the newest commit again, and wait for the outcome', 'shop'],
+    ['Return to an earlier commit, with the current variables', 'shop --commit 1a2b3c4'],
+  ],
   'git unlink': [['Stop deploying from Git, and keep the stack', 'shop']],
 }

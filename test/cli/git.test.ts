@@ -198,7 +198,8 @@ t.test('history, logs --attempt and cancel work on the stored attempt', async t 
   const logs = (...flags: string[]) => skein('git', 'logs', 'shop', '--attempt', ...flags)
   t.match((await logs('2')).stdout, '  step\nAttempt 2: cancelled: stopped by a user')
   t.match(await logs('1'), { code: 1, stderr: 'skein git history shop' })
-  for (const flags of [['0'], ['x'], ['2', '--follow']]) t.match(await logs(...flags), { code: 2 })
+  for (const flags of [['0'], ['x'], ['2', '--follow']])
+    t.match(await logs(...flags), { code: 125 })
   t.match(await play('git logs shop --attempt 1', [building]), { code: 1, stderr: 'Skein 0.5' })
 })
 

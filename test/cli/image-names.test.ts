@@ -17,7 +17,8 @@ async function start(t: Test) {
     run,
     link: (stack: string, role = '') =>
       run('git', 'link', stack, 'https://git.test/shop.git', '-d', '--role', role),
-    container: (name: string) => store.view(tx => tx.resolve('service', name)).spec?.task?.container,
+    container: (name: string) =>
+      store.view(tx => tx.resolve('service', name)).spec?.task?.container,
     /** Returns the arguments of the builds. */
     async deploy(stack: string, services: string, ...flags: string[]) {
       files.set('/p/compose.yml', `services: { ${services} }`)
@@ -39,7 +40,10 @@ async function start(t: Test) {
 t.test("services and mounts use their own stack's build", async t => {
   const s = await start(t)
   const db = 'db: { image: "shop-app:1", volumes: [{ type: image, source: shop-app, target: /a }] }'
-  for (const [stack, role] of [['shop', ''], ['shop-staging', 'admin']] as const) {
+  for (const [stack, role] of [
+    ['shop', ''],
+    ['shop-staging', 'admin'],
+  ] as const) {
     await s.link(stack, role)
     const image = `${stack}_shop-app`
     t.strictSame(await s.deploy(stack, `${APP}, ${db}`), [image])

@@ -33,7 +33,14 @@ type RowKeys<T> =
   | { readonly keyOf: (row: T) => string }
   | { readonly keyOf?: undefined; readonly rows: readonly { readonly id: string }[] }
 
-export function Table<T>({ label, columns, rows, keyOf, empty, firstRows = Infinity }: TableProps<T> & RowKeys<T>) {
+export function Table<T>({
+  label,
+  columns,
+  rows,
+  keyOf,
+  empty,
+  firstRows = Infinity,
+}: TableProps<T> & RowKeys<T>) {
   const [sorting, setSorting] = useState<{ readonly head: string; readonly isDown: boolean }>()
   const [showsAll, setShowsAll] = useState(false)
   const drawn = useGradual(rows.length, 30)

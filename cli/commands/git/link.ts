@@ -33,7 +33,11 @@ export function command(context: CommandContext): Command {
 
 function addSettingOptions(link: Command): Command {
   return link
-    .option('--role <role>', 'role with which the stack is deployed (repeatable; default: a role for this stack alone)', collect)
+    .option(
+      '--role <role>',
+      'role with which the stack is deployed (repeatable; default: a role for this stack alone)',
+      collect,
+    )
     .option('--branch <name>', "branch to deploy (default: the repository's default branch)")
     .option(
       '-f, --file <path>',
@@ -105,7 +109,9 @@ async function link(
     const next = saved.paused
       ? 'The link stays paused.'
       : `To deploy the newest commit, run: skein git sync ${stack}`
-    context.stdout.write(`Applying the change to commit ${shortCommit(saved.pin.commit)}. ${next}\n`)
+    context.stdout.write(
+      `Applying the change to commit ${shortCommit(saved.pin.commit)}. ${next}\n`,
+    )
   }
   if (isDeferred)
     context.stdout.write(`The link is paused. To deploy, run: skein git resume ${stack}\n`)

@@ -20,14 +20,19 @@ export function command(context: CommandContext): Command {
       '--force',
       'deploy a commit that was rejected for leaving data behind or interrupting a service',
     )
-    .action((stack: string, flags: WaitFlags & { readonly force?: boolean; readonly commit?: string }) =>
-      withGitApi(context, async api => {
-        const { commit } = flags
-        if (commit !== undefined) requireCommitSync(await readLink(api, stack))
-        const request = { stack, ...(commit !== undefined && { commit }), ...(flags.force && { force: true }) }
-        const link = (await api.control.syncGit(request)).status?.link
-        if (link && !flags.detach) await waitForAttempt(context, api, link, flags)
-        else context.stdout.write(`${stack}\n`)
-      }),
+    .action(
+      (stack: string, flags: WaitFlags & { readonly force?: boolean; readonly commit?: string }) =>
+        withGitApi(context, async api => {
+          const { commit } = flags
+          if (commit !== undefined) requireCommitSync(await readLink(api, stack))
+          const request = {
+            stack,
+            ...(commit !== undefined && { commit }),
+            ...(flags.force && { force: true }),
+          }
+          const link = (await api.control.syncGit(request)).status?.link
+          if (link && !flags.detach) await waitForAttempt(context, api, link, flags)
+          else context.stdout.write(`${stack}\n`)
+        }),
     )
 }

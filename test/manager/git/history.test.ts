@@ -42,18 +42,21 @@ async function linked(t: Test) {
   }
 }
 
-t.test('the last line of a hanging build is visible, and no line is written to the store', async t => {
-  const s = await linked(t)
-  s.startBuild()
-  await s.push('c2', [web('v2')], 5 * SECOND)
-  const before = s.stored()
-  for (let line = 1; line <= 2_500; line++) s.print(`step ${line}`)
-  t.match(await s.log(2), { droppedLines: 501, output: { length: 2_000, 1999: 'step 2500' } })
-  for (let line = 0; line < 500; line++) s.print('x'.repeat(5_000))
-  await s.run(5 * SECOND)
-  t.equal((await s.log(2))?.output.length, 262)
-  t.equal(s.stored(), before)
-})
+t.test(
+  'the last line of a hanging build is visible, and no line is written to the store',
+  async t => {
+    const s = await linked(t)
+    s.startBuild()
+    await s.push('c2', [web('v2')], 5 * SECOND)
+    const before = s.stored()
+    for (let line = 1; line <= 2_500; line++) s.print(`step ${line}`)
+    t.match(await s.log(2), { droppedLines: 501, output: { length: 2_000, 1999: 'step 2500' } })
+    for (let line = 0; line < 500; line++) s.print('x'.repeat(5_000))
+    await s.run(5 * SECOND)
+    t.equal((await s.log(2))?.output.length, 262)
+    t.equal(s.stored(), before)
+  },
+)
 
 t.test('the last 20 attempts are kept until the link is removed', async t => {
   const s = await linked(t)

@@ -31,7 +31,9 @@ t.test('deploys and backs up its stack, but reaches neither staging nor the host
     for (const image of ['shop-staging_shop-app', 'shop-staging-web', 'postgres:16'])
       t.throws(() => requireImageName(tx, user, image), { code: 'PermissionDenied' }, image)
   })
-  await s.push('c2', [aSpec('shop_web', { task: { container: { image: 'v1', privileged: true } } })])
+  await s.push('c2', [
+    aSpec('shop_web', { task: { container: { image: 'v1', privileged: true } } }),
+  ])
   t.match((await s.status()).link?.attempt?.message, /"host" permission/)
 })
 

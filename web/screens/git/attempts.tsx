@@ -90,7 +90,11 @@ async function readAttempts(status: GitLinkStatus): Promise<readonly GitAttempt[
   }
 }
 
-function AttemptAction({ status, reload, attempt }: AttemptsProps & { readonly attempt: GitAttempt }) {
+function AttemptAction({
+  status,
+  reload,
+  attempt,
+}: AttemptsProps & { readonly attempt: GitAttempt }) {
   const stack = linkedStack(status)
   const { number, commit, state } = attempt
   if (state < GitState.GIT_ROLLING_OUT)

@@ -14,4 +14,3 @@ export const LINK_LOOKS: Readonly<Record<GitLinkState, DisplayState>> = {
   cancelled: 'off',
   paused: 'off',
 }
-

@@ -59,8 +59,11 @@ export function StackPage({ name }: { readonly name: string }) {
       actions={hasServices && <StackActions name={name} services={own} />}
     >
       {found.length > 0 && <ProblemList all={found} />}
-      {hasServices && (<Section title="Services">
-        <Table label="Services" columns={SERVICES} rows={own} /></Section>)}
+      {hasServices && (
+        <Section title="Services">
+          <Table label="Services" columns={SERVICES} rows={own} />
+        </Section>
+      )}
       <LinkSection {...git} />
       {hasServices && <Contents name={name} services={own} isLinked={!!git.links?.length} />}
       {!hasServices && !git.links && <Loading what="the stack" />}

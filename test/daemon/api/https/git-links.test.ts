@@ -30,7 +30,16 @@ t.test("a limited role changes its link's variables, and nothing more", async t 
   await admin.call('linkGit', { spec: specOf('shop', ['operator']) })
   await t.rejects(shop.call('linkGit', { spec }), DENIED)
 
-  for (const method of ['listGitLinks', 'listGitAttempts', 'cancelGit', 'syncGit', 'pollGit', 'pauseGit', 'resumeGit', 'unlinkGit'])
+  for (const method of [
+    'listGitLinks',
+    'listGitAttempts',
+    'cancelGit',
+    'syncGit',
+    'pollGit',
+    'pauseGit',
+    'resumeGit',
+    'unlinkGit',
+  ])
     await t.rejects(shop.call(method, { stack: 'blog' }), /not found|permission denied/, method)
   const lists = ['listGitLinks', 'listEvents', 'listProblems'].map(method => shop.call(method, {}))
   const seen = JSON.stringify(await Promise.all(lists))
@@ -45,7 +54,10 @@ t.test('the default role gives no user a permission', async t => {
   const spec = specOf('shop', [])
   await roleOf('weak', ['view', 'deploy', 'cluster'], ['*'])
   await t.rejects((await userOf('weak')).call('linkGit', { spec }), /"exec" permission on shop/)
-  t.strictSame(store.view(tx => [...tx.byName('role', 'git:shop'), ...tx.list('link')]), [])
+  t.strictSame(
+    store.view(tx => [...tx.byName('role', 'git:shop'), ...tx.list('link')]),
+    [],
+  )
   await roleOf('linker', ['view', 'deploy', 'exec', 'cluster'], ['*'])
   await (await userOf('linker')).call('linkGit', { spec })
   await t.rejects(shop.call('linkGit', { spec }), /"exec" permission on shop/)
