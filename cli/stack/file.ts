@@ -31,6 +31,10 @@ export interface ReadFlags {
   readonly profile?: readonly string[]
 }
 
+interface SelectedFiles extends Pick<ComposeFiles, 'hasImplicitOverride'> {
+  readonly paths: readonly string[]
+}
+
 /** Default compose file names, in the order in which `docker compose` searches for them. */
 const DEFAULT_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml']
 
@@ -40,7 +44,7 @@ const DEFAULT_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'doc
  * directory, plus its override file.
  * @throws Failure (usage) if no file is found
  */
-async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<readonly string[]> {
+async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<SelectedFiles> {
   const { context } = reader
   const dotEnv = posixPath('.env')
   // A user who passes other variables does not need the key of an encrypted `.env`.
@@ -50,7 +54,7 @@ async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<reado
     sopsFormatOf(context.readFileSync(dotEnv)) !== undefined
   const { env } = await variables(reader, posixPath('.'), skipsDotEnv ? [] : undefined)
   const listed = (env['COMPOSE_FILE'] ?? '').split(env['COMPOSE_PATH_SEPARATOR'] || delimiter)
-  if (listed[0] !== '') return listed.filter(Boolean)
+  if (listed[0] !== '') return { paths: listed.filter(Boolean) }
   const fileExists = (name: string): boolean => context.findPath(posixPath(name))?.kind === 'file'
   const found = DEFAULT_NAMES.find(fileExists)
   if (found === undefined)
@@ -59,7 +63,7 @@ async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<reado
     )
   const [base = ''] = found.split('.')
   const override = [`${base}.override.yml`, `${base}.override.yaml`].find(fileExists)
-  return override === undefined ? [found] : [found, override]
+  return override === undefined ? { paths: [found] } : { paths: [found, override], hasImplicitOverride: true }
 }
 
 /**
@@ -74,8 +78,8 @@ export async function composeFiles(
   flags: ReadFlags,
 ): Promise<ComposeFiles> {
   const decryptor = new SopsDecryptor(context)
-  const paths =
-    given.length > 0 ? given : await defaultFiles(new TextReader(context, decryptor), flags)
+  const { paths, hasImplicitOverride = false }: SelectedFiles =
+    given.length > 0 ? { paths: given } : await defaultFiles(new TextReader(context, decryptor), flags)
   const reader = new TextReader(context, decryptor)
   if (paths.filter(path => path === '-').length > 1) {
     throw usage('only one compose file can be read from standard input')
@@ -95,7 +99,7 @@ export async function composeFiles(
   const { readFileSync: readFile, findPath } = context
   const stored = context.attempt && { storedVariables: storedVariables(context.attempt, directory) }
   const options = { fileName, env, directory, profiles, readFile, findPath, decryptor, ...stored }
-  return { files, legacyEnv, options: { ...options, hasDecryptedInput: reader.hasDecrypted } }
+  return { files, hasImplicitOverride, legacyEnv, options: { ...options, hasDecryptedInput: reader.hasDecrypted } }
 }
 
 /**

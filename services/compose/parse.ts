@@ -69,7 +69,7 @@ export function parseProject(
   if (read === undefined)
     throw new StatusError('Internal', 'parsing was aborted, but no error was recorded')
   const { warnings, unsetVariables } = findings
-  return { stack: { ...read, warnings, unsetVariables }, tree }
+  return { stack: { ...read, warnings, unsetVariables, fileNames: findings.fileNames }, tree }
 }
 
 function diagnosticsFor({ decryptor }: ComposeOptions): ComposeDiagnostics {
@@ -94,7 +94,7 @@ function readStack(
   projectName: string | undefined,
   options: ComposeOptions,
   findings: ComposeDiagnostics,
-): Omit<Stack, 'warnings' | 'unsetVariables'> {
+): Omit<Stack, 'warnings' | 'unsetVariables' | 'fileNames'> {
   assertNotVersion1(root)
   root.only(FILE)
   const version = root.get('version')

@@ -159,6 +159,8 @@ export interface Stack {
   readonly warnings: readonly string[]
   /** A message for each variable that was replaced with an empty string, formatted likewise. */
   readonly unsetVariables: readonly string[]
+  /** The compose files that were read, including those of `include` and `extends`. */
+  readonly fileNames: readonly string[]
 }
 
 /** One of the files to merge. */

@@ -58,6 +58,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   accounts: '10.80.141',
   builds: '10.80.57',
   'git-builds': '10.80.249',
+  'git-images': '10.80.228',
   laptop: '10.80.187',
   'limited-role': '10.80.173',
   clients: '10.80.58',

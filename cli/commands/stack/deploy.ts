@@ -16,6 +16,7 @@ import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
+import { fileListing, overrideWarnings } from '../../stack/file-notes.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
 import { withChangedFiles } from '../../stack/seed/report.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
@@ -102,10 +103,11 @@ export async function deploy(
   requirePlanForFormat(flags)
   const files = await composeFiles(projectContext(context), paths, flags)
   const project = readProject(files, name)
+  const notes = flags.format === undefined ? context.stdout : context.stderr
+  notes.write(fileListing(context, project, paths))
   if (context.attempt) requireVariables(project.stack.unsetVariables)
   for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
-  const notes = flags.format === undefined ? context.stdout : context.stderr
   const changed: string[] = []
   const plan = await planDeploy(project, deployOptions(flags), {
     queries: planQueries(api.control),
@@ -114,7 +116,8 @@ export async function deploy(
     ),
     warn: warnings => printWarnings(context, warnings),
   })
-  const response = await applyPlan(plan, api.control, { dryRun: isDryRun })
+  // The output of a build would bury an earlier warning.
+  const response = await applyPlan(plan, api.control, { dryRun: isDryRun }).finally(() => printWarnings(context, overrideWarnings(context, project)))
   const { name: stack, atomic } = plan.request
   try {
     await showDeploy(context, api, stack, response, flags)

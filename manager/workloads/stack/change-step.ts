@@ -1,5 +1,6 @@
 import { make } from '../../../proto/codec.ts'
-import { type Service, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
+import { type Service, type ServiceSpec, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
+import { portText, taskPortsText } from '../../../services/format/ports.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
 import { routeId } from '../../../services/routes/identity.ts'
@@ -9,6 +10,13 @@ import { desiredReplicas } from '../../../services/model/service.ts'
 
 /** Maximum number of changes listed per service. */
 const DETAILS_MAX = 8
+
+/** Lists the ports that a deploy opens. Unlike other changes, they are never left out of a plan. */
+export function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): readonly string[] {
+  const published = new Set(before?.endpoint?.ports.map(portText))
+  const added = after.endpoint?.ports.filter(port => !published.has(portText(port))) ?? []
+  return added.length > 0 ? [`publishes ${taskPortsText(added)}`] : []
+}
 
 /** Returns the plan step for a service that a deploy changes. */
 export function changeStep(
@@ -31,6 +39,7 @@ export function changeStep(
     ...step,
     details: [
       ...removed.map(id => `stops serving ${id} (route removed)`),
+      ...newPortTexts(before, after),
       ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
       ...summary.slice(0, DETAILS_MAX).map(describeChange),
       ...(more > 0 ? [`and ${more} more`] : []),

@@ -30,7 +30,7 @@ import { deployPaths } from './paths/deploy.ts'
 import type { Tables, Tx } from '../../state/store/types.ts'
 import { recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
-import { changeStep } from './change-step.ts'
+import { changeStep, newPortTexts } from './change-step.ts'
 import { groupSteps } from './group-steps.ts'
 import { checkData } from './data-checks.ts'
 import { deployKeptVolumes } from './kept-volumes.ts'
@@ -247,7 +247,7 @@ class Deploy {
       this.#keep('service', newId)
       this.#services.push(newId)
       return this.#step('service', StackChange.ADD, name, {
-        details: phaseTexts(service.rollout && spec.rollout),
+        details: [...newPortTexts(null, spec), ...phaseTexts(service.rollout && spec.rollout)],
       })
     }
     requireOwnedByStack(this.#declared.name, 'service', found)

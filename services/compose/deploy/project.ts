@@ -7,6 +7,8 @@ import type { ComposeOptions, ComposeText, Stack } from '../stack.ts'
 export interface ComposeFiles {
   readonly files: readonly ComposeText[]
   readonly options: ComposeOptions
+  /** Whether the second file was read only because it has the default name of an override file. */
+  readonly hasImplicitOverride?: boolean
   /**
    * The variables to use in legacy mode (ComposeOptions.legacy), in which an env file cannot
    * reference variables from another env file.

@@ -27,6 +27,7 @@ class ParseAborted extends Error {}
 export class ComposeDiagnostics {
   /** Whether a service was skipped because none of its profiles is active. */
   hasInactiveServices = false
+  readonly #parsed = new Set<string>()
   readonly #warnings = new Set<string>()
   readonly #unsetVariables = new Set<string>()
   readonly #files: string[] = []
@@ -45,6 +46,15 @@ export class ComposeDiagnostics {
 
   get unsetVariables(): readonly string[] {
     return [...this.#unsetVariables]
+  }
+
+  /** The files that were parsed, in order. */
+  get fileNames(): readonly string[] {
+    return [...this.#parsed].map(name => this.#conceal(name))
+  }
+
+  recordFile(fileName: string): void {
+    this.#parsed.add(fileName)
   }
 
   get errorCount(): number {

@@ -76,6 +76,7 @@ export function parseYaml(
   lineCounter.addNewLine(0)
   if (text.length > COMPOSE_LIMITS.fileBytes.most)
     return reportError(0, limitExceededMessage('fileBytes'))
+  findings.recordFile(fileName)
   findings.spend('files', 1, () => position(0))
   findings.spend('textBytes', text.length, () => position(0))
   const fence = /^\s*(```|~~~)/.exec(text)

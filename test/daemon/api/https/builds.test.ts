@@ -8,8 +8,10 @@ import { request } from 'node:http'
 import { connect, createServer } from 'node:http2'
 import { type AddressInfo, type Socket, connect as dial } from 'node:net'
 import t, { type Test } from 'tap'
+import { issueAttemptToken } from '../../../../manager/git/tokens.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, v1 } from '../../../../proto/index.ts'
+import { seededRandom } from '../../../../runtime/random.ts'
 import {
   writeEntry as entry,
   writeField as field,
@@ -231,4 +233,23 @@ t.test('BuildKit calls are authorized', async t => {
     /another stack/,
     'each call is checked against the current state',
   )
+})
+
+t.test("a later link of a stack does not inherit the earlier link's cache mounts", async t => {
+  const manager = await managerFor(t)
+  const { control, store } = manager
+  const spec = { annotations: { name: 'blog' }, url: 'https://git.test/blog.git' }
+  const random = seededRandom(7)
+  const optionsOfAttempt = async (): Promise<Buffer> => {
+    await control.linkGit(make(v1.LinkGitRequest, { spec }), ROOT)
+    const { token } = await store.update(tx =>
+      issueAttemptToken(tx, tx.resolve('link', 'blog'), random, Date.now()),
+    )
+    const call = await buildKitAt(t, manager, token)
+    return (await call(`${GATEWAY}Solve`, field(2, 'dockerfile.v0'))).echo
+  }
+  const first = await optionsOfAttempt()
+  t.strictSame(await optionsOfAttempt(), first)
+  await control.unlinkGit({ stack: 'blog' }, ROOT)
+  t.notSame(await optionsOfAttempt(), first)
 })
