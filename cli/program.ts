@@ -184,7 +184,10 @@ export function requireKnownCommand(words: readonly string[]): void {
   const [last, word] = [along.at(-1), words[along.length]]
   if (word === undefined || word.startsWith('-') || words[0] === 'daemon') return
   if (last && !('children' in last)) return
-  throw unknownCommandError(['skein', ...pathOf(words)], word, last?.children ?? TREE)
+  const path = ['skein', ...pathOf(words)]
+  if (last?.advice?.words.includes(word))
+    throw usage(`unknown command: ${[...path, word].join(' ')}`, last.advice.next)
+  throw unknownCommandError(path, word, last?.children ?? TREE)
 }
 
 function unknownCommandError(

@@ -41,7 +41,8 @@ export async function showDeploy(
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
   const title = isDryRun ? `Plan for ${name}` : name
   const hasChanges = steps.some(isChange)
-  if (flags.format === undefined) context.stdout.write(linesText([title, ...stepLines(steps, flags)]))
+  if (flags.format === undefined)
+    context.stdout.write(linesText([title, ...stepLines(steps, flags)]))
   else {
     const report = { Stack: name, HasChanges: hasChanges, Steps: stepReports(steps) }
     context.stdout.write(renderObject(report, flags.format))

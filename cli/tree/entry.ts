@@ -16,6 +16,8 @@ export interface CommandGroup {
   readonly name: string
   readonly summary: string
   readonly aliases?: readonly string[]
+  /** What to do instead of subcommands that users expect, but that do not exist. */
+  readonly advice?: { readonly words: readonly string[]; readonly next: string }
   readonly children: readonly CommandEntry[]
 }
 

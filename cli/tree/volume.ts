@@ -1,8 +1,10 @@
+import { copyAdvice } from '../volume/copy-advice.ts'
 import type { CommandGroup } from './entry.ts'
 
 export const VOLUME: CommandGroup = {
   name: 'volume',
   summary: 'manage volumes and their backups',
+  advice: { words: ['cp', 'copy', 'clone'], next: copyAdvice() },
   children: [
     {
       name: 'create',
@@ -47,7 +49,7 @@ export const VOLUME: CommandGroup = {
     },
     {
       name: 'restore',
-      summary: 'restore a backup in place or into a new volume',
+      summary: 'restore a backup in place or into another volume',
       load: () => import('../commands/volume/restore.ts'),
     },
     {

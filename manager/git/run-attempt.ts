@@ -168,8 +168,16 @@ export class AttemptRun {
     const { files = [], profiles = [] } = spec ?? {}
     const { builds = {}, subject: message = '' } = this.#current()?.attempt ?? {}
     const settings = { stack: nameOf(this.#link), files, profiles, ageKey, registryAuth, variables }
-    const addresses = (): readonly string[] => this.#deps.store.view(tx => addressesOf(tx, settings.stack))
-    const request = { ...settings, addresses, message, builds, token: this.#credential.token, onLine }
+    const addresses = (): readonly string[] =>
+      this.#deps.store.view(tx => addressesOf(tx, settings.stack))
+    const request = {
+      ...settings,
+      addresses,
+      message,
+      builds,
+      token: this.#credential.token,
+      onLine,
+    }
     return checkout.deploy(request, this.#context.signal).catch((error: unknown) => ({
       error: messageOf(error),
       isTransient: hasCode(error, 'Unavailable'),

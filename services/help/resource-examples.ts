@@ -45,6 +45,7 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   'volume restore': [
     ["Replace the volume's data with the latest backup", 'pgdata'],
     ['Restore the latest backup into a new volume', '--as pgdata-copy pgdata'],
+    ["Copy production's latest backup into staging", '--into shop-staging_db shop_db'],
     ['Cancel a restore', '--cancel pgdata'],
   ],
   'volume failover': [

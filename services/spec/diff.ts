@@ -70,7 +70,12 @@ function withKeyedRoutes(spec: ServiceSpec): object {
   return { ...spec, routes: Object.fromEntries(spec.routes.map(route => [routeId(route), route])) }
 }
 
-function changesAt(path: string, values: Pair, shown: Pair, byName: boolean): readonly SpecChange[] {
+function changesAt(
+  path: string,
+  values: Pair,
+  shown: Pair,
+  byName: boolean,
+): readonly SpecChange[] {
   const [before, after] = values
   if (equal(before, after)) return []
   if (

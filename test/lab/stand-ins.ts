@@ -104,6 +104,48 @@ export const CLUSTERED_APPLICATIONS: StandInSet = {
   ],
 }
 
+export const DJANGO_APPLICATION: StandInSet = {
+  suite: 'trixie',
+  packages: [
+    'gunicorn',
+    'postgresql-17',
+    'python-is-python3',
+    'python3-django',
+    'python3-psycopg2',
+  ],
+  // Built images are copied between hosts, so large files that nothing uses are left out.
+  excluded: [
+    './dev/*',
+    './var/lib/postgresql/*',
+    './usr/lib/*/libLLVM*',
+    './usr/lib/*/libz3*',
+    './usr/lib/*/perl',
+    './usr/lib/postgresql/17/lib/bitcode',
+    './usr/lib/postgresql/17/lib/llvmjit*',
+    './usr/lib/python3/dist-packages/django/contrib/*/locale',
+    './usr/share/i18n',
+    './usr/share/perl',
+  ],
+  images: [
+    { tag: 'django:4', config: { Env: [`PATH=${PATH}`, 'LANG=C.UTF-8'], Cmd: ['python'] } },
+    {
+      tag: 'postgres:17',
+      config: {
+        Env: [
+          `PATH=/usr/lib/postgresql/17/bin:${PATH}`,
+          'LANG=C.UTF-8',
+          'PGDATA=/var/lib/postgresql/data',
+        ],
+        Entrypoint: ['docker-entrypoint.sh'],
+        Cmd: ['postgres'],
+        Volumes: { '/var/lib/postgresql/data': {} },
+        ExposedPorts: { '5432/tcp': {} },
+        StopSignal: 'SIGINT',
+      },
+    },
+  ],
+}
+
 export interface StandIns {
   /** Path of the image archive, for `docker load` or a lab's `archive` option. */
   readonly archive: string

@@ -12,7 +12,7 @@ import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
 import { PEBBLE_VERSIONS, pebblePrograms } from '../lab/pebble-versions.ts'
 import { resticDirectories } from '../lab/restic-versions.ts'
 import { installSops } from '../lab/sops.ts'
-import { CLUSTERED_APPLICATIONS, preloadStandIns } from '../lab/stand-ins.ts'
+import { CLUSTERED_APPLICATIONS, DJANGO_APPLICATION, preloadStandIns } from '../lab/stand-ins.ts'
 import { guestImage } from '../lab/vm/image.ts'
 import { installGenerator } from '../manual/site/build.ts'
 import { builtPackages } from '../support/packages.ts'
@@ -67,7 +67,11 @@ const DEPENDENCIES: readonly TestDependency[] = [
     conda: 'ntfy',
     fetch: log => condaPackage('ntfy', log),
   },
-  { files: /^test\/e2e\/(git\/|how-to\/git\.|commands\.)/, conda: 'Gitea', fetch: giteaProgram },
+  {
+    files: /^test\/e2e\/(git\/|how-to\/(git|staging)\.|commands\.)/,
+    conda: 'Gitea',
+    fetch: giteaProgram,
+  },
   {
     files: /\/(acme\/pebble|e2e\/(https|tutorial))/,
     packages: ['curl'],
@@ -93,6 +97,10 @@ const DEPENDENCIES: readonly TestDependency[] = [
   {
     files: /^test\/e2e\/(clustered\/|how-to\/clustered\.)/,
     fetch: log => preloadStandIns(testedEngines(), log, CLUSTERED_APPLICATIONS),
+  },
+  {
+    files: /^test\/e2e\/how-to\/staging\./,
+    fetch: log => preloadStandIns(testedEngines(), log, DJANGO_APPLICATION),
   },
   { files: /^test\/e2e\/volume-move\./, packages: ['docker-compose'] },
   { files: /^test\/e2e\/hosts\./, fetch: guestImage },

@@ -30,7 +30,9 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
       const { revisions } = await listRevisions(await context.connect(), kind, name)
       const [before, after] = pairOf(revisions, { kind, name }, [from, to])
       if (format === undefined)
-        return context.stdout.write(linesText(shownChanges(changesBetween(before, after), flags).map(sanitizeLine)))
+        return context.stdout.write(
+          linesText(shownChanges(changesBetween(before, after), flags).map(sanitizeLine)),
+        )
       const changes = revisionChanges(before, after).map(change => ({
         Kind: change.kind,
         Name: change.name,

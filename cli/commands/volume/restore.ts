@@ -12,9 +12,13 @@ import { hasMixedData } from '../../../services/model/backup-data.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { cancelRestore } from '../../volume/cancel-restore.ts'
+import { copyAdvice } from '../../volume/copy-advice.ts'
+import { restoreFailure } from '../../volume/restore-failure.ts'
+import { getVolume } from '../get.ts'
 
 interface RestoreFlags extends WaitFlags {
   readonly as?: string
+  readonly into?: string
   readonly to?: string
   readonly snapshot?: string
   readonly at?: string
@@ -27,13 +31,14 @@ interface RestoreFlags extends WaitFlags {
 
 /**
  * `volume restore db-data` replaces the volume's data with its latest backup. With `--as`, it
- * restores into a new volume instead.
+ * restores into a new volume instead, and with `--into`, into another existing volume.
  */
 export function command(context: CommandContext): Command {
   return new Command('restore')
-    .description('Restore a volume from a backup, either in place or as a new volume')
+    .description('Restore a backup in place, into another volume or as a new volume')
     .argument('<volume>', 'the volume that was backed up')
     .option('--as <name>', 'restore into a new volume with this name instead of replacing the data')
+    .option('--into <volume>', "replace the data of this other volume instead, such as staging's")
     .option('--snapshot <id>', 'ID of the backup to restore (default: the latest)')
     .option(
       '--at <time>',
@@ -59,18 +64,31 @@ export function command(context: CommandContext): Command {
     .option('--cancel', 'cancel a restore that is in progress; removes an incomplete new volume')
     .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')
     .addOption(timeoutOption('no limit for the data, then 10m when not run in a terminal'))
-    .action(async (id: string, flags: RestoreFlags) => {
-      const { as: name = '', to: node = '', snapshot = '', from: repository = '' } = flags
+    .allowExcessArguments()
+    .action(async (id: string, flags: RestoreFlags, { args }: Command) => {
+      if (args.length > 1) throw usage('too many arguments: specify one volume', copyAdvice())
+      const { to: node = '', snapshot = '', from: repository = '' } = flags
       const { secret = '', stack = '', force = false } = flags
       // Reject an empty --as value (for example from an unset shell variable), because the command
       // would otherwise restore in place instead of creating a copy.
       if (flags.as === '') throw new Failure('--as requires a name')
-      if (flags.cancel === true) return cancelRestore(context, flags.as ?? id)
+      if (flags.into === '') throw new Failure('--into requires a volume')
+      if (flags.as !== undefined && flags.into !== undefined)
+        throw usage('use only one of --as and --into')
+      if (flags.cancel === true) return cancelRestore(context, flags.into ?? flags.as ?? id)
       if (flags.at !== undefined && flags.snapshot !== undefined)
         throw usage('use only one of --at and --snapshot')
       const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
       const api = await context.connect()
-      const request = { id, name, node, snapshot, repository, secret, stack, force }
+      // Release 0.4 would create a target that does not exist.
+      const target = flags.into && (await getVolume(api, flags.into, { askEngines: false }))
+      const destination = target
+        ? { name: nameOf(target), replace: true }
+        : { name: flags.as ?? '' }
+      const request = { id, ...destination, node, snapshot, repository, secret, stack, force }
+      const explain = (error: unknown): never => {
+        throw restoreFailure(error, id, flags)
+      }
       if (atMs !== undefined) {
         const { backups } = await api.control.listVolumeBackups({ id, repository, secret, node })
         const backup = backupAt(id, backups, atMs)
@@ -78,7 +96,7 @@ export function command(context: CommandContext): Command {
         const note = hasMixedData(backups) ? '; the repository also has backups of other data' : ''
         context.stderr.write(`selected the backup from ${timestamp(backup.atMs)}${note}\n`)
       }
-      const { volume, warnings } = await api.control.restoreVolume(request)
+      const { volume, warnings } = await api.control.restoreVolume(request).catch(explain)
       if (!volume) return
       const report = (lines: readonly string[]): void => {
         for (const line of lines) context.stderr.write(`${line}\n`)
@@ -89,7 +107,10 @@ export function command(context: CommandContext): Command {
         const options = { timeoutMs: timeoutOf(flags) }
         if (volume.move?.fromNodeId === '')
           await waitForOperation(context, volumeRestore(api, volume), options)
-        else report(await waitForOperation(context, volumeReplacement(api, volume), options))
+        else
+          report(
+            await waitForOperation(context, volumeReplacement(api, volume), options).catch(explain),
+          )
         const timeoutMs = waitLimitMs(context, timeoutOf(left()))
         report(await waitForOperation(context, restoredTasks(api, volume), { timeoutMs }))
       }

@@ -44,9 +44,17 @@ t.test('accepts an empty value, a default and an escaped dollar sign', async t =
 
 t.test('the variables supply a missing .env, unchanged and without the commit', async t => {
   const A = ` pa$DB $$ \${X} "q" 'q' #c \\n\nline\r\n`
-  for (const file of ['.env', '[{ path: ./.env, required: false }]', '[{ path: .env, format: raw }]']) {
+  for (const file of [
+    '.env',
+    '[{ path: ./.env, required: false }]',
+    '[{ path: .env, format: raw }]',
+  ]) {
     const text = service(`env_file: ${file}\n    environment: [B=own]`)
-    const { env, stderr } = await deploy(t, { 'compose.yml': text }, { A, B: 'b', SKEIN_COMMIT: 'c' })
+    const { env, stderr } = await deploy(
+      t,
+      { 'compose.yml': text },
+      { A, B: 'b', SKEIN_COMMIT: 'c' },
+    )
     t.strictSame(env, [`A=${A}`, 'B=own'], file)
     t.notMatch(stderr, '.env')
     t.match((await deploy(t, { 'compose.yml': text })).stderr, /skein git link \w+ --env-file/)

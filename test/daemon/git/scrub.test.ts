@@ -17,7 +17,13 @@ t.test('hides credentials, long variables and passwords in URLs', async t => {
 
 t.test("shows a variable only where it is part of the site's own address", async t => {
   const site = 'bookshop.example.com'
-  const variables = [site, `https://${site}`, 'bookshop', `https://${site}/hook/k3y`, 'pass.word.io']
+  const variables = [
+    site,
+    `https://${site}`,
+    'bookshop',
+    `https://${site}/hook/k3y`,
+    'pass.word.io',
+  ]
   const scrub = scrubber([], variables, () => [`${site}/`])
   t.equal(scrub(`https://${site}/ routes[${site}]`), `https://${site}/ routes[${site}]`)
   t.equal(scrub(`${site} bookshop https://${site}/hook/k3y pass.word.io`), `${site} *** *** ***`)

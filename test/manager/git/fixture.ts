@@ -95,7 +95,8 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
           server.deploys.push(request)
           request.onLine(`deploying ${head.id}`)
           await abortable(server.building, signal, () => new StatusError('Cancelled', 'killed'))
-          const services = typeof head.services === 'function' ? head.services(request.variables) : head.services
+          const services =
+            typeof head.services === 'function' ? head.services(request.variables) : head.services
           let isTransient = false
           const failed = (thrown: unknown): string => {
             isTransient = hasCode(thrown, 'Aborted')

@@ -18,7 +18,10 @@ const app =
   (image: string, more = {}) =>
   ({ PASSWORD, KEY = '' }: GitDeployRequest['variables']) => [
     aSpec('shop_web', {
-      task: { container: { image, env: [`PASSWORD=${PASSWORD}`], args: [`--key=${KEY}`] }, ...more },
+      task: {
+        container: { image, env: [`PASSWORD=${PASSWORD}`], args: [`--key=${KEY}`] },
+        ...more,
+      },
     }),
   ]
 

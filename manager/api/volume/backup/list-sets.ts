@@ -32,9 +32,10 @@ export async function listSets(
         { id: request.id, name: request.id, repository: request.repository, holderId: '', volume },
       ]
     const together = request.name === '' ? sourcesTogether(tx, volume) : [volume]
-    // The store already records the latest backup on each node that holds backups.
+    // The store already records the latest backup on each node that holds backups. A copy selects
+    // its backup from the listing.
     const isRecorded = volume.backup?.repository === CLUSTER_REPOSITORY && isLatest(request)
-    if (isRecorded && !together.some(each => each.dataChangedAtMs)) return []
+    if (isRecorded && !request.replace && !together.some(each => each.dataChangedAtMs)) return []
     return together
       .filter(({ backup }) => backup !== null)
       .map(each => ({

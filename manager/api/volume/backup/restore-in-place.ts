@@ -24,6 +24,8 @@ export interface InPlaceRequest {
   readonly restore: VolumeRestore
   /** Whether the user specified the repository. */
   readonly isForeign: boolean
+  /** Whether the backup is of another volume. */
+  readonly isCopy?: boolean
   /**
    * The node to restore on. If empty, the volume's node is used or, if that node is lost, any node
    * that can run the volume's tasks.
@@ -64,7 +66,8 @@ export function restoreInPlace(
     : requireCapable(home)
   if (home && isLostNode(home) && !request.force) requireStopped(tx, home, volumes)
   const snapshots = selected.snapshotsFor(toNodeId)
-  const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }) }
+  const copy = request.isCopy && { origin: restore, reason: `copy of ${restore.volume}` }
+  const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }), ...copy }
   const [stored = volume] = beginRestore(tx, volumes, plan)
   return { volume: stored, warnings: selected.warnings }
 }

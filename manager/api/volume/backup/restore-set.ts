@@ -91,7 +91,7 @@ export function selectBackups(
       : []),
     ...members,
   ]
-  const name = restore.volume
+  const name = first && nameOf('volume', first.volume)
   const consequence = isElsewhere
     ? 'its tasks will stay pending until it is also restored'
     : 'its data is unchanged'

@@ -18,6 +18,7 @@ import { parseTargetReference } from '../../../../services/model/backup-reposito
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { authorizeRestore } from './access.ts'
+import { authorizedTarget, copyRequest, copyWarnings } from './copy.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
 import { listSets } from './list-sets.ts'
@@ -34,7 +35,8 @@ const SNAPSHOT = /^(?:[\da-f]{0,64}|latest)$/
 
 /**
  * Restores a volume in place or, if `name` is set, creates a new volume from a backup. Tasks that
- * mount the new volume wait until its data has been restored.
+ * mount the new volume wait until its data has been restored. With `replace`, the backup replaces
+ * the data of the existing volume `name`.
  * @throws StatusError AlreadyExists if a volume with that name exists, or any error from
  * restoreInPlace()
  */
@@ -47,7 +49,7 @@ export async function restoreVolume(
   const nowMs = deps.clock.now()
   const { snapshot, node, force } = request
   const isForeign = request.repository !== '' && !deps.store.view(tx => sourceVolume(tx, request))
-  const name = request.name || (isForeign ? request.id : undefined)
+  const name = request.replace ? request.name : request.name || (isForeign ? request.id : undefined)
   if (name !== undefined && !VOLUME_NAME.test(name)) throw invalid(name, 'volume name')
   if (!SNAPSHOT.test(snapshot)) throw invalid(snapshot, 'snapshot ID')
   if (request.stack !== '') checkObjectName(request.stack, 'stack')
@@ -59,11 +61,17 @@ export async function restoreVolume(
   ])
   notes.push(...destinationNotes)
   return deps.store.update(tx => {
-    const { source, existing, user, restore } = authorizedSource(tx, request, name, caller, nowMs)
-    const replaced = request.name === '' ? (source ?? existing) : undefined
+    const { source, existing, target, user, restore } = authorizedSource(
+      tx,
+      request,
+      name,
+      caller,
+      nowMs,
+    )
+    const replaced = request.name === '' ? (source ?? existing) : target
+    const select = () => withSnapshot(tx, restore, listed.get(restore.volume), source, id)
     if (!replaced) {
-      const selected = withSnapshot(tx, restore, listed.get(restore.volume), source, id)
-      const volume = newVolume(tx, { ...request, name: name ?? '' }, selected, source, {
+      const volume = newVolume(tx, { ...request, name: name ?? '' }, select(), source, {
         id,
         moveId,
         nowMs,
@@ -74,16 +82,14 @@ export async function restoreVolume(
     if (request.stack !== '')
       throw new StatusError('InvalidArgument', '--stack applies only to a new volume (--as)')
     const { volume, warnings } = restoreInPlace(tx, replaced, {
-      restore,
-      isForeign,
+      ...(target ? copyRequest(select(), source, id) : { restore, isForeign, listed }),
       node,
       force,
-      listed,
       user,
       id: moveId,
       nowMs,
     })
-    return { volume, warnings: [...notes, ...warnings] }
+    return { volume, warnings: [...notes, ...warnings, ...copyWarnings(tx, source, volume)] }
   })
 }
 
@@ -95,21 +101,19 @@ function authorizedSource(
   caller: Caller,
   nowMs: number,
 ) {
-  const [existing] = name === undefined ? [] : tx.byName('volume', name)
+  const [existing] = name === undefined || request.replace ? [] : tx.byName('volume', name)
   if (existing && request.name !== '')
-    throw new StatusError(
-      'AlreadyExists',
-      `volume ${name} already exists; choose another name, or omit --as to restore in place`,
-    )
+    throw new StatusError('AlreadyExists', `volume ${name} already exists; choose another name`)
   // Throws if the caller is not allowed to see the volume.
   if (existing) tx.resolve('volume', request.id)
   const source = sourceVolume(tx, request)
   const user = userOf(tx, caller, nowMs)
   const repository = source?.backup?.repository ?? request.repository
   authorizeRestore(tx, user, source ?? existing, repository)
+  const target = request.replace ? authorizedTarget(tx, user, request, source) : undefined
   requireCurrentDefault(tx, request)
   const restore = restoreOf(tx, request, source)
-  return { source, existing, user, restore }
+  return { source, existing, target, user, restore }
 }
 
 /** Selects the backup for a new volume. */

@@ -31,6 +31,8 @@ export interface RestorePlan {
    * The repository to restore from. Defaults to the repository in each volume's backup settings.
    */
   readonly source?: Pick<VolumeRestore, 'repository' | 'secret'>
+  /** The volume that was backed up. Defaults to the volume that is restored. */
+  readonly origin?: Pick<VolumeRestore, 'volume' | 'volumeId'>
   /** The reason shown in the restore's events. */
   readonly reason?: string
   /**
@@ -77,8 +79,8 @@ export function beginRestore(
       restore: {
         repository,
         secret,
-        volume: name,
-        volumeId: volume.id,
+        volume: plan.origin?.volume ?? name,
+        volumeId: plan.origin?.volumeId ?? volume.id,
         snapshot,
         holderId,
         ...(dataId && mayWrite(tx, 'dataIds') && { dataId }),

@@ -17,9 +17,9 @@ const inStack = (name: string, stack: string) => ({ name, labels: { [STACK_LABEL
 
 async function setUp(t: Test) {
   const { store, control, call, roleOf, tokenOf } = await startHttpsApi(t)
-  const userOf = async (name: string, permissions: string[], stack: string) => {
+  const userOf = async (name: string, permissions: string[], stack: string, ...roles: string[]) => {
     await roleOf(name, ['view', 'logs', 'deploy', ...permissions], [stack])
-    const token = await tokenOf(name, name)
+    const token = await tokenOf(name, name, ...roles)
     const request = (method: string, body: object) => call(token, 'Control', method, body)
     return {
       request,
@@ -146,6 +146,27 @@ t.test('a role restores only its own volumes in place', async t => {
   t.equal(volumeOf('shop_data').move, null)
   await shop.restore({ name: '' })
   t.match(volumeOf('shop_data').move, { fromNodeId: 'm1', restore: { repository: 'nightly/shop' } })
+})
+
+t.test('a copy requires the permissions for both volumes', async t => {
+  const { store, shop, userOf, addVolume, volumeOf } = await setUp(t)
+  await store.update(tx => {
+    const status = make(v1.NodeStatus, { state: NodeState.NODE_READY })
+    tx.update('node', { ...tx.resolve('node', 'm1'), status })
+  })
+  await shop.backup({})
+  await addVolume('shop-staging_data', 'shop-staging')
+  const copy = { name: 'shop-staging_data', replace: true }
+  const staging = await userOf('staging', [], 'shop-staging')
+  for (const user of [shop, staging]) await t.rejects(user.restore(copy), { code: 'NotFound' })
+  await t.rejects(staging.restore({ ...copy, repository: 'nightly/shop' }), DENIED)
+  for (const stack of ['shop', 'shop-staging'])
+    await t.rejects((await userOf(`viewing-${stack}`, [], stack, 'viewer')).restore(copy), DENIED)
+  const both = await userOf('both', [], 'shop*')
+  await t.rejects(both.restore({ ...copy, repository: '/b' }), DENIED)
+  await both.restore(copy)
+  t.has(volumeOf(copy.name).move?.restore, { repository: 'nightly/shop', volume: 'shop_data' })
+  t.equal(volumeOf('shop_data').move, null)
 })
 
 t.test('the backups of another stack are inaccessible', async t => {
