@@ -63,7 +63,9 @@ async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<Selec
     )
   const [base = ''] = found.split('.')
   const override = [`${base}.override.yml`, `${base}.override.yaml`].find(fileExists)
-  return override === undefined ? { paths: [found] } : { paths: [found, override], hasImplicitOverride: true }
+  return override === undefined
+    ? { paths: [found] }
+    : { paths: [found, override], hasImplicitOverride: true }
 }
 
 /**
@@ -79,7 +81,9 @@ export async function composeFiles(
 ): Promise<ComposeFiles> {
   const decryptor = new SopsDecryptor(context)
   const { paths, hasImplicitOverride = false }: SelectedFiles =
-    given.length > 0 ? { paths: given } : await defaultFiles(new TextReader(context, decryptor), flags)
+    given.length > 0
+      ? { paths: given }
+      : await defaultFiles(new TextReader(context, decryptor), flags)
   const reader = new TextReader(context, decryptor)
   if (paths.filter(path => path === '-').length > 1) {
     throw usage('only one compose file can be read from standard input')
@@ -99,7 +103,12 @@ export async function composeFiles(
   const { readFileSync: readFile, findPath } = context
   const stored = context.attempt && { storedVariables: storedVariables(context.attempt, directory) }
   const options = { fileName, env, directory, profiles, readFile, findPath, decryptor, ...stored }
-  return { files, hasImplicitOverride, legacyEnv, options: { ...options, hasDecryptedInput: reader.hasDecrypted } }
+  return {
+    files,
+    hasImplicitOverride,
+    legacyEnv,
+    options: { ...options, hasDecryptedInput: reader.hasDecrypted },
+  }
 }
 
 /**

@@ -1,15 +1,17 @@
 // Who may set up a Git link, and which secrets a repository must not be able to mount.
-import type {
-  GitLink,
-  GitLinkSpec,
-  GitSecrets,
-  RoleSpec,
-  Secret,
-  TaskSpec,
+import { make } from '../../proto/codec.ts'
+import {
+  type GitLink,
+  type GitLinkSpec,
+  type GitSecrets,
+  type RoleSpec,
+  type Secret,
+  type TaskSpec,
+  v1,
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { linkRoleName, linkRoleSpec } from '../../services/git/role.ts'
+import { linkRoleName } from '../../services/git/role.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -118,4 +120,10 @@ export function requireUnmountedSource(tx: ReadTx, secretId: string): void {
 
 function mounts(task: TaskSpec | null | undefined, id: string): boolean {
   return id !== '' && !!task?.container?.secrets.some(({ secretId }) => secretId === id)
+}
+
+/** A backup's `before` command, such as a database dump, requires `exec`. */
+function linkRoleSpec(stack: string): RoleSpec {
+  const annotations = { name: linkRoleName(stack) }
+  return make(v1.RoleSpec, { annotations, rights: ['view', 'deploy', 'exec'], stacks: [stack] })
 }

@@ -117,7 +117,9 @@ export async function deploy(
     warn: warnings => printWarnings(context, warnings),
   })
   // The output of a build would bury an earlier warning.
-  const response = await applyPlan(plan, api.control, { dryRun: isDryRun }).finally(() => printWarnings(context, overrideWarnings(context, project)))
+  const response = await applyPlan(plan, api.control, { dryRun: isDryRun }).finally(() =>
+    printWarnings(context, overrideWarnings(context, project)),
+  )
   const { name: stack, atomic } = plan.request
   try {
     await showDeploy(context, api, stack, response, flags)

@@ -1,5 +1,11 @@
 import { make } from '../../../proto/codec.ts'
-import { type Service, type ServiceSpec, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
+import {
+  type Service,
+  type ServiceSpec,
+  StackChange,
+  type StackStep,
+  v1,
+} from '../../../proto/index.ts'
 import { portText, taskPortsText } from '../../../services/format/ports.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
