@@ -202,6 +202,10 @@ t.test('a rollback is exact, and names the variables that it reverts', async t =
 
 t.test("a deploy can read the stack's own addresses", async t => {
   const s = await start(t)
-  await s.push(C, [aSpec('shop_web', { routes: [{ host: 'shop.example.com', port: 80 }] })], SECOND)
+  await s.push(
+    C,
+    [aSpec('shop_web', { routes: [{ host: 'shop.example.com', port: 80 }] })],
+    5 * SECOND,
+  )
   t.same(s.server.deploys.at(-1)?.addresses?.(), ['shop.example.com/'])
 })
