@@ -1,4 +1,5 @@
 import { messageOf } from '../../runtime/errors.ts'
+import { describeEncryptedSetting } from '../../services/format/ciphertext.ts'
 import { shellWords } from '../../services/format/shell-words.ts'
 import {
   parseDurationMs,
@@ -121,8 +122,14 @@ export function envEntries(
       add(text)
     }
   }
+  const fromFiles = new Set(entries.values())
   for (const flag of flags) add(flag)
-  return [...entries.values()]
+  const all = [...entries.values()]
+  const checked = all.filter(entry => fromFiles.has(entry) && !flags.includes(entry))
+  const problem = describeEncryptedSetting(checked, all)
+  if (problem !== undefined)
+    throw usage(`--env-file: ${problem}; if the application decrypts it, pass it with --env`)
+  return all
 }
 
 /** Splits the comma-separated fields of a flag's long syntax. */

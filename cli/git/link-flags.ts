@@ -3,6 +3,7 @@ import type { GitLinkSpec, GitSecrets } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
 import { decodeText } from '../../services/format/text-file.ts'
+import { trimLines } from '../../services/git/keys.ts'
 import type { WaitFlags } from '../commands/wait.ts'
 import type { CommandContext } from '../context.ts'
 import { usage } from '../failure.ts'
@@ -31,6 +32,7 @@ export interface GitLinkFlags extends WaitFlags {
   readonly env?: readonly string[]
   readonly envFile?: readonly string[]
   readonly envRm?: readonly string[]
+  readonly webhookSecretFile?: string
   readonly renewWebhookSecret?: boolean
 }
 
@@ -60,14 +62,16 @@ export async function givenSecrets(
   context: CommandContext,
   flags: GitLinkFlags,
 ): Promise<Partial<GitSecrets>> {
-  const { tokenFile, sshKeyFile, ageKeyFile, caFile, envFile = [] } = flags
-  if ([tokenFile, sshKeyFile, ageKeyFile, caFile, ...envFile].filter(is => is === '-').length > 1)
+  const { tokenFile, sshKeyFile, ageKeyFile, caFile, webhookSecretFile, envFile = [] } = flags
+  const paths = [tokenFile, sshKeyFile, ageKeyFile, caFile, webhookSecretFile, ...envFile]
+  if (paths.filter(is => is === '-').length > 1)
     throw usage('standard input can supply only one of the files')
   return {
     token: await fileText(context, '--token-file', tokenFile),
     username: flags.username?.trim() ?? '',
     sshKey: await fileText(context, '--ssh-key-file', sshKeyFile),
     ageKey: await fileText(context, '--age-key-file', ageKeyFile),
+    webhookSecret: await fileText(context, '--webhook-secret-file', webhookSecretFile),
     registryAuth: flags.withRegistryAuth ? await registryConfig(context) : '',
     variables: await variables(context, flags),
   }
@@ -81,7 +85,7 @@ async function fileText(
   if (path === undefined) return ''
   const text = await readTextFile(context, path)
   if (text === '') throw usage(`${flag}: ${path === '-' ? 'standard input' : path} is empty`)
-  return text
+  return trimLines(text)
 }
 
 /** Env files have the syntax of Compose's `.env`, and --env takes precedence over them. */

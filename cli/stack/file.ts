@@ -15,7 +15,7 @@ import { composeTree, parseProject } from '../../services/compose/parse.ts'
 import { normalizeProjectName } from '../../services/compose/file/project-name.ts'
 import type { ComposeOptions, ComposeText } from '../../services/compose/stack.ts'
 import type { ComposeNode } from '../../services/compose/file/tree.ts'
-import { sopsFormatOf } from '../../services/format/sops.ts'
+import { fileEncryptionOf } from '../../services/format/ciphertext.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import { isObjectName } from '../../services/model/names.ts'
 import { storedVariables } from '../attempt/env-files.ts'
@@ -51,7 +51,7 @@ async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<Selec
   const skipsDotEnv =
     flags.envFile !== undefined &&
     context.findPath(dotEnv)?.kind === 'file' &&
-    sopsFormatOf(context.readFileSync(dotEnv)) !== undefined
+    fileEncryptionOf(context.readFileSync(dotEnv)) !== undefined
   const { env } = await variables(reader, posixPath('.'), skipsDotEnv ? [] : undefined)
   const listed = (env['COMPOSE_FILE'] ?? '').split(env['COMPOSE_PATH_SEPARATOR'] || delimiter)
   if (listed[0] !== '') return { paths: listed.filter(Boolean) }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { FileDecryptor } from '../../services/compose/stack.ts'
 import { HIDDEN } from '../../services/fields/field.ts'
+import { fileEncryptionOf, undecryptable } from '../../services/format/ciphertext.ts'
 import { type SopsFormat, sopsFormatOf } from '../../services/format/sops.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import type { CommandContext } from '../context.ts'
@@ -16,6 +17,7 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024
 const REASON_LENGTH_MAX = 250
 /** Shorter values are too likely to be ordinary words of a message. */
 const CONCEALED_LENGTH_MIN = 5
+const EXIT_INVALID_VALUE = [24, 25]
 const EXIT_MAC_MISMATCH = 51
 /**
  * A file names the servers that hold its key, which `sops` would contact with this machine's
@@ -39,7 +41,10 @@ export class SopsDecryptor implements FileDecryptor {
 
   /** @throws Failure that names the file and the cause */
   decrypt(name: string, bytes: Uint8Array, remedy = ''): Uint8Array {
+    const file = name === '-' ? 'standard input' : name
     const format = sopsFormatOf(bytes, name)
+    const tool = format === undefined ? fileEncryptionOf(bytes) : undefined
+    if (tool !== undefined) throw new Failure(`${file} ${undecryptable(tool)}${remedy}`)
     if (format === undefined) return bytes
     const text = decodeText(bytes)
     const known = this.#plaintexts.get(text)
@@ -49,7 +54,6 @@ export class SopsDecryptor implements FileDecryptor {
     const mayRetry = first.status !== 0 && !first.error && !Buffer.from(text).equals(bytes)
     const last = mayRetry ? this.#run(format, bytes) : first
     if (last.status !== 0 || last.error) {
-      const file = name === '-' ? 'standard input' : name
       throw new Failure(`cannot decrypt ${file} with SOPS: ${this.#reasonOf(first)}${remedy}`)
     }
     this.#plaintexts.set(text, last.stdout)
@@ -102,6 +106,9 @@ export class SopsDecryptor implements FileDecryptor {
     if (error) return error.message
     // This message of sops contains a hash of the plaintext.
     if (status === EXIT_MAC_MISMATCH) return 'the file was changed without sops (MAC mismatch)'
+    // These quote the value or line that was added, which may be a password.
+    if (EXIT_INVALID_VALUE.includes(status ?? 0) || /unmarshal|invalid dotenv|^yaml: /i.test(`${stderr}`))
+      return 'the file was changed without sops; restore it, and make the change with: sops FILE'
     const text = stderr
       .toString('utf8')
       .replaceAll(/AGE-SECRET-KEY-\w+/gi, HIDDEN)

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { hostname } from 'node:os'
 import { promisify } from 'node:util'
 import MailComposer from 'nodemailer/lib/mail-composer'
 import SMTPConnection from 'nodemailer/lib/smtp-connection'
@@ -39,6 +40,7 @@ export async function sendMail(
   const socket = connect({ host, port })
   const connection = new SMTPConnection({
     connection: socket,
+    name: greetingName(hostname(), mailAddresses(url, 'from')[0] ?? ''),
     host,
     port,
     secure,
@@ -61,6 +63,16 @@ export async function sendMail(
     connection.close()
     socket.destroy()
   }
+}
+
+/**
+ * Returns the name for EHLO: the host's if it is fully qualified, or else the sender's domain.
+ * Google's relay rejects generic names, such as nodemailer's fallback `[127.0.0.1]`.
+ */
+export function greetingName(host: string, from: string): string {
+  const isQualified = /^(?:[a-z\d-]+\.)+[a-z][a-z\d-]*$/i.test(host)
+  const isLocal = /\.(?:local|localdomain|localhost|internal|lan)$/i.test(host)
+  return isQualified && !isLocal ? host : from.slice(from.indexOf('@') + 1)
 }
 
 async function converse(

@@ -6,32 +6,23 @@ import { nameOf } from '../../services/model/object-names.ts'
 import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
+import { DeliveryPauses } from './pauses.ts'
 import { afterRefusal } from './queue.ts'
 import { isRefusal, retryDelayMs, type SendDeps, sendMessage } from './send.ts'
 
 const HEARTBEAT_MS = 60_000
 const ERROR_CHARACTERS_MAX = 500
 
-/** When a channel may be called again, in monotonic time. A new spec starts without a pause. */
-interface Pause {
-  readonly specVersion: number
-  readonly untilMs: number
-  readonly failures: number
-}
-
 type Attempt = { readonly isDelivered: true } | { readonly failure: unknown }
 
 export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
   const { store, clock, random, log } = deps
-  const pauses = new Map<string, Pause>()
+  const pauses = new DeliveryPauses(clock)
 
   const operationOf = (channel: AlertChannel, message: AlertMessage): LeaderOperation<Attempt> => {
     const { id, meta, spec } = channel
     const specVersion = meta?.specVersion ?? 0
-    const failures = pauses.get(id)?.failures ?? 0
     const isHeartbeat = spec?.type === 'heartbeat'
-    const pause = (forMs: number, count: number): void =>
-      void pauses.set(id, { specVersion, untilMs: clock.monotonic() + forMs, failures: count })
     return {
       key: `${id}/${specVersion}/${isHeartbeat ? '' : message.id}`,
       subject: { kind: 'channel', id },
@@ -40,12 +31,12 @@ export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
         if (isHeartbeat) await deps.confirmLeadership?.()
         try {
           await sendMessage(deps, channel, message, signal)
-          pause(isHeartbeat ? HEARTBEAT_MS : 0, 0)
+          pauses.succeeded(channel, isHeartbeat ? HEARTBEAT_MS : 0)
           return { isDelivered: true }
         } catch (failure) {
-          pause(retryDelayMs(failure, failures), failures + 1)
+          const failures = pauses.failed(channel, failure)
           const fields = { channel: nameOf(channel), error: messageOf(failure) }
-          if (failures === 0 && !signal.aborted) log.warn('failed to deliver an alert', fields)
+          if (failures === 1 && !signal.aborted) log.warn('failed to deliver an alert', fields)
           return { failure }
         }
       },
@@ -58,12 +49,10 @@ export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
   return new OperationRunner<Attempt>(deps, {
     name: 'alert-delivery',
     notice: ({ kind }) => kind === 'channel',
-    stopped: () => pauses.clear(),
+    stopped: () => pauses.retain([]),
     async plan() {
       const channels = store.view(tx => tx.list('channel'))
-      for (const [id, { specVersion }] of pauses)
-        if (!channels.some(each => each.id === id && each.meta?.specVersion === specVersion))
-          pauses.delete(id)
+      pauses.retain(channels)
       const operations: LeaderOperation<Attempt>[] = []
       let dueMs = Infinity
       for (const channel of channels) {
@@ -72,7 +61,7 @@ export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
             ? { id: newId(random), timeMs: clock.now(), items: [], dropped: 0 }
             : channel.queue[0]
         if (!message) continue
-        const waitMs = Math.ceil((pauses.get(channel.id)?.untilMs ?? 0) - clock.monotonic())
+        const waitMs = pauses.remainingMs(channel)
         if (waitMs > 0) dueMs = Math.min(dueMs, clock.now() + waitMs)
         else operations.push(operationOf(channel, message))
       }

@@ -1,8 +1,8 @@
 import type { GitLink } from '../../proto/index.ts'
+import { loginOf } from '../../services/git/keys.ts'
 import type { GitRemote } from './runner.ts'
 
 export function remoteOf({ spec, secrets }: GitLink): GitRemote {
   const { url = '', hostKeys = [], caPem = '' } = spec ?? {}
-  const { token = '', username = '', sshKey = '' } = secrets ?? {}
-  return { url, hostKeys, caPem, token, username, sshKey }
+  return { url, hostKeys, caPem, ...loginOf(secrets), sshKey: secrets?.sshKey ?? '' }
 }

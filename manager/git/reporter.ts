@@ -1,69 +1,93 @@
-// Sends each link's queued commit statuses, in order.
+// Sends each link's queued commit statuses in order, and retries them like alerts.
 import type { GitLink, GitReport } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { messageOf, StatusError } from '../../runtime/errors.ts'
+import { messageOf } from '../../runtime/errors.ts'
+import { DeliveryPauses } from '../alerts/pauses.ts'
+import { isRefusal } from '../alerts/send.ts'
 import type { InternetClient } from '../certificates/internet.ts'
 import type { LoopDeps } from '../loops/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
-import { commitStatusRequest, isStatusAccepted } from './commit-status.ts'
+import {
+  commitStatusRequest,
+  isStatusAccepted,
+  movedStatusUrl,
+  statusFailure,
+} from './commit-status.ts'
 
-const RETRY_MS = 15_000
+const REDIRECTS_MAX = 3
 
 type ReporterDeps = LoopDeps & { readonly internet: InternetClient }
 
-export function gitReporter(deps: ReporterDeps): OperationRunner<string> {
+interface Delivery {
+  /** Undefined if the server accepted the status. */
+  readonly failure?: unknown
+}
+
+export function gitReporter(deps: ReporterDeps): OperationRunner<Delivery> {
+  const pauses = new DeliveryPauses(deps.clock)
+  const operationOf = (link: GitLink, report: GitReport): LeaderOperation<Delivery> => ({
+    key: [link.id, link.meta?.specVersion, report.commit, report.description].join('/'),
+    subject: { kind: 'link', id: link.id },
+    async run({ signal }) {
+      try {
+        await send(deps, link, report, signal)
+        pauses.succeeded(link)
+        return {}
+      } catch (failure) {
+        if (!signal.aborted) pauses.failed(link, failure)
+        return { failure }
+      }
+    },
+    store: (tx, outcome) => 'result' in outcome && record(tx, link.id, report, outcome.result),
+  })
   return new OperationRunner(deps, {
     name: 'git-statuses',
     resource: 'git_statuses',
     notice: ({ kind }) => kind === 'link',
-    plan: async () => ({
-      operations: deps.store
-        .view(tx => tx.list('link'))
-        .flatMap(link => link.reports.slice(0, 1).map(report => operationOf(deps, link, report))),
-    }),
+    stopped: () => pauses.retain([]),
+    async plan() {
+      const links = deps.store.view(tx => tx.list('link'))
+      pauses.retain(links)
+      const operations: LeaderOperation<Delivery>[] = []
+      let dueMs = Infinity
+      for (const link of links) {
+        const [report] = link.reports
+        if (!report) continue
+        const waitMs = pauses.remainingMs(link)
+        if (waitMs > 0) dueMs = Math.min(dueMs, deps.clock.now() + waitMs)
+        else operations.push(operationOf(link, report))
+      }
+      return { operations, dueMs }
+    },
   })
 }
 
-/** The result is why the server will never accept the status, or ''. */
-function operationOf(
-  deps: ReporterDeps,
-  link: GitLink,
-  report: GitReport,
-): LeaderOperation<string> {
-  const update = (tx: Tx, reportError: string, isDone: boolean): boolean => {
-    const stored = tx.get('link', link.id)
-    if (!stored) return false
-    const reports = stored.reports.filter(each => !isDone || !equal(each, report))
-    const next = { ...stored, reports, reportError }
-    if (!equal(next, stored)) tx.update('link', next)
-    return true
-  }
-  return {
-    key: [link.id, link.meta?.specVersion, report.commit, report.description].join('/'),
-    subject: { kind: 'link', id: link.id },
-    run: context =>
-      send(deps, link, report, context.signal).catch(async (error: unknown) => {
-        await context.write(tx => update(tx, messageOf(error), false))
-        throw error
-      }),
-    retryInMs: () => RETRY_MS,
-    store: (tx, outcome) => 'result' in outcome && update(tx, outcome.result, true),
-  }
-}
-
 async function send(
-  { internet }: ReporterDeps,
+  { internet, clock }: ReporterDeps,
   link: GitLink,
   report: GitReport,
   signal: AbortSignal,
-): Promise<string> {
+): Promise<void> {
   const request = commitStatusRequest(link, report)
   const rootPem = link.spec?.caPem ?? ''
-  const response = await internet.request({ ...request, method: 'POST', rootPem, signal })
-  if (isStatusAccepted(link, response)) return ''
-  const problem = `the server responded with status ${response.status}`
-  if (response.status >= 500 || response.status === 429)
-    throw new StatusError('Unavailable', problem)
-  return `${problem}; check --status, and that the token may write commit statuses`
+  let { url } = request
+  for (let redirects = 0; ; redirects++) {
+    const response = await internet.request({ ...request, url, method: 'POST', rootPem, signal })
+    if (isStatusAccepted(link, response)) return
+    const moved = redirects < REDIRECTS_MAX ? movedStatusUrl(url, response) : undefined
+    if (moved === undefined) throw statusFailure(response, clock.now())
+    url = moved
+  }
+}
+
+/** A rejected status is kept until it would block that of another commit. */
+function record(tx: Tx, id: string, report: GitReport, { failure }: Delivery): boolean {
+  const link = tx.get('link', id)
+  if (!link) return false
+  const isDone = failure === undefined || (isRefusal(failure) && link.reports.length > 1)
+  const reports = link.reports.filter(each => !isDone || !equal(each, report))
+  const next = { ...link, reports, reportError: failure === undefined ? '' : messageOf(failure) }
+  if (!equal(next, link)) tx.update('link', next)
+  return true
 }

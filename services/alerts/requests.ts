@@ -1,6 +1,6 @@
 // Builds the HTTP request of each channel type. Users' text goes only where the service shows it
 // literally, so that it cannot become markup, a link or a mention.
-import { createHmac } from 'node:crypto'
+import { webhookHmac } from '../format/standard-webhooks.ts'
 import type { ChannelType, ParsedDestination } from './destination.ts'
 import { messageText, renderMessage } from './message.ts'
 import type { Notification } from './notification.ts'
@@ -30,7 +30,6 @@ interface Content {
 }
 
 const DISCORD_SUPPRESS_EMBEDS = 4
-const BASE64_SECRET_PREFIX = 'whsec_'
 
 export function channelRequest(type: HttpChannelType, input: RequestInput): ChannelRequest {
   const { headers, body, query = {} } = CONTENT[type](input)
@@ -81,10 +80,7 @@ function webhook({ notification, signingSecret, nowMs }: RequestInput): Content 
     })),
   })
   const timestamp = String(Math.floor(nowMs / 1_000))
-  const key = signingSecret.startsWith(BASE64_SECRET_PREFIX)
-    ? Buffer.from(signingSecret.slice(BASE64_SECRET_PREFIX.length), 'base64')
-    : signingSecret
-  const signature = createHmac('sha256', key).update(`${id}.${timestamp}.${body}`).digest('base64')
+  const signature = webhookHmac(signingSecret, id, timestamp).update(body).digest('base64')
   const signed = {
     'webhook-id': id,
     'webhook-timestamp': timestamp,

@@ -2,7 +2,7 @@
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { ParsedDestination } from './destination.ts'
 import { shorten } from './message.ts'
-import { DeliveryError } from './notification.ts'
+import { type DeliveryAdvice, DeliveryError } from './notification.ts'
 
 export interface ChannelResponse {
   readonly status: number
@@ -26,10 +26,17 @@ export function acceptResponse({ status, headers, body }: ChannelResponse, nowMs
     throw new DeliveryError(`HTTP ${status}: redirects are not followed; use the final URL`, {
       permanent: true,
     })
-  throw new DeliveryError(text, {
-    permanent: status < 500 && status !== 408 && status !== 429,
-    retryAfterMs: retryAfterMs(headers['retry-after'], body, nowMs),
-  })
+  throw new DeliveryError(text, adviceOf({ status, headers, body }, nowMs))
+}
+
+/** Returns whether and when to repeat a request that has failed. */
+export function adviceOf(
+  { status, headers, body }: ChannelResponse,
+  nowMs: number,
+): DeliveryAdvice {
+  const waitMs = retryAfterMs(headers['retry-after'], body, nowMs)
+  const isTransient = status >= 500 || status === 408 || status === 429 || waitMs !== undefined
+  return { permanent: !isTransient, retryAfterMs: waitMs }
 }
 
 /** Returns a receiver's text as one short line, without any part of the channel's credentials. */

@@ -21,6 +21,7 @@ import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
 import { backupSecretKeys } from './x-skein/volume-policy.ts'
 import { type ComposeProject, readProject } from './merge/whole-tree.ts'
+import { checkServicePlaintext, encryptedSettingIn } from './x-skein/ciphertext.ts'
 import { EXTENSION_KEYS } from './x-skein/extensions.ts'
 import { readPathSettings } from './x-skein/paths.ts'
 import { certificateKeys } from './x-skein/routes.ts'
@@ -125,12 +126,17 @@ function readStack(
     services: declared,
     secretsSection: root.get('secrets'),
   }
+  for (const [key, volume] of root.get('volumes')?.entries() ?? []) {
+    const problem = encryptedSettingIn(context.volumes.get(key))
+    if (problem !== undefined) volume.reportError(problem)
+  }
   const services = new Map<string, ServiceSpecInit>()
   for (const [name, service] of root.get('services')?.entries() ?? [])
     service.attempt(undefined, () => {
       const before = findings.errorCount
       const spec = readService(name, service, context)
       services.set(name, spec)
+      checkServicePlaintext(spec, service)
       // Skip validation after an error: the spec is incomplete and would cause a second, misleading
       // error.
       if (findings.errorCount === before) checkService(spec, service)

@@ -205,7 +205,7 @@ export interface ExternalContent {
 /** Decrypts files that are encrypted with SOPS. */
 export interface FileDecryptor {
   /**
-   * Returns `bytes` itself if the file is not encrypted. May throw.
+   * Returns `bytes` itself if the file is not encrypted. Throws if another tool encrypted it.
    * @param remedy is appended to the error message
    */
   decrypt(name: string, bytes: Uint8Array, remedy?: string): Uint8Array

@@ -1,10 +1,13 @@
 // Reads and combines the credentials and variables of a Git link.
 import { make } from '../../proto/codec.ts'
 import { type GitSecrets, v1 } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { parseDotEnv } from '../compose/file/dotenv.ts'
+import { fileEncryptionOf } from '../format/ciphertext.ts'
 import { ParseError } from '../format/parse-error.ts'
 import { decodeText } from '../format/text-file.ts'
+import { ageKeysIn, nonTokenKind, sshKeyIn, trimLines } from './keys.ts'
 
 /** The variables of a secret that are credentials. A Compose file never sees them. */
 const CREDENTIALS = {
@@ -15,27 +18,41 @@ const CREDENTIALS = {
   DOCKER_AUTH_CONFIG: 'registryAuth',
 } as const
 
+/** One word that is not an assignment. Bitbucket's long tokens end with `=` and a checksum. */
+const TOKEN = /^(?![A-Z]+_[A-Z_]+=)[^\s=]+=*$|^[^\s=]{100,}=\w+$/
 const CHARACTERS_MAX = 128 * 1024
 
 export const NO_GIT_SECRETS: GitSecrets = make(v1.GitSecrets, {})
 
 /**
- * Reads a secret that is a token, a private key, or an env file.
+ * Reads a secret that is a token, an SSH or age key, or an env file.
  * @throws StatusError InvalidArgument
  */
 export function gitSecretsIn(name: string, data: Uint8Array): GitSecrets {
+  // An application may decrypt a variable itself, so each deploy checks the values that it uses.
+  const tool = fileEncryptionOf(data)
+  if (tool !== undefined)
+    throw invalid(`secret ${name} is encrypted with ${tool}; create it from the decrypted content`)
+  let place = ''
   try {
-    return parseSecrets(decodeText(data).trim())
+    const found = parseSecrets(decodeText(data).trim())
+    if (!equal(found, NO_GIT_SECRETS)) return found
   } catch (error) {
-    const place = error instanceof ParseError ? ` (line ${error.line})` : ''
-    throw invalid(`secret ${name} is not a token, a private key or a valid env file${place}`)
+    if (error instanceof ParseError) place = ` (line ${error.line})`
   }
+  throw invalid(`secret ${name} is not a token, an SSH or age key, or a valid env file${place}`)
 }
 
 function parseSecrets(text: string): GitSecrets {
-  if (text.startsWith('-----BEGIN')) return { ...NO_GIT_SECRETS, sshKey: text }
-  if (/^[^\s=]+=*$/.test(text)) return { ...NO_GIT_SECRETS, token: text }
-  const variables = new Map(parseDotEnv(text, {}).values)
+  const lines = trimLines(text).split('\n')
+  const content = lines.filter(line => lines.length === 1 || !line.startsWith('#'))
+  const [first = ''] = content
+  if (first.startsWith('-----BEGIN')) return { ...NO_GIT_SECRETS, sshKey: sshKeyIn(text) }
+  if (content.every(line => ageKeysIn(line) === line))
+    return { ...NO_GIT_SECRETS, ageKey: content.join('\n') }
+  if (content.length === 1 && TOKEN.test(first)) return { ...NO_GIT_SECRETS, token: first }
+  // Lines of a key would otherwise be dropped, or be listed as the names of variables.
+  const variables = new Map(parseDotEnv(text, {}, { requiresValues: true }).values)
   const credentials = Object.entries(CREDENTIALS).map(([variable, field]) => {
     const value = variables.get(variable) ?? ''
     variables.delete(variable)
@@ -50,8 +67,9 @@ function parseSecrets(text: string): GitSecrets {
  * @throws StatusError InvalidArgument
  */
 export function mergeGitSecrets(stored: GitSecrets, given: GitSecrets): GitSecrets {
+  const checked = checkedCredentials(given)
   const credentials = Object.values(CREDENTIALS).map(
-    field => [field, given[field].replaceAll('\r', '').trim() || stored[field]] as const,
+    field => [field, checked[field].replaceAll('\r', '').trim() || stored[field]] as const,
   )
   const variables = { ...stored.variables, ...given.variables }
   const merged = { ...stored, ...Object.fromEntries(credentials), variables }
@@ -62,6 +80,21 @@ export function mergeGitSecrets(stored: GitSecrets, given: GitSecrets): GitSecre
   if (JSON.stringify(merged).length > CHARACTERS_MAX)
     throw invalid('the credentials and variables of a link are limited to 128 KiB')
   return merged
+}
+
+function checkedCredentials(given: GitSecrets): GitSecrets {
+  for (const [what, value] of Object.entries({ token: given.token, 'user name': given.username })) {
+    const kind = nonTokenKind(value.trim())
+    if (kind !== undefined)
+      throw invalid(
+        `the ${what} is ${kind}, and must not be sent to the Git server; pass an access token with --token-file, and keys with --ssh-key-file or --age-key-file`,
+      )
+  }
+  const ageKey = ageKeysIn(given.ageKey)
+  if (ageKey === '' && given.ageKey.trim() !== '')
+    throw invalid('the age key must be an unencrypted private key (AGE-SECRET-KEY-…)')
+  // ssh-keygen checks the SSH key later.
+  return { ...given, ageKey, sshKey: sshKeyIn(given.sshKey) || given.sshKey }
 }
 
 function checkVariable(name: string): void {

@@ -4,7 +4,7 @@ import { StatusError } from '../../runtime/errors.ts'
 import { checkObjectName } from '../model/names.ts'
 import { specName } from '../model/object-names.ts'
 import { linkRoleName } from './role.ts'
-import { parseGitUrl } from './url.ts'
+import { parseGitUrl, splitHttpsUser } from './url.ts'
 
 const EVERY_MS = { default: 30_000, min: 1_000, max: 24 * 3_600_000 }
 const LIST_MAX = 100
@@ -35,7 +35,7 @@ export function normalizeGitSpec(given: GitLinkSpec): GitLinkSpec {
   const roles = listOf('roles', given.roles)
   const spec: GitLinkSpec = {
     annotations: { name, labels: {} },
-    url: given.url.trim(),
+    url: splitHttpsUser(given.url.trim()).url,
     branch: given.branch.trim().replace(/^refs\/heads\//, ''),
     files: listOf('Compose files', given.files).map(path => inRepository(path, reject)),
     profiles: listOf('profiles', given.profiles),

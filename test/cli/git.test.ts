@@ -60,6 +60,19 @@ t.test('link stores clean credentials, and later changes only what is given', as
   t.equal(stored().spec?.apiUrl, '', "the new host's token must not go to the former host")
 })
 
+t.test("link accepts GitLab's signing token as the webhook secret", async t => {
+  const { skein, files, stored } = await linked(t)
+  t.match(stored().secrets?.webhookSecret, /^whsec_.{43}=$/, "GitLab's API requires this form")
+  const line = 'git link shop -d --webhook-secret-file hook'.split(' ')
+  const token = `whsec_${btoa('k'.repeat(32))}`
+  files.set('hook', `${token} \r\n`)
+  t.match(await skein(...line), { code: 0 })
+  t.match(await skein(...line, '--renew-webhook-secret'), { stderr: 'not both' })
+  files.set('hook', 'whsec_****************')
+  t.match(await skein(...line), { stderr: 'a complete signing token' })
+  t.equal(stored().secrets?.webhookSecret, token)
+})
+
 t.test('link stores the credentials of docker login', async t => {
   const { skein, files, stored } = await linked(t)
   const line = 'git link shop -d --with-registry-auth'.split(' ')

@@ -210,3 +210,24 @@ secrets: { file: { file: key }, variable: { environment: PATH } }
   t.notOk('PATH' in env)
   t.throws(() => buildWith(encrypt('a\0b', 'binary')), /must be text/)
 })
+
+t.test('a file that was edited without sops is rejected, and the edit is not quoted', async t => {
+  const [yaml, json] = [encrypt('a: b\n', 'yaml'), encrypt('{"a":"b"}', 'json')]
+  for (const key of [
+    `${DOT_ENV}NEW=hunter3\n`,
+    `${DOT_ENV}hunter3\n`,
+    DOT_ENV.replace(/^sops_mac.*\n/m, ''),
+    DOT_ENV.replaceAll(/^(?=.)/gm, 'export '),
+    `new: hunter3\n${yaml}`,
+    `<<<<<<< hunter3\n${yaml}`,
+    yaml.replace('sops:', 'sops: # metadata'),
+    `hunter3\n${encrypt('[a]\nb = c\n', 'ini')}`,
+    json.replace('{', '{"new":"hunter3",'),
+    `// hunter3\n${json}`,
+  ]) {
+    const { deploy } = await project(t, { 'compose.yml': USES_SECRET, key })
+    const result = await deploy()
+    t.match(result, { code: 1, stderr: /changed without sops|edit it only with sops/ })
+    t.notMatch(result.stderr, 'hunter3')
+  }
+})

@@ -5,7 +5,7 @@ import { setupSteps, shortCommit } from '../../../services/git/link-text.ts'
 import { parseGitUrl } from '../../../services/git/url.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
-import { unlessMissing, usage } from '../../failure.ts'
+import { Failure, unlessMissing, usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { read } from '../../flags/values.ts'
 import { readLink, withGitApi } from '../../git/api.ts'
@@ -79,6 +79,7 @@ function addCredentialOptions(link: Command): Command {
     .option('--age-key-file <path>', 'file with the age key that decrypts SOPS files')
     .option('--with-registry-auth', 'store all registry credentials saved by docker login')
     .option('--secret <name>', 'copy credentials and variables from this secret')
+    .option('--webhook-secret-file <path>', "file with a webhook secret or GitLab's signing token")
     .option('--renew-webhook-secret', "replace the webhook's secret, and print the new one")
 }
 
@@ -103,6 +104,8 @@ async function link(
     })
   })
   printSaved(context, stack, response)
+  if (secrets.webhookSecret && secrets.webhookSecret !== response.webhookSecret)
+    throw new Failure('the leader is too old for --webhook-secret-file; upgrade the managers')
   const saved = response.status?.link
   const isDeferred = saved?.paused && !saved.pin?.ignoresPause
   if (saved?.pin && !isDeferred) {

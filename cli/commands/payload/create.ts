@@ -2,7 +2,7 @@
 // and labels.
 import { Command } from 'commander'
 import { checkBytes, failFor } from '../../../services/spec/check.ts'
-import { sopsFormatOf } from '../../../services/format/sops.ts'
+import { encryptionOf } from '../../../services/format/ciphertext.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { collect } from '../../filters.ts'
@@ -29,9 +29,10 @@ export function command(context: CommandContext, kind: 'config' | 'secret'): Com
     )
     .action(async (name: string, file: string, flags: CreateFlags) => {
       const data = await context.readFile(file)
-      if (sopsFormatOf(data, file) !== undefined)
+      const tool = encryptionOf(data)
+      if (tool !== undefined)
         context.stderr.write(
-          'Warning: the file is encrypted with SOPS, and is stored as it is; to store its content, pipe it through sops --decrypt\n',
+          `Warning: the file is encrypted with ${tool}, and is stored as it is; to store its content, decrypt it first\n`,
         )
       // Check the size in the client, because a much larger file would exceed the request size
       // limit and fail with a less helpful error.

@@ -13,6 +13,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { describeDestination, validateDestination } from '../../../services/alerts/destination.ts'
+import { newSigningSecret } from '../../../services/format/standard-webhooks.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { checkObjectName } from '../../../services/model/names.ts'
 import { specName } from '../../../services/model/object-names.ts'
@@ -36,8 +37,7 @@ export async function createAlertChannel(
 ): Promise<CreateAlertChannelResponse> {
   const given = validated(request.spec ?? make(v1.AlertChannelSpec, {}))
   const newChannelId = newId(random)
-  // This is the form of secret that the libraries of Standard Webhooks expect.
-  const newSecret = `whsec_${Buffer.from(random.bytes(32)).toString('base64')}`
+  const newSecret = newSigningSecret(random)
   const { id, signingSecret } = await store.update(tx => {
     requireFeature(tx, 'alerts')
     const [stored] = request.replace ? tx.byName('channel', specName(given)) : []

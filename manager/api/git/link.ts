@@ -13,12 +13,13 @@ import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { namesText } from '../../../services/format/counted.ts'
+import { newSigningSecret } from '../../../services/format/standard-webhooks.ts'
+import { givenWebhookSecret, nonTokenKind } from '../../../services/git/keys.ts'
 import { gitSecretsIn, mergeGitSecrets, NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { normalizeGitSpec } from '../../../services/git/spec.ts'
-import { parseGitUrl } from '../../../services/git/url.ts'
+import { parseGitUrl, splitHttpsUser } from '../../../services/git/url.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { hostAccessOf } from '../../access/container-access.ts'
-import { newSecret } from '../../access/credentials.ts'
 import {
   authorizedSourceSecret,
   missingLinkRole,
@@ -54,18 +55,19 @@ export async function linkGit(
   caller: Caller,
 ): Promise<LinkGitResponse> {
   const { store, clock, random } = deps
+  const ownSecret = givenWebhookSecret(request)
   const draftIn = (tx: ReadTx): LinkDraft => {
     requireFeature(tx, 'gitLinks')
     const user = userOf(tx, caller, clock.now())
     const draft = draftOf(tx, user, request)
-    requireLinkAccess(tx, user, draft, request.renewWebhookSecret)
+    requireLinkAccess(tx, user, draft, request.renewWebhookSecret || ownSecret !== '')
     if (request.secret !== '') requireUnmountedSource(tx, draft.sourceSecretId)
     return draft
   }
   const draft = store.view(draftIn)
   const ssh = await sshOf(deps, draft)
   const isRenewed = request.renewWebhookSecret || !draft.stored
-  const webhookSecret = isRenewed ? newSecret(random) : ''
+  const webhookSecret = ownSecret || (isRenewed ? newSigningSecret(random) : '')
   const fresh = make(v1.GitLink, { id: newId(random), credentialId: newId(random) })
   const roleId = newId(random)
   const { link, notices } = await store.update(tx => {
@@ -127,7 +129,8 @@ function draftOf(tx: ReadTx, user: Principal | undefined, request: LinkGitReques
   const source =
     request.secret === '' ? undefined : authorizedSourceSecret(tx, user, stored, request.secret)
   const copied = source?.spec ? gitSecretsIn(nameOf(source), source.spec.data) : NO_GIT_SECRETS
-  const secrets = [copied, request.secrets ?? NO_GIT_SECRETS].reduce(mergeGitSecrets, kept)
+  const inUrl = { ...NO_GIT_SECRETS, username: splitHttpsUser(given.url.trim()).username }
+  const secrets = [inUrl, copied, request.secrets ?? NO_GIT_SECRETS].reduce(mergeGitSecrets, kept)
   if (spec.status !== '' && secrets.token === '')
     throw new StatusError('InvalidArgument', 'commit statuses need a token; pass --token-file')
   if (secrets.sshKey !== '' && parseGitUrl(spec.url).protocol !== 'ssh')
@@ -168,7 +171,10 @@ function warningsOf(tx: ReadTx, { stored, spec, secrets, isMoved }: LinkDraft): 
   const denied = permissionsOf(tx, spec.roles).allows('host', name)
     ? []
     : servicesOf(tx, name).filter(service => hostAccessOf(tx, 'service', service).length > 0)
+  const misplaced = nonTokenKind(secrets.token)
   return [
+    misplaced !== undefined &&
+      `the stored token is ${misplaced}, and is not used; an earlier version may have sent it to the Git server, so replace it`,
     isMoved &&
       !!stored?.secrets?.token &&
       secrets.token === '' &&

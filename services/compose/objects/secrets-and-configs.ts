@@ -1,6 +1,8 @@
 import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import type { ConfigSpecInit, SecretSpecInit } from '../../../proto/index.ts'
+import { encryptionOf, undecryptable } from '../../format/ciphertext.ts'
+import { sopsFormatOf } from '../../format/sops.ts'
 import { variableOf } from '../file/interpolate.ts'
 import { CONFIG, PAYLOAD_EXTRA, SECRET } from '../keys.ts'
 import { warnAboutExternalSettings, readIdentity } from './identity.ts'
@@ -15,6 +17,7 @@ import {
 
 /** Linux limits an environment variable to 128 KiB. */
 const BUILD_SECRET_BYTES_MAX = 100 * 1024
+const VERBATIM_REMEDY = '; to use it as it is, add "x-skein: { decrypt: false }"'
 
 /** An option of `docker build --secret`, or a value that Docker cannot read itself. */
 export type BuildSecretSource =
@@ -54,9 +57,20 @@ function decrypted(
   file: ComposeReader,
   { decryptor }: ComposeOptions,
 ): Uint8Array {
-  if (declaration.peek('x-skein')?.peek('decrypt')?.boolean() === false) return stored
-  const remedy = '; to use the file as it is, add "x-skein: { decrypt: false }"'
-  return file.tried(() => decryptor?.decrypt(file.text(), stored, remedy) ?? stored)
+  if (isVerbatim(declaration) || !decryptor) return stored
+  const data = file.tried(() => decryptor.decrypt(file.text(), stored, VERBATIM_REMEDY))
+  return requirePlaintext(data, file.text(), declaration)
+}
+
+function isVerbatim(declaration: ComposeReader): boolean {
+  return declaration.peek('x-skein')?.peek('decrypt')?.boolean() === false
+}
+
+/** A complete SOPS document is accepted, because only its application can be meant to read it. */
+function requirePlaintext(data: Uint8Array, what: string, declaration: ComposeReader): Uint8Array {
+  const tool = encryptionOf(data)
+  if (tool === undefined || isVerbatim(declaration) || sopsFormatOf(data)) return data
+  return declaration.fail(`${what} ${undecryptable(tool)}${VERBATIM_REMEDY}`)
 }
 
 /** Reads the top-level `secrets:` or `configs:` section. Secrets cannot be defined inline. */
@@ -177,9 +191,10 @@ function readData(reader: ComposeReader, options: ComposeOptions): Uint8Array {
     )
   if (file !== undefined)
     return decrypted(readNamedFile(file.text(), options, file), reader, file, options)
-  if (content !== undefined) return new TextEncoder().encode(content.text())
+  if (content !== undefined)
+    return requirePlaintext(new TextEncoder().encode(content.text()), 'the content', reader)
   const name = variable?.text() ?? ''
   const value = variable && variableOf(variable.env, name)
   if (value === undefined) return reader.fail(`environment variable "${name}" is not set`)
-  return new TextEncoder().encode(value)
+  return requirePlaintext(new TextEncoder().encode(value), name, reader)
 }

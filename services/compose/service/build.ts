@@ -1,4 +1,5 @@
 // Converts the `build:` section of services to BuildKit arguments. All paths are made absolute.
+import { checkServicePlaintext } from '../x-skein/ciphertext.ts'
 import { composeHosts } from '../../container/hosts.ts'
 import { type VariableLookup, lookupIn } from '../file/interpolate.ts'
 import { BUILD, BUILD_SECRET } from '../keys.ts'
@@ -14,7 +15,9 @@ const REMOTE =
 export function readBuilds(context: ComposeContext): readonly ComposeBuild[] {
   return (context.services?.entries() ?? []).flatMap(([name, service]) => {
     const build = service.peek('build')
-    return build?.attempt<ComposeBuild[]>([], () => [readBuild(name, build, context)]) ?? []
+    const builds = build?.attempt<ComposeBuild[]>([], () => [readBuild(name, build, context)]) ?? []
+    checkServicePlaintext(builds, service)
+    return builds
   })
 }
 

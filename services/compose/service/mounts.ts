@@ -6,6 +6,7 @@ import type { ComposeKeyTable } from '../key-support.ts'
 import { MOUNT, MOUNT_BIND, MOUNT_IMAGE, MOUNT_TMPFS, MOUNT_VOLUME } from '../keys.ts'
 import { containerPath, directoryFor, projectDirectory, resolvePath } from '../reader/path.ts'
 import type { ComposeReader } from '../reader/reader.ts'
+import { warnAboutLockedFile } from '../x-skein/ciphertext.ts'
 import type { ComposeContext } from '../context.ts'
 import { serviceName } from '../stack.ts'
 import { nameSharedVolume, volumeEntries, type VolumeEntry } from './volumes-from.ts'
@@ -46,6 +47,7 @@ function readVolume(name: string, entry: VolumeEntry, context: ComposeContext): 
   const read = item.isMap ? longForm(item, context) : shortForm(item, context)
   const mount = nameSharedVolume(readOnly ? { ...read, readOnly } : read, name, entry, context)
   if (isProjectPath(mount, item, context)) {
+    warnAboutLockedFile(mount.source ?? '', item, context.options)
     context.hostPaths.push({
       name: projectPathName(projectDirectory(context.options), mount.source ?? ''),
       isAbsolute: /^[/~]/.test(writtenSource(item)),

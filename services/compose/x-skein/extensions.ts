@@ -9,6 +9,7 @@ import { addresses } from './addresses.ts'
 import { autoscale } from './autoscale.ts'
 import { canary } from './canary.ts'
 import { bundles, directories, writableConfigs } from './carried-files.ts'
+import { allowCiphertext } from './ciphertext.ts'
 import { drainWait } from './drain-wait.ts'
 import type { ComposeExtension } from './extension.ts'
 import { after, before } from './hooks.ts'
@@ -25,6 +26,7 @@ import { group } from './group.ts'
 export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   addresses,
   after,
+  allow_ciphertext: allowCiphertext,
   autoscale,
   before,
   bundles,

@@ -45,7 +45,9 @@ services:
   api:
     image: api:1
     depends_on: [agent]
+    environment: { SEALED: "ENC[AES256_GCM,data:zw==]" }
     x-skein:
+      allow_ciphertext: true
       before: { command: [migrate, --all], timeout: 2m, memory: 64M, cpus: 1 }
       after: warm up
       canary: { tasks: 2, bake: 1m }

@@ -5,8 +5,10 @@ import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { hostname } from 'node:os'
 import type { SMTPServerOptions } from 'smtp-server'
 import t, { type Test } from 'tap'
+import { greetingName } from '../../../daemon/alerts/mail.ts'
 import { notificationSender } from '../../../daemon/alerts/send.ts'
 import { internetClient } from '../../../daemon/member/internet.ts'
 import { systemClock } from '../../../runtime/clock.ts'
@@ -148,6 +150,19 @@ t.test('mail is encrypted, and text adds no header or recipient', async t => {
     await t.rejects(send(spec(scheme), { roots: '' }), /unable to verify/)
     await t.rejects(send(spec(scheme, 'hunter2')), { permanent: true, message: /password \*{3}$/ })
   }
+})
+
+t.test('mail greets with a domain name', async t => {
+  const names: string[] = []
+  const onMailFrom: SMTPServerOptions['onMailFrom'] = (_, session, done) => {
+    names.push(session.hostNameAppearsAs)
+    done()
+  }
+  await send((await mailServer(t, { cert, key, onMailFrom })).spec('smtp'))
+  t.strictSame(names, [greetingName(hostname(), 's@x.test').toLowerCase()])
+  for (const host of ['h1', '10.0.0.1', 'localhost.localdomain'])
+    t.equal(greetingName(host, 's@x.test'), 'x.test')
+  t.equal(greetingName('h1.example.com', 's@x.test'), 'h1.example.com')
 })
 
 t.test('mail is sent without STARTTLS only if the channel allows it', async t => {

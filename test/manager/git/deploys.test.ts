@@ -350,7 +350,7 @@ t.test('a commit status survives an outage, and a rejected one is shown', async 
   t.same([s.server.statuses.at(-1), (await s.status()).link?.reportError], ['c2 success', ''])
   s.server.statusCode = 403
   await s.push('c3', [web('v3')])
-  t.match((await s.status()).link, { reportError: /status 403/, reports: { length: 0 } })
+  t.match((await s.status()).link, { reportError: /status 403/, reports: { length: 1 } })
 })
 
 t.test('a commit that fails while it is watched is rolled back and reported', async t => {

@@ -3,7 +3,7 @@ import { Registry } from 'prom-client'
 import type { Test } from 'tap'
 import { controlHandlers } from '../../../manager/api/control.ts'
 import type { ControlDeps } from '../../../manager/api/deps.ts'
-import type { InternetClient } from '../../../manager/certificates/internet.ts'
+import type { InternetClient, InternetResponse } from '../../../manager/certificates/internet.ts'
 import { gitLinks } from '../../../manager/git/links.ts'
 import type { GitDeployRequest, GitRunner } from '../../../manager/git/runner.ts'
 import { loopDeps } from '../../../manager/loops/loop.ts'
@@ -52,6 +52,9 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     polls: 0,
     checkouts: 0,
     statusCode: 201,
+    /** The next responses to commit statuses. */
+    responses: [] as Partial<InternetResponse>[],
+    statusUrls: [] as string[],
     statuses: [] as string[],
     deploys: [] as GitDeployRequest[],
     /** Deploy commands wait for it, as if they were building. */
@@ -125,8 +128,9 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
   const internet = {
     async request({ url, body = '' }) {
       if (server.isDown) throw new Error('connection refused')
+      server.statusUrls.push(url)
       server.statuses.push(`${url.split('/').at(-1)} ${JSON.parse(body).state}`)
-      return { status: server.statusCode, headers: {}, body: '' }
+      return { status: server.statusCode, headers: {}, body: '', ...server.responses.shift() }
     },
   } as InternetClient
   const { history: gitHistory } = await aHistory(t, w.deps)

@@ -72,7 +72,9 @@ t.test('an SSH link gets a key, and pins the keys of each server once', async t 
 
 t.test('a secret that a link was set up from cannot be mounted', async t => {
   const s = await start(t)
-  const data = Buffer.from('\uFEFFGIT_TOKEN=git-token\r\nSOPS_AGE_KEY=age-key\r\nPORT=80\r\n')
+  const data = Buffer.from(
+    '\uFEFFGIT_TOKEN=git-token\r\nSOPS_AGE_KEY=AGE-SECRET-KEY-1A\r\nPORT=80\r\n',
+  )
   const spec = make(v1.SecretSpec, { annotations: { name: 'shop-git' }, data })
   await s.control.createSecret({ spec }, caller)
   const secrets = [{ secretName: 'shop-git', file: { name: 'token' } }]
@@ -81,7 +83,7 @@ t.test('a secret that a link was set up from cannot be mounted', async t => {
   await t.rejects(s.link({}, { secret: 'shop-git' }), /mounted by reader/)
   await s.control.removeService({ id: 'reader' }, caller)
   await s.link({}, { secret: 'shop-git' })
-  t.match(s.stored().secrets, { token: 'git-token', ageKey: 'age-key' })
+  t.match(s.stored().secrets, { token: 'git-token', ageKey: 'AGE-SECRET-KEY-1A' })
   t.same(s.stored().secrets?.variables, { PORT: '80' })
   await t.rejects(s.control.createService({ spec: reader }, caller), /cannot be mounted/)
 })

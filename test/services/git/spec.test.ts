@@ -27,6 +27,8 @@ t.test('URLs', async t => {
   ]
   for (const url of [...schemes, ...options, 'https://h:99999/a', 'https://h/'])
     t.throws(() => parseGitUrl(url), /must have the form/, url)
+  for (const token of ['ghp_abc', `glpat-${'x'.repeat(20)}`, 'f'.repeat(40)])
+    t.throws(() => normalized({ url: `https://${token}@h/a` }), /must not contain credentials/)
   t.throws(() => parseGitUrl('https://me:hunter2@h/a'), /^(?!.*hunter2).*must not contain cred/)
 })
 

@@ -1,4 +1,5 @@
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { encryptionOf } from '../../../services/format/ciphertext.ts'
 import type { VariableFormRow } from './fields.ts'
 
 /**
@@ -9,6 +10,9 @@ export function withDotEnv(
   rows: readonly VariableFormRow[],
   text: string,
 ): readonly VariableFormRow[] {
+  const tool = encryptionOf(new TextEncoder().encode(text))
+  if (tool)
+    throw new Error(`the text is encrypted with ${tool}; decrypt it, or add each variable as a row`)
   const { values, unset } = parseDotEnv(
     text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'),
     {},

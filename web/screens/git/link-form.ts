@@ -1,6 +1,7 @@
 // Converts between a Git link and the fields of its dialog.
 import type { GitLink, GitLinkSpec } from '../../../proto/index.ts'
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { fileEncryptionOf } from '../../../services/format/ciphertext.ts'
 import { SOPS_VALUE } from '../../../services/format/sops.ts'
 import { settingsKeptFor } from '../../../services/git/link-change.ts'
 import { formatDuration, parseDurationMs } from '../../../services/resource/parse.ts'
@@ -10,6 +11,7 @@ import { listOf } from '../../model/roles.ts'
 type TextField =
   | ('stack' | 'url' | 'branch' | 'files' | 'roles' | 'profiles' | 'watch' | 'every')
   | ('status' | 'apiUrl' | 'hostKeys' | 'caPem' | 'token' | 'username' | 'ageKey' | 'variables')
+  | 'webhookSecret'
 
 export interface GitLinkForm extends Readonly<Record<TextField, string>> {
   readonly removedVariables: readonly string[]
@@ -34,6 +36,7 @@ export function formOfLink(spec: GitLinkSpec | null | undefined): GitLinkForm {
     token: '',
     username: '',
     ageKey: '',
+    webhookSecret: '',
     variables: '',
     removedVariables: [],
     renewWebhookSecret: false,
@@ -49,6 +52,8 @@ export function commaList(text: string): readonly string[] {
 function variablesIn(text: string): Record<string, string> {
   if (text.includes(SOPS_VALUE))
     throw new Error('the variables are encrypted with SOPS; commit the file, and set an age key')
+  const tool = fileEncryptionOf(new TextEncoder().encode(text))
+  if (tool) throw new Error(`the variables are encrypted with ${tool}; paste the decrypted text`)
   const { values, unset } = parseDotEnv(text, {}, { quotesInput: true })
   if (unset.length > 0)
     throw new Error(
@@ -87,6 +92,7 @@ export function linkRequest(
       token: form.token.trim(),
       username: form.username.trim(),
       ageKey: form.ageKey.trim(),
+      webhookSecret: form.webhookSecret.trim(),
       variables: variablesIn(form.variables),
     },
     removedVariables: form.removedVariables,

@@ -116,6 +116,12 @@ function MoreInputs({ form, fields, status }: LinkInputsProps) {
           <LinesInput label="CA certificates" hint="For a private CA, in PEM." {...fields.caPem} />
           <TextInput label="API URL" hint="If it differs from the usual one." {...fields.apiUrl} />
           <TextInput label="Age key" hint="Decrypts SOPS files." isSecret {...fields.ageKey} />
+          <TextInput
+            label="Signing token"
+            hint="From GitLab’s webhook, if it generated one."
+            isSecret
+            {...fields.webhookSecret}
+          />
           {status && (
             <CheckInput label="Replace the webhook secret" {...fields.renewWebhookSecret} />
           )}

@@ -5,7 +5,8 @@ import { type DeployPlan, planDeploy } from '../../../../services/compose/deploy
 import { loadProject } from '../../../../services/compose/deploy/project.ts'
 import type { PlanQueries } from '../../../../services/compose/deploy/queries.ts'
 import { standaloneOptions } from '../../../../services/compose/source/standalone.ts'
-import { SOPS_VALUE, sopsFormatOf } from '../../../../services/format/sops.ts'
+import { fileEncryptionOf } from '../../../../services/format/ciphertext.ts'
+import { SOPS_VALUE } from '../../../../services/format/sops.ts'
 
 export interface ComposeJobInput extends ComposeDeployRequest {
   /** The names of the current versions of secrets and configs, keyed by `STACK KIND NAME`. */
@@ -37,10 +38,13 @@ export async function planText(
 
 /** Variables may have been pasted without the metadata at the end of their file. */
 function requirePlaintext({ text, variables }: ComposeDeployRequest): void {
-  const isEncrypted = sopsFormatOf(Buffer.from(text)) !== undefined
-  if (!isEncrypted && !variables.includes(SOPS_VALUE)) return
+  const ofText = fileEncryptionOf(Buffer.from(text))
+  const tool =
+    ofText ?? (variables.includes(SOPS_VALUE) ? 'SOPS' : fileEncryptionOf(Buffer.from(variables)))
+  if (tool === undefined) return
+  const alternative = tool === 'SOPS' ? ', or deploy with skein deploy or from Git' : ''
   throw new StatusError(
     'InvalidArgument',
-    `${isEncrypted ? 'compose.yaml' : '.env'}: the console cannot decrypt values that are encrypted with SOPS; paste the decrypted text, or deploy with skein deploy or from Git`,
+    `${ofText ? 'compose.yaml' : '.env'}: the console cannot decrypt values that are encrypted with ${tool}; paste the decrypted text${alternative}`,
   )
 }

@@ -26,6 +26,10 @@ t.test("a limited role changes its link's variables, and nothing more", async t 
   for (const change of [{ url: 'https://other.test/a' }, { roles: ['admin'] }])
     await t.rejects(shop.call('linkGit', { spec: { ...spec, ...change } }), DENIED)
   await t.rejects(shop.call('linkGit', { spec, renewWebhookSecret: true }), DENIED)
+  await t.rejects(
+    shop.call('linkGit', { spec, secrets: { webhookSecret: 'x'.repeat(16) } }),
+    DENIED,
+  )
   await t.rejects(shop.call('getGitLog', { stack: 'shop' }), DENIED)
   await admin.call('linkGit', { spec: specOf('shop', ['operator']) })
   await t.rejects(shop.call('linkGit', { spec }), DENIED)

@@ -33,6 +33,7 @@ async function withLinks(t: Test, clock: Clock = systemClock) {
       ['l1', 'shop', 'first'],
       ['l2', 'blog', 'second'],
       ['l3', 'wiki', ''],
+      ['l4', 'docs', 'whsec_a2V5'],
     ] as const)
       tx.create(
         'link',
@@ -61,6 +62,30 @@ t.test('a signature or a token triggers a poll of that link', async t => {
   t.strictSame(polls, ['shop as manager', 'blog as manager'])
   leader.isUp = false
   t.match(await send('l1', signed('first')), { status: 503 })
+})
+
+t.test("accepts Bitbucket's and GitLab's signatures", async t => {
+  const { send } = await withLinks(t)
+  const bitbucket = { 'x-hub-signature': signed('first')['x-hub-signature-256'] ?? '' }
+  const digest = createHmac('sha256', 'key')
+    .update(`m1.17.${JSON.stringify(PUSH)}`)
+    .digest('base64')
+  const gitLab = {
+    'webhook-id': 'm1',
+    'webhook-timestamp': '17',
+    'webhook-signature': `v1,b2xk v1,${digest}`,
+  }
+  for (const [id, headers, status] of [
+    ['l1', bitbucket, 204],
+    ['l2', bitbucket, 401],
+    ['l1', { ...signed('first'), 'x-hub-signature': 'sha1=00' }, 204],
+    ['l4', gitLab, 204],
+    ['l4', signed('whsec_a2V5'), 204],
+    ['l4', { ...gitLab, 'webhook-id': 'm2' }, 401],
+    ['l1', gitLab, 401],
+    ['l1', { ...gitLab, 'x-gitlab-token': 'first' }, 204],
+  ] as const)
+    t.match(await send(id, headers), { status })
 })
 
 t.test('all rejections look the same, and are not recorded', async t => {
