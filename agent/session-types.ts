@@ -14,6 +14,7 @@ import type { Log } from '../runtime/log.ts'
 import type { Detour, DetourDeps } from './detour.ts'
 import type { AgentMetrics, SessionFailure } from './metrics.ts'
 import type { SpareConnections } from './spare-connections.ts'
+import type { LogArchive } from './logs/archive.ts'
 
 export interface AgentSessionDeps extends DetourDeps {
   readonly log: Log
@@ -50,6 +51,7 @@ export interface AgentSessionDeps extends DetourDeps {
   stream(request: StreamRequest, address: string): void
   node(node: Node): void
   roots(roots: RootCertificates): void
+  readonly logArchive?: Pick<LogArchive, 'purge'> | undefined
 }
 
 /** The session loop's side of one session. */

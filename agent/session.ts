@@ -242,6 +242,8 @@ export class AgentSession {
         return this.#deps.stream(received.stream, this.#address)
       case 'node':
         return this.#deps.node(received.node)
+      case 'logPurges':
+        return this.#deps.logArchive?.purge(received.logPurges)
       case 'roots':
         return this.#deps.roots(received.roots)
     }

@@ -19,7 +19,7 @@ import { caHandlers } from './nodes/ca/server.ts'
 import { controlHandlers } from './api/control.ts'
 import type { ControlDeps } from './api/deps.ts'
 import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager-status.ts'
-import { currentProblems, knownProblems } from './api/cluster/problems.ts'
+import { alertProblems, knownProblems } from './api/cluster/problems.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import { type DialLeader, AgentRelay } from './nodes/dispatcher/relay.ts'
 import { locateBundle } from './nodes/content/bundles.ts'
@@ -337,7 +337,7 @@ export class Manager {
     const term = leaderTerm(number, this.#member, {
       ...this.#options,
       log: this.#log,
-      problems: () => currentProblems(this.#controlDeps(this.store)),
+      problems: () => alertProblems(this.#controlDeps(this.store)),
     })
     this.#term = term
     this.#log.info('became the leader', { term: number })

@@ -1,11 +1,13 @@
 // Keeps logs on the node after their containers are gone, within one age limit and one size limit.
 // @see docs/design/logs.md
 import { buffer } from 'node:stream/consumers'
+import type { LogPurges } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
 import type { LargeFiles } from '../../runtime/large-files.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
+import { LogDeadlines } from './deadlines.ts'
 import { sourceKey, surplusSegments, totalBytes } from './eviction.ts'
 import { type ArchiveQuery, type SegmentLine, readSegments } from './read.ts'
 import { RollingSegments } from './rolling.ts'
@@ -27,6 +29,7 @@ const EXPIRY_MS = 600_000
 /** The share of its size limit that the archive may use under disk pressure. */
 const PRESSURE_SHARE = 0.1
 const EVICTIONS = 'evictions.json'
+const DEADLINES = 'deadlines.json'
 
 export interface LogArchiveDeps extends LoopContext {
   readonly fs: Fs
@@ -42,15 +45,18 @@ export class LogArchive {
   readonly #segments = new Map<string, Segment>()
   /** The time of the newest line that was deleted to make room, by sourceKey(). */
   readonly #evictedMs = new Map<string, number>()
+  readonly #deadlines: LogDeadlines
   readonly #rolling: RollingSegments
   readonly #flushing: Loop
   readonly #trimming: Loop
   #loaded: Promise<void> | undefined
   #flushed: Promise<void> = Promise.resolve()
   #isStopped = false
+  #hasPurges = false
 
   constructor(deps: LogArchiveDeps) {
     this.#deps = deps
+    this.#deadlines = new LogDeadlines(deps.clock, deps.retentionMs)
     this.#rolling = new RollingSegments(deps.random)
     this.#flushing = new Loop({ ...deps, name: 'write logs', pass: () => this.#flush() })
     this.#trimming = new Loop({ ...deps, name: 'delete old logs', pass: () => this.#trim() })
@@ -66,6 +72,24 @@ export class LogArchive {
     this.#trimming.trigger()
   }
 
+  /** Hides the purged logs from all later reads, and deletes them in the background. */
+  purge(purges: LogPurges): void {
+    const apply = (): void => {
+      this.#deadlines.addPurges(purges)
+      this.#rolling.discard(info => this.#isPurged(info))
+      this.#hasPurges = true
+      this.trim()
+    }
+    // The trimming loop reports an unreadable directory.
+    this.#load().then(apply, apply)
+  }
+
+  /** Returns the time before which the owner's lines are purged, or 0. */
+  async purgedMs(owner: string): Promise<number> {
+    await this.#load()
+    return this.#deadlines.purgedMs(owner)
+  }
+
   /** Writes the appended lines and stops all background work. */
   async stop(): Promise<void> {
     await this.#flush().catch(() => undefined)
@@ -79,6 +103,7 @@ export class LogArchive {
    */
   append(source: LogSource, line: ArchivedLine): boolean {
     if (this.#isStopped || this.maxSegmentBytes === 0) return true
+    if (line.timeMs < this.#deadlines.purgedMs(source.owner)) return true
     if (this.#rolling.pendingBytes >= MAX_PENDING_BYTES) return false
     this.#rolling.add(source, line)
     this.#flushing.trigger(this.#rolling.pendingBytes >= FLUSH_BYTES ? 0 : FLUSH_MS)
@@ -108,7 +133,8 @@ export class LogArchive {
 
   async segment(id: string): Promise<Segment | undefined> {
     await this.#load()
-    return this.#segments.get(id)
+    const segment = this.#segments.get(id)
+    return segment && !this.#isPurged(segment) ? segment : undefined
   }
 
   /** Lists the segments of one kind, including all lines that were appended before this call. */
@@ -116,7 +142,9 @@ export class LogArchive {
     await this.#load()
     // The flush loop reports failures. A full disk must not make the stored lines unreadable.
     if (kind !== 'task') await this.#flush().catch(() => undefined)
-    return [...this.#segments.values()].filter(({ source }) => source.kind === kind)
+    return [...this.#segments.values()].filter(
+      each => each.source.kind === kind && !this.#isPurged(each),
+    )
   }
 
   /** Yields the matching lines of the segments, oldest first. */
@@ -136,6 +164,10 @@ export class LogArchive {
 
   get #maxBytes(): number {
     return this.#deps.maxBytes * (this.#deps.isUnderPressure() ? PRESSURE_SHARE : 1)
+  }
+
+  #isPurged({ source, firstMs }: Pick<SegmentInfo, 'source' | 'firstMs'>): boolean {
+    return firstMs < this.#deadlines.purgedMs(source.owner)
   }
 
   #pathOf(id: string): string {
@@ -161,6 +193,10 @@ export class LogArchive {
     const { fs, largeFiles, directory, log } = this.#deps
     for (const name of await fs.list(directory)) {
       const path = `${directory}/${name}`
+      if (name === DEADLINES) {
+        this.#deadlines.restore(new TextDecoder().decode(await fs.read(path)))
+        continue
+      }
       if (name === EVICTIONS) {
         const stored = tryParseJson(new TextDecoder().decode(await fs.read(path)))
         for (const [key, ms] of Object.entries(asObject(stored)))
@@ -181,14 +217,15 @@ export class LogArchive {
   }
 
   async #trim(): Promise<void> {
-    const { clock, fs, largeFiles, directory, retentionMs } = this.#deps
+    const { fs, largeFiles, directory, retentionMs } = this.#deps
     await this.#load()
-    if (this.#segments.size === 0) return
+    const oldestMs = this.#deadlines.expiredMs()
+    if (this.#segments.size === 0) return this.#hasPurges ? this.#saveDeadlines() : undefined
     const { freeBytes } = await largeFiles.space(directory)
-    const oldestMs = clock.now() - retentionMs
+    const isGone = (each: Segment): boolean => each.lastMs < oldestMs || this.#isPurged(each)
     const all = [...this.#segments.values()]
-    const expired = all.filter(({ lastMs }) => lastMs < oldestMs)
-    const current = all.filter(({ lastMs }) => lastMs >= oldestMs)
+    const expired = all.filter(isGone)
+    const current = all.filter(each => !isGone(each))
     // The node's state is on the same disk, so leave at least as much space free as is used.
     const maxBytes = Math.min(this.#maxBytes, (totalBytes(all) + freeBytes) / 2)
     const surplus = surplusSegments(current, maxBytes)
@@ -204,6 +241,12 @@ export class LogArchive {
         `${directory}/${EVICTIONS}`,
         JSON.stringify(Object.fromEntries(this.#evictedMs)),
       )
+    await this.#saveDeadlines()
     this.#trimming.triggerIn(Math.min(EXPIRY_MS, retentionMs))
+  }
+
+  #saveDeadlines(): Promise<void> {
+    const { fs, directory } = this.#deps
+    return this.#deadlines.save(text => fs.write(`${directory}/${DEADLINES}`, text))
   }
 }

@@ -17,7 +17,7 @@ const MAX_MEMBER_BYTES = 1024 * 1024
 export interface ContainerLog {
   readonly label: SegmentLabel
   /** Reads the last `tail` lines, or all lines if `tail` is -1. */
-  lines(tail: number, signal: AbortSignal): AsyncGenerator<ArchivedLine>
+  lines(tail: number, signal: AbortSignal, sinceMs: number): AsyncGenerator<ArchivedLine>
 }
 
 export interface LogCopierDeps {
@@ -92,7 +92,7 @@ export class LogCopier {
       yield await builder.take()
     }
     return abortAfter(clock, ATTEMPT_MS, async limit => {
-      const lines = container.lines(tail, limit)
+      const lines = container.lines(tail, limit, await archive.purgedMs(label.source.owner))
       try {
         const first = await lines.next()
         if (first.done) return tail === 0 ? 0 : undefined

@@ -2,6 +2,7 @@
 import type { LogEntry, LogSelector, LogsReport, Task } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { messageOf } from '../../runtime/errors.ts'
+import { cutoffMs } from '../../services/logs/cutoffs.ts'
 import { mergeByTime } from '../../services/logs/merge.ts'
 import { matches } from '../../services/model/permissions.ts'
 import { isStandalone, keepsLog, taskName } from '../../services/model/task.ts'
@@ -21,13 +22,17 @@ export interface History {
   readonly gaps: () => Promise<Pick<LogsReport, 'oldestMs' | 'notices'>>
 }
 
-function selects({ serviceId, stack, name, owners }: LogSelector, label: SegmentLabel): boolean {
+function selects(
+  { serviceId, stack, name, owners, cutoffs }: LogSelector,
+  label: SegmentLabel & Partial<Segment>,
+): boolean {
   const { id, owner } = label.source
   return (
     (serviceId === '' || serviceId === id) &&
     (stack === '' || stack.toLowerCase() === owner.toLowerCase()) &&
     (name === '' || hasName(label, name.toLowerCase())) &&
-    owners.some(pattern => matches(pattern, owner))
+    owners.some(pattern => matches(pattern, owner)) &&
+    (label.createdMs || label.firstMs || 0) >= cutoffMs(cutoffs, owner)
   )
 }
 

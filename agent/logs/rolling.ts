@@ -42,9 +42,19 @@ export class RollingSegments {
     this.pendingBytes += segment.builder.pendingBytes
   }
 
+  /** Discards open segments, so that their sources' next lines start new ones. */
+  discard(isDiscarded: (info: Pick<SegmentInfo, 'source' | 'firstMs'>) => boolean): void {
+    for (const [key, { source, builder }] of this.#open) {
+      if (!isDiscarded({ source, firstMs: builder.firstMs })) continue
+      this.pendingBytes -= builder.pendingBytes
+      this.#open.delete(key)
+    }
+  }
+
   /** Writes the segments that have new lines. Calls must not overlap. */
   async flush(nowMs: number, maxBytes: number, write: WriteSegment): Promise<void> {
     for (const [key, { id, source, builder, members }] of Array.from(this.#open)) {
+      if (this.#open.get(key)?.id !== id) continue
       const { firstMs, lastMs, pendingBytes } = builder
       // Lines compress to about a fifth. Close first, so that new lines start the next segment.
       const bytes = members.reduce((sum, { length }) => sum + length, pendingBytes / 5)

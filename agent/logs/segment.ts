@@ -24,6 +24,8 @@ export interface SegmentLabel {
   readonly source: LogSource
   /** The task's name, which includes its slot, such as `web.2`. */
   readonly taskName?: string
+  /** When the task was created. Release 0.4 did not record it. */
+  readonly createdMs?: number
   /** True if the task failed and its predecessor had not. */
   readonly isFirstFailure?: boolean
   /** Why some or all of the task's lines are missing. */

@@ -5,7 +5,7 @@ import { hasCode } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { lastMatches } from '../../services/logs/search.ts'
 import { recordedOwner } from '../../services/model/compose-project.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { createdAtMs, observedState, taskName } from '../../services/model/task.ts'
 import type { Executor } from '../executor/types.ts'
 import type { LogArchive } from './archive.ts'
 import type { Segment, SegmentLabel } from './segment.ts'
@@ -38,6 +38,7 @@ export function labelOfTask(task: Task): SegmentLabel {
       owner: recordedOwner(task),
     },
     taskName: taskName(task),
+    createdMs: createdAtMs(task),
     isFirstFailure: observedState(task) === TaskState.FAILED && task.crashCount === 0,
   }
 }
@@ -55,7 +56,14 @@ export async function* taskLines(
     const { grep, tail, untilMs } = query
     // The engine takes the tail before it applies the end of the time range.
     const isFiltered = grep !== '' || untilMs > 0
-    const lines = deps.executor.logs(task, isFiltered ? { ...query, tail: -1 } : query, signal)
+    // The engine cannot delete lines, so purged ones are skipped.
+    const purgedMs = await deps.logArchive?.purgedMs(recordedOwner(task)).catch(() => 0)
+    const sinceMs = Math.max(query.sinceMs, purgedMs ?? 0)
+    const lines = deps.executor.logs(
+      task,
+      { ...query, sinceMs, tail: isFiltered ? -1 : tail },
+      signal,
+    )
     let hasLines = false
     try {
       for await (const line of isFiltered ? lastMatches(lines, grep, tail) : lines) {

@@ -2,11 +2,14 @@
 import { make } from '../../proto/codec.ts'
 import { type AccessLogQuery, type StreamRequest, v1 } from '../../proto/index.ts'
 import { type Clock, sleep } from '../../runtime/clock.ts'
+import { memoized } from '../../runtime/collections.ts'
+import { cutoffMs } from '../../services/logs/cutoffs.ts'
 import { ALL_STACKS, matches } from '../../services/model/permissions.ts'
 import { requestFilter } from '../../services/routes/request-filter.ts'
 import { parseRequestLine, timeUsOf } from '../../services/routes/requests.ts'
 import type { LogArchive } from '../logs/archive.ts'
 import type { SegmentLine } from '../logs/read.ts'
+import type { LogSource } from '../logs/segment.ts'
 import { type AgentFrameStream, reply, type SendFrame } from '../reply.ts'
 import { LOSSES } from './request-log.ts'
 
@@ -19,7 +22,7 @@ const SETTLE_MS = 1_500
 
 export function serveRequests(
   streamRequest: StreamRequest,
-  { request: given, owners, afterUs }: AccessLogQuery,
+  { request: given, owners, cutoffs, afterUs }: AccessLogQuery,
   stream: AgentFrameStream,
   { clock, archive }: { readonly clock: Clock; readonly archive: LogArchive },
 ): Promise<void> {
@@ -46,8 +49,11 @@ export function serveRequests(
       ({ source: { id, name, owner } }) =>
         id !== LOSSES.id && owners.some(each => matches(each, owner)) && filter.mayHave(name),
     )
+    const startOf = memoized(({ owner }: LogSource) => cutoffMs(cutoffs, owner))
     const accepts = (line: SegmentLine): boolean =>
-      timeUsOf(line) > afterUs && filter.accepts(parseRequestLine(textOf(line)))
+      timeUsOf(line) > afterUs &&
+      line.timeMs >= startOf(line.segment.source) &&
+      filter.accepts(parseRequestLine(textOf(line)))
     const query = { ...range, tail: request.tail ?? -1, grep: request.grep, accepts }
     let firstMs: number | undefined
     for await (const { timeMs, timeSubNs, data } of archive.read(segments, query)) {

@@ -57,6 +57,11 @@ export const STACK: CommandGroup = {
       load: () => import('../commands/stack/start.ts'),
     },
     {
+      name: 'purge-logs',
+      summary: 'delete the retained logs of stacks',
+      load: () => import('../commands/stack/purge-logs.ts'),
+    },
+    {
       name: 'rm',
       summary: 'remove stacks',
       aliases: ['remove', 'down'],

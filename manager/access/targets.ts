@@ -4,8 +4,15 @@
 import type * as P from '../../proto/index.ts'
 import type { Permission } from '../../services/model/permissions.ts'
 import { withoutSetId } from '../../services/model/seed.ts'
+import { createdAtMs } from '../../services/model/task.ts'
+import { cutoffMs } from '../../services/logs/cutoffs.ts'
 import { splitTargets, wantsHistory } from '../nodes/logbroker/named-targets.ts'
-import { requireTargetCount, resolveTargets, workloadsOf } from '../nodes/logbroker/targets.ts'
+import {
+  notFound,
+  requireTargetCount,
+  resolveTargets,
+  workloadsOf,
+} from '../nodes/logbroker/targets.ts'
 import type { StackVisibility } from '../state/generated-names.ts'
 import { ownerOf } from '../state/owner.ts'
 import { findContainer } from '../state/resolve-container.ts'
@@ -13,6 +20,7 @@ import { resolveTask } from '../state/resolve-task.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { resolveFor } from './caller-store.ts'
 import { followOwner } from './lease.ts'
+import { logCutoffs } from './log-cutoffs.ts'
 import type { Principal } from './principal.ts'
 import {
   permissionDenied,
@@ -135,8 +143,15 @@ function container(call: TargetContext, request: ById): ById {
 /** Archived logs are authorized on the nodes, by comparing their recorded owner with the grant. */
 function logs(call: TargetContext, request: P.LogsRequest): P.LogsRequest {
   const { tx, person: user, right: permission } = call
+  const cutoffs = logCutoffs(tx, user)
+  // A removed service's task is stored until its node has stopped it, which may be much later.
+  const isInherited = (task: P.Task): boolean =>
+    task.serviceId !== '' &&
+    !tx.get('service', task.serviceId) &&
+    createdAtMs(task) < cutoffMs(cutoffs, ownerOf(tx, 'task', task))
   const authorize = (target: string, isResumed = false): readonly string[] => {
     const { serviceIds, taskIds } = resolveTargets(tx, [target], isResumed, visibilityOf(call))
+    if ([...taskIds].some(id => isInherited(tx.resolve('task', id)))) throw notFound(target)
     const [kind, ids] =
       serviceIds.size > 0 ? ['service' as const, serviceIds] : ['task' as const, taskIds]
     return [...ids].map(id =>
@@ -158,7 +173,7 @@ function logs(call: TargetContext, request: P.LogsRequest): P.LogsRequest {
   )
   // allows() records each pattern, so the stream ends if one of them is revoked.
   const owners = names.length > 0 ? patterns.filter(allows) : patterns
-  return { ...request, targets: ids, grant: { names, owners } }
+  return { ...request, targets: ids, grant: { names, owners, cutoffs } }
 }
 
 function visibilityOf({ person: user }: TargetContext): StackVisibility {

@@ -2,9 +2,12 @@
 // output, so they are never copied.
 import { type AlertItem, type Event, GitState, type Revision } from '../../proto/index.ts'
 import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
+import { clusterProblem } from '../../services/status/leader.ts'
 import { rolledBackText } from '../../services/status/updates.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
+import { revisionId } from '../workloads/revisions/history.ts'
+import { AFFECTED_MAX, itemOf } from './conditions.ts'
 
 export interface CompletedChange {
   readonly version: number
@@ -19,6 +22,7 @@ interface Wording {
   /** "info" marks a routine change. */
   readonly severity: 'critical' | 'warning' | 'info'
   readonly message: string
+  readonly affected?: readonly string[]
   /** A command that takes the object's name. */
   readonly command: string
 }
@@ -37,6 +41,16 @@ function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wordi
       const message = `was rolled back, because commit ${commit.slice(0, 7)} failed`
       return { ...ROLLED_BACK, message, command: 'git logs' }
     }
+    case 'stack deployed': {
+      const number = Number(fields?.to)
+      // An automatic rollback has its own message.
+      if (tx.get('revision', revisionId(objectId, number - 1))?.outcome?.restoredRevision)
+        return undefined
+      const { commit, outcome } = tx.get('revision', revisionId(objectId, number)) ?? {}
+      const message = `was deployed${commit ? ` from commit ${commit.slice(0, 7)}` : ''}, as revision ${number}`
+      const affected = outcome?.services.slice(0, AFFECTED_MAX).map(({ name }) => name) ?? []
+      return { code: 'deployed', severity: 'info', message, affected, command: 'stack history' }
+    }
     case 'volume failover': {
       const message = `failed over from ${fields?.from} to ${fields?.to}; changes since its last backup are lost`
       return { code: 'failed-over', severity: 'critical', message, command: 'volume inspect' }
@@ -44,7 +58,7 @@ function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wordi
     case 'service create':
     case 'service update-complete': {
       const service = tx.get('service', objectId)
-      if (!service || service.rollout?.hookOf) return undefined
+      if (!service || service.oneOff || service.rollout?.hookOf) return undefined
       const [image] = (service.spec?.task?.container?.image ?? '').split('@')
       const message = `was ${action === 'create' ? 'created' : 'updated'}, with image ${image}`
       return { code: 'deployed', severity: 'info', message, command: 'service ps' }
@@ -78,17 +92,48 @@ function isPartOfStackRollback(tx: ReadTx, events: readonly Event[], end: Event)
   )
 }
 
+/** Whether the service's spec was written together with a stack revision, which is reported. */
+function isPartOfDeploy(
+  tx: ReadTx,
+  events: readonly Event[],
+  end: Event,
+  deploys: ReadonlySet<unknown>,
+): boolean {
+  if (end.kind !== 'service' || end.action === 'rollback-complete') return false
+  const latest = tx.get('service', end.objectId)?.meta?.specVersion ?? 0
+  const isWrite = ({ action, objectId, version }: Event): boolean =>
+    objectId === end.objectId &&
+    version <= end.version &&
+    (action === 'create' || action === 'update')
+  return deploys.has(latest <= end.version ? latest : events.findLast(isWrite)?.version)
+}
+
+/** Only the lost manager knows whether it has sent `no-leader`, and it can no longer resolve it. */
+function abandonedAlert(tx: ReadTx, { name, version }: Event): CompletedChange {
+  const message = `had no leader that the former manager ${name} could reach`
+  const item = itemOf(clusterProblem(tx.cluster().id, { code: 'no-leader', message, remedy: '' }))
+  return { version, owner: '', item: { ...item, state: 'resolved' }, isRoutine: false }
+}
+
 export function changesAfter(
   tx: ReadTx,
   events: readonly Event[],
   afterVersion: number,
 ): readonly CompletedChange[] {
   const start = events.findLastIndex(({ version }) => version <= afterVersion) + 1
+  const deploys = new Set(
+    tx
+      .list('revision')
+      .filter(({ outcome }) => outcome)
+      .map(({ meta }) => meta?.specVersion),
+  )
   return events.slice(start).flatMap(event => {
+    if (event.action === 'manager-abandoned') return abandonedAlert(tx, event)
     const wording = event.kind === 'task' ? undefined : wordingOf(tx, event)
     if (!wording || isPartOfStackRollback(tx, events, event)) return []
+    if (isPartOfDeploy(tx, events, event, deploys)) return []
     const { version, kind, objectId: id, name, owner, atMs: sinceMs } = event
-    const { code, severity, message, command } = wording
+    const { code, severity, message, command, affected = [] } = wording
     const item: AlertItem = {
       state: 'changed',
       severity,
@@ -97,7 +142,7 @@ export function changesAfter(
       id,
       name,
       sinceMs,
-      affected: [],
+      affected,
       stack: kind !== 'stack' && owner === name ? '' : owner,
       message: sanitizeLine(message),
       remedy: `skein ${command} ${shellQuote(name)}`,

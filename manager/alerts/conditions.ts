@@ -10,6 +10,7 @@ import {
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { isAgentUp } from '../../services/model/node.ts'
+import { sharedCause } from '../../services/status/causes.ts'
 import type { ProblemCode } from '../../services/status/problem.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
@@ -63,7 +64,7 @@ export const ADVISORIES = codes(
 /** A workload's problem that starts later than this after a node failed is a separate incident. */
 const CAUSE_WINDOW_MS = 120_000
 const TEXT_CHARACTERS_MAX = 500
-const AFFECTED_MAX = 100
+export const AFFECTED_MAX = 100
 
 export function conditionsOf(
   problems: readonly Problem[],
@@ -73,8 +74,12 @@ export function conditionsOf(
   const routeOf = ({ kind, id }: Problem): RouteStatus | undefined =>
     kind === 'route' ? routesById.get(id) : undefined
   const unannounced = problems.filter(({ code }) => !ANNOUNCED.has(code))
+  const alike = groupBy(
+    problems.filter(({ code }) => ADVISORIES.has(code)),
+    sharedCause,
+  )
   const groups = groupBy(unannounced, problem => {
-    const { code, kind, id } = problem
+    const { code, kind, id } = alike.get(sharedCause(problem))?.[0] ?? problem
     const topic = Object.keys(TOPICS).find(name => TOPICS[name]?.some(each => each === code))
     const route = routeOf(problem)
     return `${route?.ownerKind ?? kind}/${route?.ownerId ?? id}/${topic ?? code}`
@@ -82,10 +87,10 @@ export function conditionsOf(
   return [...groups].flatMap(([key, group]) => {
     const first = group.find(({ kind }) => kind !== 'route') ?? group[0]
     if (!first) return []
-    const otherRoutes = group.filter(each => each !== first && each.kind === 'route')
+    const others = group.filter(({ id }) => id !== first.id)
     const isOwned = ['service', 'container', 'volume', 'network'].includes(first.kind)
     const owner = first.stack || (isOwned ? first.name : (routeOf(first)?.ownerName ?? ''))
-    return { key, owner, item: withAffected(itemOf(first), otherRoutes) }
+    return { key, owner, item: withAffected(itemOf(first), others) }
   })
 }
 

@@ -10,7 +10,7 @@ import { CLUSTER_NAME } from '../../services/status/problems.ts'
 import type { CompletedChange } from './changes.ts'
 import { type Condition, isCritical } from './conditions.ts'
 import { enqueued } from './queue.ts'
-import { hasOwner, hasSeverity, selected, silencedUntil } from './select.ts'
+import { BLOCKING_CODES, hasOwner, hasSeverity, selected, silencedUntil } from './select.ts'
 import { dueAt, type Sightings } from './sightings.ts'
 
 const RESOLVE_MS = 60_000
@@ -85,7 +85,9 @@ export function decide(
     each => each.version > channel.eventVersion && wants(spec, each),
   )
   if (items.length === 0 && changes.length === 0) return undefined
-  const audible = changes.filter(each => silencedUntil(silences, each, nowMs) === 0)
+  const audible = changes.filter(
+    each => each.item.state === 'resolved' || silencedUntil(silences, each, nowMs) === 0,
+  )
   const latest = new Map(audible.map(({ item }) => [`${item.code}/${item.id}`, item]))
   const news = [...latest.values()]
   items.push(...news.slice(-CHANGES_MAX))
@@ -131,6 +133,7 @@ function fired(
 }
 
 function wants(spec: AlertChannelSpec, { owner, item, isRoutine }: CompletedChange): boolean {
+  if (BLOCKING_CODES.includes(item.code)) return true
   return hasOwner(spec, owner) && (isRoutine ? spec.deploys : hasSeverity(spec, item))
 }
 

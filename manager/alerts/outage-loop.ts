@@ -2,7 +2,13 @@
 // writes: a missing leader, and a full disk on the leader.
 import type { RaftFs } from 'raft-ts/storage'
 import { codec, make } from '../../proto/codec.ts'
-import { type AlertChannel, type GetManagerStatusResponse, v1 } from '../../proto/index.ts'
+import {
+  type AlertChannel,
+  type GetManagerStatusResponse,
+  NodeRole,
+  v1,
+} from '../../proto/index.ts'
+import { abortAfter } from '../../runtime/deadline.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import { nameOf } from '../../services/model/object-names.ts'
@@ -50,10 +56,49 @@ export class OutageLoop {
     this.#loop.trigger()
   }
 
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.#unwatch()
     this.#stopping.abort()
-    return this.#loop.stop()
+    await this.#loop.stop()
+    await this.#resolveIfDemoted()
+  }
+
+  /** A demotion proves that the store accepts writes, and this loop will not run again. */
+  async #resolveIfDemoted(): Promise<void> {
+    const {
+      member: { store },
+      nodeId,
+      clock,
+      alerts,
+      log,
+    } = this.#deps
+    if (!this.#told?.length) return
+    if (store.view(tx => tx.get('node', nodeId))?.spec?.role !== NodeRole.WORKER) return
+    const resolve = async ({ id, open, queue }: AlertChannel): Promise<void> => {
+      const channel = store.view(tx => tx.get('channel', id))
+      const items = [
+        ...queue.flatMap(each => each.items).filter(({ state }) => state === 'resolved'),
+        ...open.filter(isOpen).flatMap(({ item }) => (item ? { ...item, state: 'resolved' } : [])),
+      ]
+      if (!channel || items.length === 0) return
+      const message = {
+        id: `${id}-${nodeId}-${store.version}`,
+        timeMs: clock.now(),
+        items,
+        dropped: 0,
+      }
+      await abortAfter(clock, CHECK_MS, limit =>
+        sendMessage({ store, clock, alerts }, channel, message, limit),
+      ).catch((error: unknown) =>
+        log.warn('failed to deliver an alert', {
+          channel: nameOf(channel),
+          error: messageOf(error),
+        }),
+      )
+    }
+    const told = this.#told
+    this.#told = []
+    await Promise.all(told.map(resolve))
   }
 
   async #pass(): Promise<void> {

@@ -11,6 +11,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'node-unresponsive': 45_000,
   'manager-unreachable': 60_000,
   'alert-channel-failing': 60_000,
+  // A build or an image pull can keep a disk busy for a while.
+  'manager-disk-slow': 120_000,
   // A commit is not tried again.
   'git-deploy-failed': 0,
   'content-copies-missing': 600_000,

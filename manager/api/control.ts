@@ -48,6 +48,7 @@ import { rebalance } from './cluster/rebalance.ts'
 import { listRoutes } from './route/list.ts'
 import { runJob } from './service/job.ts'
 import { restartService, restartStack, startStack, stopStack } from './stack/lifecycle.ts'
+import { purgeLogs } from './stack/purge-logs.ts'
 import { listRevisions, pinRevision } from './service/revision.ts'
 import { replaceSlot } from './service/replace.ts'
 import { decideRollout, pauseUpdate } from './service/rollout.ts'
@@ -202,6 +203,7 @@ export function controlHandlers(
     restartStack: serialized(restartStack),
     stopStack: serialized(stopStack),
     startStack: serialized(startStack),
+    purgeLogs: call(purgeLogs),
 
     linkGit: call(linkGit),
     listGitLinks: read(listGitLinks),

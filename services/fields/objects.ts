@@ -52,7 +52,7 @@ const BACKUP = message<P.VolumeBackup>({
   requests: list(REQUESTED_BACKUP),
   ...status('cancelled readBytes manual'),
   ...plain('copies'),
-  ...status('holders copiesError holderFailures damage'),
+  ...status('holders copiesError copyingSinceMs holderFailures damage'),
   ...plain('everyMs keep pause stop before secret confined'),
   ...status('runId askedAtMs succeededAtMs scheduledAtMs stoppedSinceMs'),
   ...status('error snapshot totalBytes addedBytes late'),
@@ -65,6 +65,7 @@ const BACKUP = message<P.VolumeBackup>({
 export const CLUSTER = message<P.Cluster>({
   ...status('id meta tokenGeneration revoked nextVni caError logFormat logRelease'),
   ...status('hasBackupsOnNodes floating restores drill'),
+  logPurges: secret<readonly P.LogCutoff[]>([]),
   alertSilences: secret<readonly P.AlertSilence[]>([]),
   acmeAccount: ACME_ACCOUNT,
   siteAuthority: SITE_AUTHORITY,
@@ -184,7 +185,9 @@ export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
   spec: STANDALONE_CONTAINER_SPEC,
 })
 
-export const STACK = message<P.Stack>(status('id meta spec removing leaving atomic sourceId'))
+export const STACK = message<P.Stack>(
+  status('id meta spec removing recreatedAtMs leaving atomic sourceId'),
+)
 
 /** A compose file and its variables contain environment values, so they are hidden as a whole. */
 export const STACK_SOURCE = message<P.StackSource>({

@@ -106,6 +106,7 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['Restart one service', 'shop_web'],
   ],
   'stack stop': [['Stop the shop stack until it is needed again', 'shop']],
+  'stack purge-logs': [['Delete everything that the shop stack has logged so far', 'shop']],
   'stack start': [['Start the stopped shop stack', 'shop']],
   'stack rm': [['Remove the shop stack but keep its volumes', 'shop']],
   'stack config': [

@@ -19,6 +19,7 @@ export function eventMessage(kind: string, action: string, fields: EventFields):
     return `desired state is ${to}${detail && `; stopping before its replacement starts: ${detail}`}`
   if (kind === 'task' && action === 'move') return `to ${to}`
   if (action === 'evict') return `${pluralize(Number(to), 'task')} of lower priority from ${from}`
+  if (action === 'deployed') return `revision ${to}`
   if (action === 'withdraw') return `${detail} did not acknowledge in time`
   if (action === 'set-aside') return `previous data of ${from} on ${to}`
   if (to !== '') return `${from || 'backup'} → ${to}${detail && `: ${detail}`}`
@@ -103,6 +104,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   evict: 'evicts',
   promote: 'promoted',
   demote: 'demoted',
+  'manager-abandoned': 'stopped being a manager while unreachable',
   lead: 'became the leader',
   suspect: 'stopped responding',
   'rotate-token': 'join tokens replaced',

@@ -4,7 +4,7 @@ import { shellQuote } from '../../runtime/text.ts'
 import { backupsOf, destinationName } from '../model/backup-destinations.ts'
 import { displayName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
-import type { Finding } from './problem.ts'
+import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
 
 /** Whether the volume has backup settings, or current data that should be backed up. */
 export function needsBackups({ backup, copies, spec }: Volume): boolean {
@@ -16,12 +16,13 @@ export function needsBackups({ backup, copies, spec }: Volume): boolean {
 export function volumeFindings(
   volume: Volume,
   groupWaitOf: (volume: Volume) => string,
+  nowMs: number,
 ): readonly (Finding | false)[] {
   const { move, failoverObstacle } = volume
   const name = shellQuote(displayName(volume))
   const backups = backupsOf(volume)
-  const exposed = backups.flatMap(({ copiesError, damage }) => [
-    ...(copiesError === '' ? [] : [copiesError]),
+  const exposed = backups.flatMap(({ copiesError, copyingSinceMs = -Infinity, damage }) => [
+    ...(copiesError === '' || nowMs - copyingSinceMs < COPY_OVERDUE_MS ? [] : [copiesError]),
     // A damaged copy on a node is repaired automatically.
     ...damage.filter(({ nodeId }) => nodeId === '').map(({ detail }) => detail),
   ])

@@ -18,6 +18,9 @@ export interface StatusState {
 /** How long a start or a wait is normal. Status must report a failure within 30 s. */
 export const REPORT_AFTER_MS = 25_000
 
+/** How long making a missing copy is normal, unless an attempt fails. */
+export const COPY_OVERDUE_MS = 600_000
+
 type Severity = 'critical' | 'warning'
 
 /** The default severity of each code. */

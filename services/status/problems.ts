@@ -61,7 +61,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       remedy: 'remove the network, or a network whose addresses it needs; see: skein network ls',
     },
   ])
-  yield* problemsOfKind(state, 'volume', each => volumeFindings(each, facts.groupWaitOf))
+  yield* problemsOfKind(state, 'volume', each => volumeFindings(each, facts.groupWaitOf, nowMs))
   const failing = new Set<string>()
   const checkSpread = spreadCheck(state, nodes)
   yield* problemsOfKind(state, 'service', service => {

@@ -38,7 +38,12 @@ function deploy(extra: object = {}): ReturnType<typeof cluster.skein> {
   const service = (volume: string, command: readonly string[]) => ({
     image: 'skein/tools:1',
     command,
-    environment: { PATH: path },
+    environment: {
+      PATH: path,
+      POSTGRES_USER: 'shop',
+      POSTGRES_PASSWORD: 'two words',
+      POSTGRES_DB: 'postgres',
+    },
     stop_signal: 'SIGINT',
     volumes: [...POSTGRES_BINDS.map(bind => `${bind}:ro`), `${volume}:/data`],
   })
@@ -69,6 +74,26 @@ t.test('a command can import rows and write files, but not start a server', LIMI
   t.match(await sh('app_queue', 'touch /data/upload && echo job >>/data/q/jobs'), {
     stderr: /jobs: Read-only file system.*Note: the database in \/data\/q /s,
   })
+})
+
+t.test("the manual's example imports a dump into a database with a password", LIMIT, async t => {
+  await query("create role shop superuser login password 'two words'")
+  await h2.docker(
+    'exec',
+    await containerOf('app_db'),
+    'sed',
+    '-i',
+    '1i host all shop all scram-sha-256',
+    '/data/pg/pg_hba.conf',
+  )
+  await query('select pg_reload_conf()')
+  t.match(await sh('app_db', 'psql -w -h db -U shop postgres'), { stderr: /no password supplied/ })
+  const manual = readFileSync(join(import.meta.dirname, '../../docs/workloads/run.md'), 'utf8')
+  const [, example = ''] = /^skein (.*< dump\.sql)$/m.exec(manual) ?? []
+  writeFileSync(join(h1.dir, 'dump.sql'), 'create table imported as select 7;\n')
+  const line = example.replace('shop_db', 'app_db').replace('dump.sql', join(h1.dir, 'dump.sql'))
+  t.match(await h1.exec(['sh', '-c', `"$@" ${line}`, 'sh', ...cluster.command()]), { code: 0 })
+  t.equal(await query('select * from imported'), '7')
 })
 
 t.test('a hook cannot start a server', LIMIT, async t => {

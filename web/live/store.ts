@@ -18,6 +18,7 @@ import { ManagerFailover } from './failover.ts'
 import { KINDS, ClusterMirror } from './replica.ts'
 import { sessionToken } from './session-token.ts'
 import type { FromWorker, ToWorker } from './worker.ts'
+import { problemLines } from '../../services/status/lines.ts'
 
 const replica = new ClusterMirror()
 
@@ -49,6 +50,7 @@ export const cluster = computed(() => [...tables.cluster.value.values()][0])
 export const problems = signal<readonly Problem[]>([])
 /** Why the problems may be outdated. Undefined until their first request has ended. */
 export const problemsError = signal<string | undefined>(undefined)
+export const problemCount = computed(() => problemLines(problems.value).length)
 const problemsById = computed(() => groupBy(problems.value, ({ id }) => id))
 
 /** Returns the objects of one kind, sorted by name. */

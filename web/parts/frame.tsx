@@ -5,7 +5,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { useHashLocation } from 'wouter-preact/use-hash-location'
 import { nameOf } from '../../services/model/object-names.ts'
 import { logOut, currentUser } from '../live/session.ts'
-import { cluster, isLoaded, connection, now, problems, version } from '../live/store.ts'
+import { cluster, isLoaded, connection, now, problemCount, version } from '../live/store.ts'
 import { span } from '../model/time.ts'
 import { lazy } from './lazy.tsx'
 import { canOpenPage, NAVIGATION } from './navigation.ts'
@@ -70,9 +70,9 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
                   <a href={`#${path}`} aria-current={isAt(place, path) ? 'page' : undefined}>
                     <Icon />
                     {text}
-                    {path === '/' && problems.value.length > 0 && (
-                      <span class="badge bad" aria-label={`${problems.value.length} problems`}>
-                        {problems.value.length}
+                    {path === '/' && problemCount.value > 0 && (
+                      <span class="badge bad" aria-label={`${problemCount.value} problems`}>
+                        {problemCount.value}
                       </span>
                     )}
                   </a>

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { Problem } from '../../proto/index.ts'
+import { type ProblemLine, problemKey, problemLines } from '../../services/status/lines.ts'
 import { eventsPath } from '../model/moment.ts'
 import { problemHref, problemLook } from '../model/problems.ts'
 import { clock } from '../model/time.ts'
@@ -17,10 +18,10 @@ function ProblemItem({
   problem,
   hasFixes,
 }: {
-  readonly problem: Problem
+  readonly problem: ProblemLine
   readonly hasFixes: boolean
 }) {
-  const { name, message, output, remedy, sinceMs } = problem
+  const { name, message, output, remedy, sinceMs, effects } = problem
   const look = problemLook(problem)
   return (
     <li>
@@ -30,6 +31,19 @@ function ProblemItem({
       <p>
         <a href={problemHref(problem)}>{name}</a> {message}
         {output.length > 0 && <samp>{output.join('\n')}</samp>}
+        {effects.length > 0 && (
+          <small>
+            Also affects:
+            {effects.map((each, at) => (
+              <span key={problemKey(each)}>
+                {at > 0 ? ', ' : ' '}
+                <a href={problemHref(each)} title={each.message}>
+                  {each.name}
+                </a>
+              </span>
+            ))}
+          </small>
+        )}
         <small>Next: {remedy}</small>
       </p>
       {sinceMs > 0 && <a href={`#${eventsPath(sinceMs)}`}>Events at {clock(sinceMs)}</a>}
@@ -40,21 +54,18 @@ function ProblemItem({
 
 export function ProblemList({ all }: { readonly all: readonly Problem[] }) {
   const [isExpanded, setExpanded] = useState(false)
-  const shown = isExpanded ? all : all.slice(0, FIRST_PROBLEMS)
+  const lines = problemLines(all)
+  const shown = isExpanded ? lines : lines.slice(0, FIRST_PROBLEMS)
   return (
     <div class="card problems">
       <ul aria-label="Problems">
         {shown.map((problem, at) => (
-          <ProblemItem
-            key={`${problem.code} ${problem.id}`}
-            problem={problem}
-            hasFixes={at < FIRST_PROBLEMS}
-          />
+          <ProblemItem key={problemKey(problem)} problem={problem} hasFixes={at < FIRST_PROBLEMS} />
         ))}
       </ul>
-      {all.length > FIRST_PROBLEMS && (
+      {lines.length > FIRST_PROBLEMS && (
         <button type="button" class="quiet" onClick={() => setExpanded(!isExpanded)}>
-          {isExpanded ? 'Show fewer' : `Show all ${all.length}`}
+          {isExpanded ? 'Show fewer' : `Show all ${lines.length}`}
         </button>
       )}
     </div>

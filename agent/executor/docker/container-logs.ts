@@ -41,11 +41,15 @@ export async function archiveLog(
   const all = make(v1.LogsQuery, { stdout: true, stderr: true })
   await copier.copy({
     label,
-    lines: (tail, signal) => containerLines(adapter, inspect, { ...all, tail }, signal),
+    lines: (tail, signal, sinceMs) =>
+      containerLines(adapter, inspect, { ...all, tail, sinceMs }, signal),
   })
 }
 
-function labelOfContainer({ Config: { Labels: labels } }: ContainerInspectData): SegmentLabel {
+function labelOfContainer({
+  Created: created,
+  Config: { Labels: labels },
+}: ContainerInspectData): SegmentLabel {
   const name = labels[SERVICE_NAME] ?? ''
   // Containers of release 0.3 have no owner label.
   const stack = stacksOfLabels(labels).find(each => name.startsWith(`${each}_`))
@@ -54,5 +58,6 @@ function labelOfContainer({ Config: { Labels: labels } }: ContainerInspectData):
     id: labels[TASK_ID] ?? '',
     source: { kind: 'task', id: labels[SERVICE_ID] ?? '', name, owner },
     taskName: labels[TASK_NAME] ?? name,
+    createdMs: Date.parse(created) || 0,
   }
 }

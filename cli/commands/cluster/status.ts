@@ -1,12 +1,15 @@
 import { Command } from 'commander'
 import type { Problem } from '../../../proto/index.ts'
 import { namesText, pluralize } from '../../../services/format/counted.ts'
+import { type ProblemLine, problemLines } from '../../../services/status/lines.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure } from '../../failure.ts'
 import { hostLossReport, hostLossText } from '../../output/host-loss.ts'
 import { renderObject } from '../../output/object.ts'
 import { formatOption, type ReportFlags, timeReport } from '../../output/report.ts'
 import { table } from '../../output/table.ts'
+
+const AFFECTED_MAX = 20
 
 /** `status` lists the problems that the console's overview shows, each with its remedy. */
 export function command(context: CommandContext): Command {
@@ -17,6 +20,7 @@ export function command(context: CommandContext): Command {
       const api = await context.connect()
       const response = await api.control.listProblems({ hostLoss: true })
       const { problems, volumesWithoutBackup: bare, hostLoss } = response
+      const lines = problemLines(problems)
       if (format !== undefined) {
         const report = {
           Problems: problems.map(problemReport),
@@ -25,7 +29,7 @@ export function command(context: CommandContext): Command {
         }
         context.stdout.write(renderObject(report, format))
       } else {
-        const rows = [['SEVERITY', 'OBJECT', 'PROBLEM'], ...problems.flatMap(problemRows)]
+        const rows = [['SEVERITY', 'OBJECT', 'PROBLEM'], ...lines.flatMap(problemRows)]
         context.stdout.write(problems.length > 0 ? table(rows) : 'No problems\n')
         if (bare.length > 0)
           context.stdout.write(
@@ -34,14 +38,26 @@ export function command(context: CommandContext): Command {
         context.stdout.write(hostLossText(hostLoss))
       }
       if (problems.length > 0)
-        throw new Failure(`found ${pluralize(problems.length, 'problem')}`, { exit: Exit.PROBLEMS })
+        throw new Failure(`found ${pluralize((format ? problems : lines).length, 'problem')}`, {
+          exit: Exit.PROBLEMS,
+        })
     })
 }
 
-function problemRows({ severity, kind, name, message, output, remedy }: Problem): string[][] {
+function problemRows({
+  severity,
+  kind,
+  name,
+  message,
+  output,
+  remedy,
+  effects,
+}: ProblemLine): string[][] {
+  const affected = namesText([...new Set(effects.map(each => each.name))], AFFECTED_MAX)
   return [
     [severity, kind === 'cluster' ? kind : `${kind} ${name}`, message],
     ...output.map(line => ['', '', `| ${line}`]),
+    ...(effects.length > 0 ? [['', '', `also affects: ${affected}`]] : []),
     ['', '', `next: ${remedy}`],
   ]
 }

@@ -134,6 +134,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.restartStack': rule(OPERATORS, ['deploy', 'stack']),
   'Control.stopStack': rule(OPERATORS, ['deploy', 'stack']),
   'Control.startStack': rule(OPERATORS, ['deploy', 'stack']),
+  'Control.purgeLogs': rule(OPERATORS, ['cluster', 'everything']),
   'Control.createVolume': rule(OPERATORS, ['deploy', 'contents']),
   'Control.listVolumes': rule(OPERATORS, ['view', 'contents']),
   'Control.acceptData': rule(OPERATORS, ['deploy', 'volume or path']),

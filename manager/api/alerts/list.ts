@@ -8,7 +8,7 @@ import { isOpen } from '../../alerts/decide.ts'
 import { receivers } from '../../alerts/loop.ts'
 import { folded, selected, silencedUntil, unfolded } from '../../alerts/select.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { currentProblems, leaderProblems } from '../cluster/problems.ts'
+import { alertProblems, leaderProblems } from '../cluster/problems.ts'
 import type { ControlDeps } from '../deps.ts'
 import { activeSilences } from './silences.ts'
 
@@ -21,7 +21,7 @@ export async function listAlerts(
   caller: Caller,
 ): Promise<ListAlertsResponse> {
   const ofLeader = conditionsOf(await leaderProblems(deps), [])
-  const current = await currentProblems(deps)
+  const current = await alertProblems(deps)
   const nowMs = deps.clock.now()
   return deps.store.view(tx => {
     const rights = userOf(tx, caller, nowMs)?.rights

@@ -4,6 +4,7 @@ import {
   type ListProblemsResponse,
   type ManagerFacts,
   type ManagerReport,
+  type Node,
   NodeState,
   type RaftPeerStatus,
   type Volume,
@@ -12,8 +13,10 @@ import type { Caller } from '../../../proto/service.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
+import { isAgentUp } from '../../../services/model/node.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { needsBackups } from '../../../services/status/backups.ts'
+import { linkCauses } from '../../../services/status/causes.ts'
 import { clusterProblem, DISK_FULL, noLeaderFinding } from '../../../services/status/leader.ts'
 import { slowDiskProblems } from '../../../services/status/manager-disks.ts'
 import type { Problem, StatusState } from '../../../services/status/problem.ts'
@@ -56,12 +59,13 @@ export async function listProblems(
     return { problems, volumesWithoutBackup: [], hostLoss: null }
   }
   const ofLeader = await leaderProblems(deps)
-  const problems = [...(await currentProblems(deps, caller)).problems, ...slowDisks]
+  const { problems, routes } = await currentProblems(deps, caller)
   const hostLoss = (request.hostLoss && (await deps.hostLoss?.())) || null
   return deps.store.view(tx => {
     const user = userOf(tx, caller, deps.clock.now())
+    const shown = [...problems, ...slowDisks].filter(each => !user || isVisible(tx, user, each))
     return {
-      problems: [...ofLeader, ...problems.filter(each => !user || isVisible(tx, user, each))],
+      problems: [...ofLeader, ...linkCauses(tx, shown, routes)],
       volumesWithoutBackup: tx
         .list('volume')
         .filter(each => !each.backup && needsBackups(each))
@@ -96,6 +100,15 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
   return { problems, routes: routes.routes }
 }
 
+/** Adds the slow disks, without letting a manager that has stopped responding delay its alert. */
+export async function alertProblems(deps: ControlDeps): Promise<CurrentProblems> {
+  const [{ problems, routes }, managers] = await Promise.all([
+    currentProblems(deps),
+    queryManagers(deps, node => !isAgentUp(node)),
+  ])
+  return { problems: [...problems, ...slowDiskProblems(managers)], routes }
+}
+
 export async function leaderProblems(deps: ControlDeps): Promise<readonly Problem[]> {
   const { id } = deps.store.view(tx => tx.cluster())
   return (await leaderFacts(deps))?.diskLow ? [clusterProblem(id, DISK_FULL)] : []
@@ -128,17 +141,14 @@ async function confirmsState({ current }: ControlDeps): Promise<boolean> {
 }
 
 /** Queries the Raft members. While there is a leader, it does not wait for hosts that are down. */
-async function queryManagers({
-  store,
-  raft,
-  clock,
-}: ControlDeps): Promise<readonly ManagerReport[]> {
+async function queryManagers(
+  { store, raft, clock }: ControlDeps,
+  isDown = ({ status }: Node): boolean => status?.state === NodeState.DOWN,
+): Promise<readonly ManagerReport[]> {
   if (!raft) return []
   const { raftId, leader, peers, oneSuffices } = raft.status()
   if (oneSuffices) return []
-  const down = store
-    .view(tx => tx.list('node'))
-    .filter(({ manager, status }) => manager && status?.state === NodeState.DOWN)
+  const down = store.view(tx => tx.list('node')).filter(node => node.manager && isDown(node))
   const query = async (peer: RaftPeerStatus): Promise<ManagerFacts> => {
     if (peer.raftId === raftId) return raft.facts()
     if (leader && down.some(({ manager }) => manager?.raftId === peer.raftId))

@@ -1,5 +1,10 @@
 // Decides which nodes are asked for their requests, and what the reader is told about the rest.
-import { type Node, NodeState, type ReadAccessLogRequest } from '../../../proto/index.ts'
+import {
+  type LogCutoff,
+  type Node,
+  NodeState,
+  type ReadAccessLogRequest,
+} from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { addTo } from '../../../runtime/collections.ts'
@@ -7,6 +12,7 @@ import { namesText } from '../../../services/format/counted.ts'
 import { isConnected } from '../../../services/model/node.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { accessLogMode } from '../../../services/routes/settings.ts'
+import { logCutoffs } from '../../access/log-cutoffs.ts'
 import { userOf } from '../../access/principal.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { nodeStatuses } from './nodes.ts'
@@ -26,6 +32,7 @@ export interface AccessLogPlan {
   readonly nodes: readonly { readonly nodeId: string; readonly name: string }[]
   /** The patterns of the stacks whose requests the caller may read. */
   readonly owners: readonly string[]
+  readonly cutoffs: readonly LogCutoff[]
   readonly warnings: readonly string[]
 }
 
@@ -36,7 +43,8 @@ export function planAccessLog(
   nowMs: number,
   isHistory: boolean,
 ): AccessLogPlan {
-  const grants = userOf(tx, caller, nowMs)?.rights.grants
+  const user = userOf(tx, caller, nowMs)
+  const grants = user?.rights.grants
   const owners = grants?.flatMap(({ rights, stacks }) => (rights.includes('logs') ? stacks : []))
   const nodes: AccessLogPlan['nodes'][number][] = []
   const missing = new Map<string, string[]>()
@@ -49,7 +57,12 @@ export function planAccessLog(
   const warnings = [...missing].map(
     ([reason, names]) => `requests to ${namesText(names)} are not included: ${reason}`,
   )
-  return { nodes, owners: owners ?? [ALL_STACKS], warnings }
+  return {
+    nodes,
+    owners: owners ?? [ALL_STACKS],
+    cutoffs: user ? logCutoffs(tx, user) : [],
+    warnings,
+  }
 }
 
 function unavailableReason(node: Node | undefined): string | undefined {

@@ -20,7 +20,7 @@ import { requestFilter } from '../../../services/routes/request-filter.ts'
 import { parseRequestLine, timeUsOf } from '../../../services/routes/requests.ts'
 import { nodeLines } from '../../nodes/logbroker/node-lines.ts'
 import type { ControlDeps } from '../deps.ts'
-import { accessLogNotices, planAccessLog } from './access-log-plan.ts'
+import { type AccessLogPlan, accessLogNotices, planAccessLog } from './access-log-plan.ts'
 
 const MAX_TAIL = 10_000
 const MAX_TEXT = 4_096
@@ -110,12 +110,12 @@ class AccessLogReader {
   async #round(isFirst: boolean): Promise<void> {
     const { store, clock } = this.#deps
     this.#warnings = { previous: this.#warnings.current, current: new Set() }
-    const { nodes, owners, warnings } = store.view(tx =>
+    const { nodes, warnings, ...grant } = store.view(tx =>
       planAccessLog(tx, this.#caller, clock.now(), isFirst),
     )
     for (const warning of warnings) this.#warn(warning)
     const ends = new Map<string, number>()
-    const merged = mergeByTime(nodes.map(node => ({ lines: this.#linesOf(node, owners, ends) })))
+    const merged = mergeByTime(nodes.map(node => ({ lines: this.#linesOf(node, grant, ends) })))
     let batch: LogEntry[] = []
     // With a tail of 0, the nodes send no lines, but must still report their positions.
     for await (const line of lastMatches(merged, '', this.#request.tail || -1)) {
@@ -130,11 +130,11 @@ class AccessLogReader {
   /** @param ends receives the time up to which the node has read */
   async *#linesOf(
     { nodeId, name }: { readonly nodeId: string; readonly name: string },
-    owners: readonly string[],
+    grant: Pick<AccessLogPlan, 'owners' | 'cutoffs'>,
     ends: Map<string, number>,
   ): AsyncGenerator<LogEntry, void, undefined> {
     const { signal } = this.#abort
-    const query = { request: this.#request, owners, afterUs: this.#positions.get(nodeId) ?? 0 }
+    const query = { request: this.#request, ...grant, afterUs: this.#positions.get(nodeId) ?? 0 }
     const request = { id: newId(this.#deps.random), kind: 'accessLog', accessLog: query } as const
     try {
       const { openStream } = this.#deps

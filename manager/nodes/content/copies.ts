@@ -11,6 +11,7 @@ import {
 } from './content.ts'
 import { CONTENT_COPIES, copyTargets, hasEnoughCopies } from './placement.ts'
 import { isReady } from '../../../services/model/node.ts'
+import { COPY_OVERDUE_MS } from '../../../services/status/problem.ts'
 
 export const RECHECK_MS = 300_000
 /** Lets a new revision's tasks fetch its image first. Unlike a spare copy, theirs has the tag. */
@@ -44,25 +45,31 @@ export class ContentCopies {
 
   /** When a shortage of copies becomes a problem (monotonic ms). */
   get reportAtMs(): number {
-    return this.#shortSinceMs + REPORT_AFTER_MS
+    return this.#shortSinceMs + (this.#isCopying ? COPY_OVERDUE_MS : REPORT_AFTER_MS)
+  }
+
+  /** Whether a copy is queued, being sent or being verified, and none has failed. */
+  get #isCopying(): boolean {
+    return this.#failure === '' && (this.#target !== undefined || this.#attempts > 0)
   }
 
   get nextStep(): 'check' | 'copy' {
     return this.#target ? 'copy' : 'check'
   }
 
-  /** Empty if there are enough copies, and undefined if it is too early to tell. */
+  /** Empty if there are enough copies or soon will be, and undefined if it is too early to tell. */
   get problem(): string | undefined {
     const { clock, store } = this.#deps
     const { label } = this.#content
     if (this.#holders && this.#shortSinceMs === Infinity) return ''
-    if (!this.#holders || clock.monotonic() < this.reportAtMs) return undefined
+    if (!this.#holders || clock.monotonic() < this.#shortSinceMs + REPORT_AFTER_MS) return undefined
+    if (clock.monotonic() < this.reportAtMs) return ''
     const [holder] = this.#holders
     if (!holder) return `no ready node has ${label}`
     const cause =
       this.#failure ||
-      (this.#target || this.#attempts > 0
-        ? 'a second copy is being made'
+      (this.#isCopying
+        ? `a second copy has not been completed in ${COPY_OVERDUE_MS / 60_000} minutes`
         : 'no other node can store a copy')
     return `only node ${store.view(tx => nodeNameOf(tx, holder.nodeId))} has ${label}: ${cause}`
   }

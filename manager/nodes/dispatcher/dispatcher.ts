@@ -224,7 +224,15 @@ export class Dispatcher implements LeaderLoop {
     term.assigner.notice(tx, change)
     if (change.before && !change.after) tx.loads?.forget(change.kind, change.before.id)
     if (change.kind === 'node') this.#noticeNode(term, change.before, change.after)
-    if (change.kind === 'cluster') this.#noticeRoots(change.before, change.after)
+    if (change.kind !== 'cluster') return
+    this.#noticeRoots(change.before, change.after)
+    this.#noticePurges(change.before, change.after)
+  }
+
+  #noticePurges(before: Cluster | undefined, after: Cluster | undefined): void {
+    if (!after?.logPurges.length || equal(before?.logPurges, after.logPurges)) return
+    const logPurges = { purges: after.logPurges, nowMs: this.#deps.clock.now() }
+    for (const session of this.#roster.sessions()) if (session.open) session.send({ logPurges })
   }
 
   #noticeRoots(before: Cluster | undefined, after: Cluster | undefined): void {

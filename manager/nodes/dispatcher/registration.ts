@@ -143,6 +143,7 @@ export function sendWelcome(
     readonly node: Node
     readonly heartbeatMs: number
     readonly managers: readonly string[]
+    readonly nowMs: number
     /** Number of nodes in the cluster. */
     readonly nodes: () => number
   },
@@ -159,6 +160,8 @@ export function sendWelcome(
   })
   session.send({ managers: { addresses: managers } })
   session.send({ roots: rootsFor(cluster, nodes) })
+  if (cluster?.logPurges.length)
+    session.send({ logPurges: { purges: cluster.logPurges, nowMs: about.nowMs } })
 }
 
 /**

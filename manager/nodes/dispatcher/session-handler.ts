@@ -138,7 +138,14 @@ export class SessionHandler {
       const managers = this.#term()?.managers ?? []
       const heartbeatMs = this.#term()?.config().heartbeatMs ?? 0
       this.#roster.recordWelcome(session.nodeId, heartbeatMs)
-      sendWelcome(session, { cluster, node, heartbeatMs, managers, nodes })
+      sendWelcome(session, {
+        cluster,
+        node,
+        heartbeatMs,
+        managers,
+        nodes,
+        nowMs: this.#deps.clock.now(),
+      })
       this.#term()?.health.arrived(session.nodeId, session.address)
       this.#term()?.assigner.mark(session.nodeId)
     } catch (error) {

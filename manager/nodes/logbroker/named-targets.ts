@@ -68,7 +68,7 @@ export function resolveHistoryTargets(tx: ReadTx, request: LogsRequest): History
         const { serviceIds, taskIds } = resolveTargets(tx, [target])
         return [...serviceIds, ...taskIds]
       })
-  const owners = grant?.owners ?? [ALL_STACKS]
+  const { owners, cutoffs } = grant ?? { owners: [ALL_STACKS], cutoffs: [] }
   const { serviceIds, taskIds } = resolveTargets(tx, ids, true)
   const named = [...names, ...request.stacks]
   const stacks = named.filter(name => owners.some(pattern => matches(pattern, name)))
@@ -77,10 +77,10 @@ export function resolveHistoryTargets(tx: ReadTx, request: LogsRequest): History
     ...services.flatMap(service => [
       { serviceId: service.id, owners: [ALL_STACKS] },
       // Earlier services of this name, unless they belonged to another stack.
-      { name: nameOf('service', service), stack: ownerOf(tx, 'service', service), owners },
+      { name: nameOf('service', service), stack: ownerOf(tx, 'service', service), owners, cutoffs },
     ]),
-    ...names.map(name => ({ name, owners })),
-    ...stacks.map(stack => ({ stack, owners })),
+    ...names.map(name => ({ name, owners, cutoffs })),
+    ...stacks.map(stack => ({ stack, owners, cutoffs })),
   ]
   const exists = (name: string): boolean =>
     stacks.includes(name) && workloadsOf(tx, [name]).length > 0

@@ -60,6 +60,7 @@ import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
 import { checkLeavingMembers } from './group-checks.ts'
 import { deployRenames } from './renames.ts'
+import { holderWarnings } from '../../data/volumes/holders/placement.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -182,6 +183,7 @@ class Deploy {
           ),
         ),
         ...volumesWithPolicy(this.#tx, name).flatMap(volume => failoverWarnings(this.#tx, volume)),
+        ...volumesWithPolicy(this.#tx, name).flatMap(volume => holderWarnings(this.#tx, volume)),
         ...destinationWarnings(this.#tx, volumesOfDeploy(this.#tx, name, specs), nowMs),
       ],
     }
@@ -312,7 +314,8 @@ class Deploy {
     }
     const known = before ?? make(v1.Stack, { id: newId })
     const atomic = this.#declared.declaresAtomic ?? known.atomic
-    const after = { ...known, spec, removing: false, leaving, atomic }
+    const recreated = known.removing && { recreatedAtMs: this.#declared.nowMs }
+    const after = { ...known, ...recreated, spec, removing: false, leaving, atomic }
     if (before && before.atomic !== atomic)
       this.#step('stack', StackChange.CHANGE, name, { details: [`atomic: ${!atomic} → ${atomic}`] })
     if (before === undefined) this.#tx.create('stack', after)

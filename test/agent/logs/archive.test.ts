@@ -10,7 +10,7 @@ import type { LogArchive } from '../../../agent/logs/archive.ts'
 import { surplusSegments } from '../../../agent/logs/eviction.ts'
 import type { ArchiveQuery } from '../../../agent/logs/read.ts'
 import type { LogSource, Segment } from '../../../agent/logs/segment.ts'
-import { SimClock } from '../../../runtime/clock.ts'
+import { SimClock, systemClock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
 import { START_MS, aLabel, aLine, archiveFor } from './fixture.ts'
@@ -67,7 +67,10 @@ t.test('a restarted agent finds complete files only, and does not copy a log twi
   const lines = await texts(next.archive)
   t.equal(lines.length, 20_000)
   t.ok(lines.every((line, at) => line.startsWith(`${at} `) && line.length > 100))
-  t.strictSame(readdirSync(directory), ['a.gz'])
+  t.strictSame(
+    readdirSync(directory).filter(name => name.includes('.gz')),
+    ['a.gz'],
+  )
 })
 
 t.test('a damaged file is reported, and the others are read', async t => {
@@ -120,6 +123,60 @@ t.test('logs expire', async t => {
   await keep(aLabel('old'), [aLine(0, 'old')])
   await eventually(async () => !(await archive.segment('old')))
   t.strictSame(await texts(archive), ['new'])
+})
+
+t.test('a clock jump expires nothing, whether or not the agent is running', async t => {
+  const DAY_MS = 86_400_000
+  let jumpMs = 0
+  const skipped = new SimClock()
+  const clock = {
+    after: (ms: number, fn: () => void) => (ms > 60_000 ? skipped : systemClock).after(ms, fn),
+    now: () => Date.now() + jumpMs + skipped.now(),
+    monotonic: () => performance.now() + skipped.now(),
+  }
+  /** The deletion of an ancient log shows that the archive has been trimmed. */
+  const trimmed = async ({ archive, keep }: ReturnType<typeof archiveFor>): Promise<string[]> => {
+    await keep(aLabel('ancient'), [aLine(-9 * DAY_MS, 'ancient')])
+    await eventually(async () => !(await archive.segment('ancient')))
+    return texts(archive)
+  }
+  const first = archiveFor(t, { clock })
+  await first.keep(aLabel('a'), [aLine(0, 'kept')])
+  jumpMs = 365 * DAY_MS
+  t.strictSame(await trimmed(first), ['kept'])
+  await first.archive.stop()
+  jumpMs *= 2
+  const second = archiveFor(t, { clock, directory: first.directory })
+  t.strictSame(await trimmed(second), ['kept'])
+  await second.keep(aLabel('b'), [aLine(jumpMs, 'after the jump')])
+  await trimmed(second)
+  skipped.advance(DAY_MS + 1)
+  t.strictSame(await trimmed(second), [], 'logs still expire if the new time was correct')
+})
+
+t.test("a purge deletes one stack's earlier lines, even if the clocks differ", async t => {
+  const { archive, directory, keep } = archiveFor(t)
+  const label = (id: string) => aLabel(id, 'web', 'Shop')
+  const route = { ...label('').source, kind: 'requests' as const }
+  const [before, after] = [aLine(0, 'secret'), aLine(3_590_000, 'later')]
+  await keep(label('old'), [before])
+  await keep(aLabel('other'), [aLine(1, 'other')])
+  archive.append(route, before)
+  await archive.segments('requests')
+  archive.purge({ purges: [{ owner: 'shop', atMs: 5 }], nowMs: 1_800_000 })
+  t.strictSame(await texts(archive), ['other'])
+  const files = (): string[] => readdirSync(directory).filter(name => name.endsWith('.gz'))
+  await eventually(() => files().length === 1)
+  t.strictSame(files(), ['other.gz'])
+  for (const line of [before, after]) archive.append(route, line)
+  t.strictSame(await texts(archive, {}, 'requests'), ['later'])
+  await archive.stop()
+
+  const next = archiveFor(t, { directory })
+  await next.keep(label('was-running'), [before, after])
+  t.strictSame(await texts(next.archive), ['other', 'later'], 'the purge outlasts a restart')
+  next.archive.purge({ purges: [{ owner: 'shop', atMs: 5 }], nowMs: 5 })
+  t.strictSame(await texts(next.archive), ['other', 'later'], 'and is applied only once')
 })
 
 t.test('a crash loop keeps its first failure and its newest tasks', async t => {

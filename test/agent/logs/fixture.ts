@@ -40,14 +40,14 @@ export function archiveFor(t: Test, options: Partial<LogArchiveDeps> = {}) {
   })
   t.teardown(async () => {
     await archive.stop()
-    rmSync(directory, { recursive: true, force: true })
+    if (!options.directory) rmSync(directory, { recursive: true, force: true })
   })
   const copier = new LogCopier({ archive, clock, log })
   const keep = (label: SegmentLabel, lines: readonly ArchivedLine[]): Promise<void> =>
     copier.copy({
       label,
-      async *lines(tail) {
-        yield* tail < 0 ? lines : lines.slice(-tail)
+      async *lines(tail, _signal, sinceMs) {
+        yield* (tail < 0 ? lines : lines.slice(-tail)).filter(({ timeMs }) => timeMs >= sinceMs)
       },
     })
   return { archive, copier, directory, keep }

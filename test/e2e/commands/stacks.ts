@@ -82,6 +82,10 @@ export const STACKS: readonly CommandScenario[] = [
     await c.ok('shop', /shop_c: 1 of 1/)
     await c.fails('nope', /nope/)
   }),
+  scenario('stack purge-logs', async c => {
+    await c.ok('shop', /^shop$/m)
+    await c.fails('shop_a', /specify its stack, shop/)
+  }),
   scenario('stack rm', async c => {
     await c.ok('shop canary', /Removing service shop_a/)
     await c.failsWithoutDaemon('shop')

@@ -1,6 +1,6 @@
 // Goal: logs outlive their tasks, can be searched by stack, and stay private to their stack.
 // Method: run the real CLI against a manager and a worker, as root and with a limited role.
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import t from 'tap'
 import type { Host } from '../../lab/lab.ts'
 import { until } from '../../support/cluster.ts'
@@ -70,20 +70,39 @@ t.test('a role reads the archives of its own stack only, even if a name is reuse
   t.match(await team.skein('logs', '--since', '72h', 'shop'), {
     stderr: /Warning: the oldest retained line is from 20/,
   })
+  const next = new TeamClient(cluster, {
+    token: await skein('token', 'create', '--role=shop', 'next'),
+  })
+  t.match(await next.skein(...search, 'shop'), { stdout: /^$/, stderr: /not found/ }, 'a new team')
 })
 
-t.test('a node that is down is reported, and deletes its archive when it leaves', async t => {
-  await cluster.stopDaemon(h2)
-  const { code, stderr } = await until(
-    async () => {
-      const result = await cluster.skein(h1, 'logs', '--strict', 'count')
-      return result.stderr.includes('h2') && result
-    },
-    30_000,
-    () => 'the stopped node is not reported',
-  )
-  t.equal(code, 8, stderr)
-  await cluster.startDaemon(h2)
-  await cluster.run(h2, 'swarm', 'leave', '--force')
-  t.notOk(existsSync(archiveOf(h2)))
-})
+t.test(
+  'a node that is down is reported, purges later, and deletes its archive when it leaves',
+  async t => {
+    await cluster.stopDaemon(h2)
+    const { code, stderr } = await until(
+      async () => {
+        const result = await cluster.skein(h1, 'logs', '--strict', 'count')
+        return result.stderr.includes('h2') && result
+      },
+      30_000,
+      () => 'the stopped node is not reported',
+    )
+    t.equal(code, 8, stderr)
+    const files = (): number =>
+      readdirSync(archiveOf(h2)).filter(name => name.endsWith('.gz')).length
+    const before = files()
+    t.match(await cluster.skein(h1, 'stack', 'purge-logs', 'bulk'), {
+      code: 0,
+      stderr: /reconnect: h2/,
+    })
+    await cluster.startDaemon(h2)
+    await until(
+      async () => files() === before - 1,
+      30_000,
+      () => 'h2 has not applied the purge',
+    )
+    await cluster.run(h2, 'swarm', 'leave', '--force')
+    t.notOk(existsSync(archiveOf(h2)))
+  },
+)

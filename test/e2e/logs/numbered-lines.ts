@@ -73,7 +73,7 @@ export async function survivesKilledCopy(t: Test, cluster: Cluster, worker: Host
   )
   const directory = archiveOf(worker)
   const isCopying = (): boolean =>
-    existsSync(directory) && readdirSync(directory).some(name => name.endsWith('.tmp'))
+    existsSync(directory) && readdirSync(directory).some(name => name.endsWith('.gz.tmp'))
   const removal = skein('service', 'rm', '--detach', 'bulk')
   for (let waits = 0; !isCopying() && waits < 6_000; waits++) await sleep(10)
   await cluster.stopDaemon(worker, 'SIGKILL')

@@ -9,7 +9,7 @@ import { v1 } from '../../../proto/index.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
 import { DeliveryError, type SendNotification } from '../../../services/alerts/notification.ts'
-import { bench } from '../api/fixture.ts'
+import { aNode, bench } from '../api/fixture.ts'
 
 t.test('a full disk is sent once and resolved once', async t => {
   const { store, clock } = await bench()
@@ -56,4 +56,14 @@ t.test('a full disk is sent once and resolved once', async t => {
   await pass(90)
   t.same(received, ['firing leader-disk-full', 'resolved leader-disk-full'])
   t.equal(store.version, version)
+
+  state.isLow = true
+  await pass(60)
+  await store.update(tx => tx.create('node', aNode('n1')))
+  await loop.stop()
+  t.same(
+    received.slice(2),
+    ['firing leader-disk-full', 'resolved leader-disk-full'],
+    'a manager that has become a worker resolves its alerts before it stops',
+  )
 })

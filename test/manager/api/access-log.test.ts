@@ -148,6 +148,14 @@ t.test("a limited role reads only the requests that its stacks' routes received"
   const all = await read({})
   t.equal(all.paths.length, 4)
   t.match(all.notes.at(-1), /^node n2: 42 requests before/)
+  const stack = {
+    id: 's',
+    spec: { annotations: { name: 'blog' } },
+    recreatedAtMs: all.entries[1]?.timeMs ?? 0,
+  }
+  await w.store.update(tx => tx.create('stack', make(v1.Stack, stack)))
+  const reused = await read({}, { ...caller, role: 'person', person })
+  t.same(reused.paths, ['/blog'], 'but not those of an earlier stack with the same name')
 })
 
 t.test('reports a node that is down or runs an earlier release', async t => {

@@ -1,4 +1,4 @@
-// Goal: a commit that is rolled back is one alert, however many services it has changed.
+// Goal: a commit that is deployed or rolled back is one alert, however many services it changes.
 // Method: a linked stack in virtual time, whose events are read after every step, as by a channel.
 import t from 'tap'
 import { changesAfter } from '../../../manager/alerts/changes.ts'
@@ -40,3 +40,28 @@ for (const action of ['FAILURE_PAUSE', 'FAILURE_ROLLBACK'] as const)
     await s.control.updateService(rollback, caller)
     t.strictSame(await alerts(), ['rolled-back shop_api'], 'a later rollback has its own alert')
   })
+
+t.test('a deploy is one notification, with its commit', async t => {
+  const s = await aLinkedStack(t)
+  const { store } = s.w
+  const service = (name: string, image: string) => aSpec(name, { task: { container: { image } } })
+  const both = (image: string) => ['shop_api', 'shop_web'].map(name => service(name, image))
+  await s.push('c1', both('v1'), 0)
+  await s.link()
+  await s.run(20 * SECOND)
+  await s.push('c2', both('v2'), 90 * SECOND)
+  await s.push('c3', both('bad'), 60 * SECOND)
+  await s.control.restartService({ id: 'shop_web' }, caller)
+  await s.run(30 * SECOND)
+  const items = store.view(tx => changesAfter(tx, store.events, 0)).map(({ item }) => item)
+  t.strictSame(
+    items.map(({ name, message }) => `${name} ${message}`),
+    [
+      'shop was deployed from commit c1, as revision 1',
+      'shop was deployed from commit c2, as revision 2',
+      'shop was rolled back, because commit c3 failed',
+      'shop_web was updated, with image v2',
+    ],
+  )
+  t.strictSame(items[1]?.affected.toSorted(), ['shop_api', 'shop_web'])
+})

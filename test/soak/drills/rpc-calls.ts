@@ -155,6 +155,7 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Control.testAlertChannel', 'NotFound', unknown),
   rejected('Control.removeAlertChannel', 'NotFound', unknown),
   rejected('Control.createAlertSilence', 'InvalidArgument'),
+  rejected('Control.purgeLogs', 'InvalidArgument', { name: '*' }),
   rejected('Control.removeAlertSilence', 'NotFound', { name: 'unknown' }),
   rejected('Control.linkGit', 'InvalidArgument'),
   rejected('Control.listGitAttempts', 'NotFound', { stack: 'unknown' }),

@@ -1,6 +1,6 @@
 // The first page: the problems that need attention, then a summary of the cluster.
 import { Layers, Plus } from 'lucide-preact'
-import { nodes, problems, problemsError, services } from '../../live/store.ts'
+import { nodes, problemCount, problems, problemsError, services } from '../../live/store.ts'
 import { count } from '../../model/text.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
@@ -15,7 +15,7 @@ const Activity = lazy(
 )
 
 export function Overview() {
-  const { length } = problems.value
+  const length = problemCount.value
   const error = problemsError.value
   const none = error === '' ? 'No problems' : 'Overview'
   const running = services.value

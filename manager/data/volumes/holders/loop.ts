@@ -33,7 +33,7 @@ import {
   placements,
 } from './placement.ts'
 import {
-  copiesErrorOf,
+  copyShortage,
   isHolderFailure,
   recordFailure,
   replacedHolders,
@@ -60,6 +60,8 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
    * operation.
    */
   const copyErrors = new Map<string, string>()
+  /** Transient errors, by the same key. They matter only while the node has no copy at all. */
+  const interruptions = new Map<string, string>()
 
   /**
    * The handovers that finished just before this pass, as "volume/source/receiver". Only these
@@ -87,8 +89,9 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
         nodeId => store.view(tx => wantedCopy(tx, placement, nodeId)) ?? [],
       ),
     )
-    for (const key of copyErrors.keys())
-      if (!copies.some(copy => copy.key === key)) copyErrors.delete(key)
+    for (const errors of [copyErrors, interruptions])
+      for (const key of errors.keys())
+        if (!copies.some(copy => copy.key === key)) errors.delete(key)
     return { operations: [...copies, ...sweeps.due()], dueMs: clock.now() + RETRY_MS }
   }
 
@@ -128,16 +131,21 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
       .filter(holder => exists(holder) && !removed.includes(holder))
       // Repeat a handover that is no longer recent.
       .map(holder => (replaced.includes(holder) ? { ...holder, copiedTo: [] } : holder))
-    const copiesError = copiesErrorOf(tx, volume, placement, nodeId =>
-      copyErrors.get(copyKey(placement, nodeId)),
-    )
+    const shortage = copyShortage(tx, volume, placement, nodeId => {
+      const key = copyKey(placement, nodeId)
+      const isHolder = backup.holders.some(each => each.nodeId === nodeId)
+      return copyErrors.get(key) ?? (isHolder ? undefined : interruptions.get(key))
+    })
+    const copiesError = shortage?.text ?? ''
+    const { copyingSinceMs = clock.now(), ...rest } = backup
+    const copying = shortage?.isCopying && { copyingSinceMs }
     const holderFailures = backup.holderFailures.filter(
       each => exists(each) && (copiesError !== '' || clock.now() < each.atMs + FAILURE_MS),
     )
     const isDue = needsBackup(tx, volume, placement) && !awaitsFirstData(tx, volume, clock.now())
     const run = isDue && { runId: newId(random), askedAtMs: clock.now() }
     const damage = backup.damage.filter(each => each.nodeId === '' || exists(each))
-    return { ...backup, holders, damage, copiesError, holderFailures, ...run }
+    return { ...rest, ...copying, holders, damage, copiesError, holderFailures, ...run }
   }
 
   const wantedCopy = (
@@ -166,7 +174,10 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
       retryInMs(error) {
         log.warn('failed to copy backups', { node: nodeId, error: error.message })
         if (isHolderFailure(error)) return undefined
-        if (isTransient(error)) return TRANSIENT_RETRY_MS
+        if (isTransient(error)) {
+          interruptions.set(key, interruptions.get(key) ?? error.message)
+          return TRANSIENT_RETRY_MS
+        }
         for (const { volume, source } of missing)
           for (const id of [source.holderId, nodeId]) sweeps.suspect(id, volume.id)
         copyErrors.set(
@@ -200,6 +211,7 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
     stopped() {
       sweeps.reset()
       copyErrors.clear()
+      interruptions.clear()
     },
   })
   return runner

@@ -112,3 +112,16 @@ function candidatesFor(tx: ReadTx, volumes: readonly Volume[]): readonly HolderC
 function mayHold({ spec, status }: Node): boolean {
   return spec?.availability !== NodeAvailability.DRAIN && status?.state !== NodeState.DOWN
 }
+
+/** Warns if the cluster is too small for the volume's backups, whichever nodes are up. */
+export function holderWarnings(tx: ReadTx, volume: Volume): readonly string[] {
+  const others = Math.max(0, tx.list('node').length - 1)
+  const copies = requestedCopies(volume)
+  if (!isHeldByNodes(volume) || others >= copies) return []
+  const name = nameOf('volume', volume)
+  return [
+    others === 0
+      ? `volume ${name} cannot be backed up to "cluster", which has only one node; add a node, or back up to a bucket or a directory`
+      : `volume ${name} will have only ${others} of ${copies} backup copies, because each needs another node; add nodes, or reduce "copies"`,
+  ]
+}

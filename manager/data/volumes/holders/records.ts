@@ -97,25 +97,25 @@ function isBeingRestored(tx: ReadTx, volumeId: string, holderId: string): boolea
 }
 
 /**
- * Explains why the volume has fewer backup copies than requested. Returns an empty string if it has
- * enough or has never been backed up.
+ * Explains why the volume has fewer backup copies than requested, and whether all that are missing
+ * are being made. Returns undefined if it has enough or has never been backed up.
  * @param copyErrors the latest error of each copy that is being retried, by destination node
  */
-export function copiesErrorOf(
+export function copyShortage(
   tx: ReadTx,
   volume: Volume,
   placement: BackupPlacement,
   copyErrors: (nodeId: string) => string | undefined,
-): string {
+): { readonly text: string; readonly isCopying: boolean } | undefined {
   const { backup } = volume
-  if (!backup || backup.succeededAtMs === 0) return ''
+  if (!backup || backup.succeededAtMs === 0) return undefined
   const problemOn = (nodeId: string): string | undefined =>
     backup.holderFailures.find(each => each.nodeId === nodeId)?.reason ?? copyErrors(nodeId)
   const chosen = chosenFor(volume, placement)
   const missing = chosen.filter(id => !holderOn(volume, id) || problemOn(id) !== undefined)
   const count = chosen.length - missing.length
   const requested = requestedCopies(volume)
-  if (count >= requested) return ''
+  if (count >= requested) return undefined
   const hasSource = holdersOf(volume).some(({ nodeId }) => isAgentUp(tx.get('node', nodeId)))
   const reasons = missing.map(nodeId => {
     const [host, problem] = [nodeNameOf(tx, nodeId), problemOn(nodeId)]
@@ -126,5 +126,10 @@ export function copiesErrorOf(
       : `no node with a backup is available; to create a new backup, run: skein volume backup ${nameOf('volume', volume)}`
   })
   if (chosen.length < requested) reasons.push(NO_HOLDER)
-  return `${count} of ${requested} copies: ${[...new Set(reasons)].join('; ')}`
+  const isReceiving = (id: string): boolean =>
+    problemOn(id) === undefined && isAgentUp(tx.get('node', id))
+  return {
+    text: `${count} of ${requested} copies: ${[...new Set(reasons)].join('; ')}`,
+    isCopying: hasSource && chosen.length >= requested && missing.every(isReceiving),
+  }
 }

@@ -4,6 +4,7 @@ import {
   DeployState,
   NodeRole,
   NodeState,
+  Reachability,
   RolloutVerdict,
   TaskState,
   UpdateState,
@@ -243,7 +244,7 @@ function sizeOf({ spec, scaling }: Service): string {
 }
 
 /**
- * Emits an event when a stack deploy fails. Service revisions are skipped, because the service
+ * Emits an event when a stack deploy ends. Service revisions are skipped, because the service
  * emits its own events.
  */
 function emitDeployEvents(
@@ -253,11 +254,22 @@ function emitDeployEvents(
 ): void {
   if (!after?.outcome || after.outcome.state === before?.outcome?.state) return
   const { stackId, stack, number, outcome } = after
+  const subject = subjectOf('stack', stackId, stack?.name ?? '')
+  if (outcome.state === DeployState.DEPLOY_SUCCEEDED)
+    return to.tell(subject, 'deployed', { to: String(number) })
   const isRolledBack = outcome.state === DeployState.DEPLOY_ROLLED_BACK
   if (!isRolledBack && outcome.state !== DeployState.DEPLOY_FAILED) return
   const action = isRolledBack ? 'deploy-rolled-back' : 'deploy-failed'
   const detail = `revision ${number} ${outcomeLines(outcome).join('; ')}`
-  to.tell(subjectOf('stack', stackId, stack?.name ?? ''), action, { detail })
+  to.tell(subject, action, { detail })
+}
+
+/** Whether a manager was left out by a recovery, or was demoted or removed while unreachable. */
+function isAbandonedManager(before: Node | undefined, after: Node | undefined): boolean {
+  if (before?.spec?.role !== NodeRole.MANAGER || !before.manager || before.manager.learner)
+    return false
+  if (after?.spec?.role === NodeRole.MANAGER) return !after.manager
+  return before.manager.reachability === Reachability.UNREACHABLE
 }
 
 function emitNodeEvents(before: Node | undefined, after: Node | undefined, to: EventSink): void {
@@ -265,6 +277,7 @@ function emitNodeEvents(before: Node | undefined, after: Node | undefined, to: E
   if (!node) return
   const name = nodeName(node)
   const subject = { ...subjectOf('node', node.id, name), nodeId: node.id, nodeName: name }
+  if (isAbandonedManager(before, after)) to.tell(subject, 'manager-abandoned')
   if (!after) return to.tell(subject, 'remove')
   const status = { detail: after.status?.message ?? '' }
   if (!before) return to.tell(subject, 'create', status)

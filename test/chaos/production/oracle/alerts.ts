@@ -86,6 +86,8 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
   const apps = before.filter(({ stack }) => stack === alert.stack)
   if (alert.code === 'replicas-on-one-node')
     return apps.some(app => isOnOneNode(app, alert.atMs, containers))
+  // The lab's hosts share one disk, which any step can overload.
+  if (alert.code === 'manager-disk-slow') return true
   if (alert.name === BATCH) return step?.do === 'evict'
   if (alert.code === 'rolled-back' && apps.some(({ id }) => episode.crashed.has(id))) return true
   if (alert.code === 'git-deploy-failed' && apps.some(({ id }) => episode.denied.has(id)))

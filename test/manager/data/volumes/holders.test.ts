@@ -16,6 +16,7 @@ import { StatusError } from '../../../../runtime/errors.ts'
 import { randomBelow, seededRandom } from '../../../../runtime/random.ts'
 import { SECOND } from '../../world.ts'
 import { HolderWorld } from './holder-world.ts'
+import { volumeFindings } from '../../../../services/status/backups.ts'
 
 async function cluster(t: Test, nodes: number, volumes = ['data']): Promise<HolderWorld> {
   const h = new HolderWorld()
@@ -211,4 +212,23 @@ t.test('copies are needed until another destination has a backup', async t => {
   t.same(h.holders(), ['n2'])
   await h.backUp({ repository: 's3:b/data' })
   t.same([h.holders(), h.stored()], [[], ['n2']], 'the node removes it after the grace period')
+})
+
+t.test('a copy that is under way is a problem only if it is overdue or failing', async t => {
+  const h = await cluster(t, 3)
+  const output = (laterMs = 0) =>
+    volumeFindings(h.volume(), () => '', h.world.clock.now() + laterMs).flatMap(
+      each => (each && each.output) || [],
+    )
+  await h.backUp()
+  const other = h.holders().includes('n2') ? 'n3' : 'n2'
+  await h.changeVolumes(() => ({ backup: { ...h.backup(), copies: 2 } }))
+  await h.world.run(150)
+  t.same([output(), output(600 * SECOND)], [[], [`1 of 2 copies: copying to ${other}`]])
+  h.rejections.set(other, new StatusError('Unavailable', 'connection reset'))
+  await h.world.run(25 * SECOND)
+  t.match(output(), [/connection reset/])
+  h.rejections.clear()
+  await h.world.run(25 * SECOND)
+  t.same(output(600 * SECOND), [])
 })

@@ -2,6 +2,8 @@
 // reported, and only unneeded files are removed.
 // Method: run the loop in virtual time, with real bundle stores and fake engines.
 import t from 'tap'
+import { ContentCopies } from '../../../../manager/nodes/content/copies.ts'
+import { contentNeeds } from '../../../../manager/nodes/content/needs.ts'
 import { copyTargets } from '../../../../manager/nodes/content/placement.ts'
 import { make } from '../../../../proto/codec.ts'
 import { NodeAvailability, NodeState, TaskState, v1 } from '../../../../proto/index.ts'
@@ -88,6 +90,19 @@ t.test('reports a lasting shortage with its cause, until it is repaired', async 
   await setState(['m1', 'n3'], NodeState.DOWN)
   await advance(35_000)
   t.equal(problem(), 'no ready node has image app:1')
+})
+
+t.test('a copy that is under way is a problem only once it is overdue', async t => {
+  const { deps, store, node, advance } = await contentWorld(t)
+  node('m1').images.add('sha256:new')
+  await store.update(tx => tx.create('service', service(running('sha256:new'))))
+  const [copies] = [...store.view(contentNeeds).values()].map(
+    ({ content }) => new ContentCopies(deps, content),
+  )
+  await Promise.all([copies?.check(), advance(9 * MINUTE_MS)])
+  t.equal(copies?.problem, '')
+  await advance(2 * MINUTE_MS)
+  t.match(copies?.problem, /^only node m1 has .* has not been completed in 10 minutes$/)
 })
 
 t.test('repairs needed project files, and removes only the others', async t => {

@@ -171,3 +171,25 @@ t.test('the tail ends at the end of the time range', async t => {
   const { lines } = await read({ targets: ['web'], query: { untilMs: START_MS + 25, tail: 1 } })
   t.strictSame(lines, ['two'])
 })
+
+t.test('hides the tasks from before a cutoff, even if they kept running after it', async t => {
+  const { w1, read } = await setup(t)
+  const label = (id: string) => aLabel(id, 'web', 'shop')
+  await w1.keep(label('t1'), [aLine(1, 'archived by 0.4')])
+  await w1.keep({ ...label('t2'), createdMs: START_MS }, [aLine(20, 'on a lost node')])
+  await w1.keep({ ...label('t3'), createdMs: START_MS + 10 }, [aLine(5, 'with a slow clock')])
+  const grant = { owners: ['shop'], cutoffs: [{ owner: 'shop', atMs: START_MS + 10 }] }
+  for (const request of [
+    { targets: ['web'], grant },
+    { stacks: ['shop'], grant },
+    { grant: { ...grant, names: ['web.1'] } },
+  ])
+    t.strictSame((await read(request)).lines, ['with a slow clock'])
+})
+
+t.test('skips the purged lines of a container that still exists', async t => {
+  const { w1, addTask, read } = await setup(t)
+  await addTask('t1', 'w1', [aLine(1, 'secret'), aLine(3_590_000, 'later')])
+  w1.archive.purge({ purges: [{ owner: 'web', atMs: 0 }], nowMs: 1_800_000 })
+  t.strictSame((await read({ targets: ['web'] })).lines, ['later'])
+})

@@ -212,3 +212,21 @@ t.test('the plan warns if a new volume would have nowhere to fail over to', asyn
     /volume shop_data cannot fail over if its node is lost: .*on n9: constraint not satisfied/,
   )
 })
+
+t.test('the plan warns if the cluster is too small for the copies of a backup', async t => {
+  const manager = await stackConsole(t)
+  const warnings = async (copies: number): Promise<string> => {
+    const text = file(`backup: { to: cluster, every: 1m, copies: ${copies} }`)
+    return JSON.stringify((await manager.deployAs('shop', text, true)).warnings)
+  }
+  await manager.store.update(tx =>
+    tx
+      .list('node')
+      .slice(1)
+      .forEach(({ id }) => tx.delete('node', id)),
+  )
+  t.match(await warnings(1), /shop_data cannot be backed up .* only one node; add a node/)
+  await manager.store.update(tx => tx.create('node', aNode('second')))
+  t.notMatch(await warnings(1), /shop_data/)
+  t.match(await warnings(2), /only 1 of 2 backup copies/)
+})
