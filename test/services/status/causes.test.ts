@@ -46,7 +46,11 @@ t.test('a lost node explains its services and their routes, but not a later mist
 
 t.test('a crash explains the failed commit and the services that wait for it', async t => {
   const s = await aLinkedStack(t)
-  const worker = aSpec('shop_worker', { rollout: { dependsOn: [{ service: 'shop_web', condition: DependencyCondition.DEPENDENCY_COMPLETED }] } })
+  const worker = aSpec('shop_worker', {
+    rollout: {
+      dependsOn: [{ service: 'shop_web', condition: DependencyCondition.DEPENDENCY_COMPLETED }],
+    },
+  })
   await s.push('c1', [web('bad'), worker], 0)
   await s.link()
   await s.run(90_000)
