@@ -9,7 +9,8 @@ import { VERSION } from '../../version.ts'
 import { userCalls } from './calls.ts'
 import { RemoteDockerApi } from './docker.ts'
 import { remoteCliServer, type RemoteServiceName } from './remote-cli.ts'
-import { identify, identifyCall } from './identify.ts'
+import { callProofOf, identify, identifyCall } from './identify.ts'
+import { NewCredentials, type NewCredentialsDeps } from './new-credentials.ts'
 import { Oidc } from './oidc.ts'
 import { createPrecheck } from './precheck.ts'
 import { HttpsDispatcher } from './server.ts'
@@ -19,15 +20,13 @@ import { Sessions } from './session.ts'
 import type { UserCalls, ConsoleSite } from './site.ts'
 import { CredentialUsageReporter } from './credential-usage.ts'
 
-export interface HttpsApiDeps extends Omit<ListenerDeps, 'random'> {
+export interface HttpsApiDeps extends Omit<ListenerDeps, 'random'>, NewCredentialsDeps {
   readonly nodeId: () => string
   /**
    * Returns this manager's local store.
    * @throws StatusError if the node is not a manager
    */
   readonly store: () => Store
-  /** Whether this manager is the leader or in contact with it. */
-  readonly hasLeader: () => boolean
   /** @throws StatusError if the node is not a manager */
   readonly handlers: (service: RemoteServiceName) => object
   readonly backend: BackendDeps
@@ -58,7 +57,8 @@ export function createHttpsApi(deps: HttpsApiDeps): {
   const tickets = new SessionTickets(store, clock)
   const rejected = new RejectedCredentials(store(), audit, () => clock.now())
   const used: CredentialUsageReporter['note'] = (principal, from) => uses.note(principal, from)
-  const identifying = { rejected, passes: tickets, store, clock, nodeId, used }
+  const newCredentials = new NewCredentials(deps)
+  const identifying = { newCredentials, rejected, passes: tickets, store, clock, nodeId, used }
   const http = new DockerHttp({ clock, log, registry, version: VERSION })
   const sessions = new Sessions({ clock, nodeId, access, store, audit, passes: tickets })
   const site = deps.site?.(calls)
@@ -76,6 +76,7 @@ export function createHttpsApi(deps: HttpsApiDeps): {
   const commands = remoteCliServer({
     ...deps,
     precheck,
+    prepare: call => newCredentials.replicated(callProofOf(call).id),
     identify: call => identifyCall(call, identifying),
   })
   const close = (): void => {

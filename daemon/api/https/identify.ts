@@ -14,6 +14,7 @@ import { SESSION_HEADER, SESSION_PROTOCOL } from '../../../services/model/consol
 import { isFrom, originsOf } from '../../../services/net/origin.ts'
 import type { AnyCall } from '../rpc/peer.ts'
 import { loginCookieOf } from './login-cookie.ts'
+import type { NewCredentials } from './new-credentials.ts'
 import type { SessionTickets } from './session-tickets.ts'
 import { type CredentialProof, type ProofOrigin, proves } from './proof.ts'
 import type { RejectedCredentials } from './rejected-credentials.ts'
@@ -25,6 +26,7 @@ export interface IdentifyDeps {
   readonly clock: Clock
   readonly nodeId: () => string
   readonly passes: SessionTickets
+  readonly newCredentials: NewCredentials
   readonly rejected: RejectedCredentials
   /** Records that a credential was used. */
   readonly used: (principal: Principal, from: string) => void
@@ -36,16 +38,19 @@ export interface IdentifyDeps {
  * @throws StatusError Unauthenticated if the credential is invalid, has expired, or is used from a
  * network that it does not allow
  */
-export function identify(
+export async function identify(
   request: IncomingMessage,
   via: UserClaim['via'],
   deps: IdentifyDeps,
-): Caller | undefined {
+): Promise<Caller | undefined> {
   const { remoteAddress = '', remotePort = 0 } = request.socket
   const origin = originOf(remoteAddress, remotePort, via)
   const certificate = certificateOf(request)
   const proof = certificate?.isVerified ? certificate : tokenOf(request, via, deps)
-  if (proof) return callerOf(proof, origin, deps)
+  if (proof) {
+    await deps.newCredentials.replicated(proof.id)
+    return callerOf(proof, origin, deps)
+  }
   // An expired certificate fails TLS verification. Record the attempt in the audit log.
   if (certificate)
     deps.rejected.record(certificate, origin, 'the certificate is expired or invalid')
@@ -57,10 +62,14 @@ export function identify(
  * @throws StatusError Unauthenticated in the same cases as identify(), and if the call has no token
  */
 export function identifyCall(call: AnyCall, deps: IdentifyDeps): Caller {
+  const { host, port } = splitAddress(peerAddress(call.getPeer()))
+  return callerOf(callProofOf(call), originOf(host, port, 'cli'), deps)
+}
+
+export function callProofOf(call: AnyCall): CredentialProof {
   const [header = ''] = call.metadata.get('authorization')
   const [, token = ''] = BEARER.exec(String(header)) ?? []
-  const { host, port } = splitAddress(peerAddress(call.getPeer()))
-  return callerOf(proofOf(token, CredentialKind.TOKEN), originOf(host, port, 'cli'), deps)
+  return proofOf(token, CredentialKind.TOKEN)
 }
 
 function originOf(address: string, port: number, via: UserClaim['via']): ProofOrigin {

@@ -155,6 +155,7 @@ async function createHttpsServer(
       const { manager } = node.membership?.managing ?? {}
       return manager !== undefined && (manager.isLeader() || manager.leaderAddress() !== undefined)
     },
+    catchUp: async timeoutMs => node.membership?.managing?.manager.member.readIndex(timeoutMs),
     nodeId: () => node.membership?.identity.nodeId ?? '',
     backend: dockerBackend(node, deps),
     site,

@@ -12,6 +12,7 @@ const SERVICES = ['Access', 'Control', 'Health', 'Local', 'Logs'] as const
 export type RemoteServiceName = (typeof SERVICES)[number]
 
 export interface RemoteCliDeps extends Omit<ListenerDeps, 'random'> {
+  readonly prepare: NonNullable<RpcOptions['prepare']>
   readonly identify: RpcOptions['identify']
   readonly precheck: Precheck
   readonly handlers: (service: RemoteServiceName) => object

@@ -25,7 +25,10 @@ import { type WebhookDeps, receiveWebhook } from './webhook.ts'
 
 export interface HttpsDispatcherDeps {
   readonly clock: Clock
-  readonly identify: (request: IncomingMessage, via: UserClaim['via']) => Caller | undefined
+  readonly identify: (
+    request: IncomingMessage,
+    via: UserClaim['via'],
+  ) => Promise<Caller | undefined>
   readonly docker: RemoteDockerApi
   readonly http: DockerHttp
   readonly sessions: Sessions
@@ -48,8 +51,10 @@ type LoginHandler = (
 /** The routes that do not require the caller to be authenticated first. */
 export const LOGIN_ROUTES: Readonly<Record<string, LoginHandler>> = {
   'POST /api/session': ({ sessions }, request, response) => sessions.logIn(request, response),
-  'GET /api/session': (deps, request) => deps.sessions.describe(requireLogin(deps, request)),
-  'DELETE /api/session': (deps, request) => deps.sessions.logOut(requireLogin(deps, request)),
+  'GET /api/session': async (deps, request) =>
+    deps.sessions.describe(await requireLogin(deps, request)),
+  'DELETE /api/session': async (deps, request) =>
+    deps.sessions.logOut(await requireLogin(deps, request)),
   'GET /api/root': async ({ rootPem }) => ok({ root: rootPem() }),
   'GET /api/oidc': ({ oidc }) => oidc.describe(),
   'GET /api/oidc/login': ({ oidc }, request) => oidc.openConsole(request),
@@ -73,30 +78,35 @@ export class HttpsDispatcher {
   }
 
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
-    const { identify, docker, http, site } = this.#deps
-    try {
-      requireSameOrigin(request)
-      const group = routeGroupOf(splitTarget(request.url).path)
-      const caller = identify(request, group === 'docker' ? 'docker' : 'console')
-      if (!caller) throw unauthenticated()
-      if (group === 'docker') return http.upgrade(docker.routerOf(caller), request, socket, head)
-      if (!site || group !== 'api') throw notFound()
-      site.upgrade(request, socket, head, caller)
-    } catch (thrown) {
+    // Node has removed its own listener, and the client may disconnect during authentication.
+    socket.on('error', () => undefined)
+    this.#upgrade(request, socket, head).catch((thrown: unknown) => {
       const { code, message } = toStatusError(thrown)
       closeSocket(socket, this.#deps.clock, rawRejection(httpStatus(code), message))
-    }
+    })
+  }
+
+  async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): Promise<void> {
+    const { identify, docker, http, site } = this.#deps
+    requireSameOrigin(request)
+    const group = routeGroupOf(splitTarget(request.url).path)
+    const caller = await identify(request, group === 'docker' ? 'docker' : 'console')
+    if (!caller) throw unauthenticated()
+    if (socket.destroyed) return
+    if (group === 'docker') return http.upgrade(docker.routerOf(caller), request, socket, head)
+    if (!site || group !== 'api') throw notFound()
+    site.upgrade(request, socket, head, caller)
   }
 
   /** The console page contains the login form, so it is also served to anonymous callers. */
-  #visitor(request: IncomingMessage): Caller {
+  async #visitor(request: IncomingMessage): Promise<Caller> {
     const visitor: Caller = {
       nodeId: '',
       role: 'none',
       address: request.socket.remoteAddress ?? '',
     }
     try {
-      return this.#deps.identify(request, 'console') ?? visitor
+      return (await this.#deps.identify(request, 'console')) ?? visitor
     } catch (error) {
       if (hasCode(error, 'Unauthenticated')) return visitor
       throw error
@@ -119,8 +129,9 @@ export class HttpsDispatcher {
       return route.handle(this.#deps, request, response, params)
     }
     const via = group === 'docker' ? 'docker' : 'console'
-    const caller = group === 'page' ? this.#visitor(request) : identify(request, via)
+    const caller = await (group === 'page' ? this.#visitor(request) : identify(request, via))
     if (!caller) throw unauthenticated()
+    if (request.socket.destroyed) return
     if (group === 'docker') return http.request(docker.routerOf(caller), request, response)
     if (!site) throw notFound()
     const removal = path === '/' && cookieRemoval(request)
@@ -135,8 +146,11 @@ function routeGroupOf(path: string): RouteGroup {
   return path === '/' || path.startsWith('/assets/') ? 'page' : 'docker'
 }
 
-function requireLogin({ identify }: HttpsDispatcherDeps, request: IncomingMessage): Caller {
-  const caller = identify(request, 'console')
+async function requireLogin(
+  { identify }: HttpsDispatcherDeps,
+  request: IncomingMessage,
+): Promise<Caller> {
+  const caller = await identify(request, 'console')
   if (!caller) throw new StatusError('Unauthenticated', 'you are not logged in')
   return caller
 }

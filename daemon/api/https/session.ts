@@ -17,11 +17,10 @@ import type { Audit } from '../audit/audit.ts'
 import { type HttpResponse, UNCACHED } from '../http/response.ts'
 import { readInTime } from '../http/request-body.ts'
 import { loginCookieHeaders } from './login-cookie.ts'
+import { REPLICATION_WAIT_MS } from './new-credentials.ts'
 import type { SessionTickets } from './session-tickets.ts'
 
 const MAX_BODY_BYTES = 16 * 1024
-/** How long a login waits for the new session to be replicated from the leader to this manager. */
-const REPLICATION_WAIT_MS = 3_000
 
 export interface LoginSessionDeps {
   readonly clock: Clock

@@ -41,6 +41,8 @@ const WIDE_PATHS = new Set(['/skein.v1.Raft/Messages'])
 const PIECE_PATHS = new Set(['/skein.v1.Dispatcher/Session'])
 
 export interface RpcOptions {
+  /** Delays a call until its caller can be identified. */
+  readonly prepare?: (call: AnyCall) => Promise<void>
   /** Identifies the caller. Created by certificateIdentifier() or localIdentifier(). */
   readonly identify: (call: AnyCall) => Caller
   readonly log: Log
@@ -105,7 +107,7 @@ export function addService<K extends ServiceName>(
   for (const [method, info] of Object.entries(definition)) {
     const metrics = metricsOf(typeOf(info), info.path)
     const handler = (handlers as Record<string, unknown>)[method]
-    implementation[method] = wrap(info, handler, metrics, options)
+    implementation[method] = prepared(wrap(info, handler, metrics, options), options)
     tolerant[method] = {
       ...info,
       requestDeserialize: bytes => (info.requestStream ? decode(info, bytes) : bytes),
@@ -141,6 +143,19 @@ function decode(info: MethodInfo, bytes: Buffer): unknown {
     return info.requestDeserialize(bytes)
   } catch (cause) {
     return new Malformed(info.path, cause)
+  }
+}
+
+function prepared(
+  handle: grpc.UntypedHandleCall,
+  { prepare, log }: RpcOptions,
+): grpc.UntypedHandleCall {
+  if (!prepare) return handle
+  return (call: AnyCall & { readonly cancelled: boolean }, reply?: unknown): void => {
+    const start = (): void => {
+      if (!call.cancelled) handle(call as never, reply as never)
+    }
+    detach(log, call.getPath(), prepare(call).then(start, start))
   }
 }
 

@@ -37,6 +37,7 @@ interface Parts {
   /** The clock used for authorization checks. */
   readonly clock?: Clock
   readonly hasLeader?: () => boolean
+  readonly catchUp?: () => Promise<void>
   readonly engines?: EngineCalls
   readonly logs?: HandlersOf<'Logs'>
   readonly control?: Partial<HandlersOf<'Control'>>
@@ -110,6 +111,7 @@ export async function startHttpsApi(
     audit,
     store: () => store,
     hasLeader: parts.hasLeader ?? (() => true),
+    catchUp: parts.catchUp ?? (async () => undefined),
     handlers: service => (handlers as unknown as Record<string, object>)[service] ?? {},
     backend: {
       control: () => handlers.Control,

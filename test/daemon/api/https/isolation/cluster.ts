@@ -231,6 +231,7 @@ export class TestCluster extends World {
       audit: { around: (_call, work) => work() },
       store: () => store,
       hasLeader: () => true,
+      catchUp: async () => undefined,
       handlers: service => (handlers as Record<string, object>)[service] ?? {},
       backend: {
         ...deps,
