@@ -1,7 +1,6 @@
 // Runs the agent on every node, and wires the code in agent/ to the real Docker Engine, kernel and
 // network.
 import Dockerode from 'dockerode'
-import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import type { Registry } from 'prom-client'
 import { nodeFs } from 'raft-ts/storage'
@@ -17,8 +16,6 @@ import type { LogArchive } from '../../agent/logs/archive.ts'
 import { AgentMetrics } from '../../agent/metrics.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
-import { HostFactsReader } from '../../agent/network/kernel/facts.ts'
-import { EngineNat } from '../../agent/network/host-firewall/engine-nat.ts'
 import type { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
 import { newPrivateKey } from '../../agent/network/wireguard/key.ts'
 import { KernelProber } from '../../agent/network/paths/prober.ts'
@@ -30,8 +27,7 @@ import { VolumeLinks } from '../../agent/volumes/links.ts'
 import { ResticCaches } from '../../agent/volumes/restic/cache.ts'
 import { VolumeOrders } from '../../agent/volumes/orders.ts'
 import type { Node, RootCertificates } from '../../proto/index.ts'
-import { joinAddress, splitAddress } from '../../runtime/address.ts'
-import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { StatusError } from '../../runtime/errors.ts'
 import { systemLargeFiles } from '../../runtime/large-files.ts'
 import { systemOpenFiles } from '../../runtime/open-files.ts'
 import { systemPinDirectory } from '../../runtime/pinned-file.ts'
@@ -40,7 +36,6 @@ import { systemHostPaths } from '../../runtime/host-paths.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import { Loop } from '../../runtime/loop.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
-import { LOG_FORMAT } from '../../proto/log-format.ts'
 import type { Identity } from '../../agent/identity/identity.ts'
 import { parseNodeGeneric } from '../../services/resource/generic.ts'
 import { clearEngine } from './clear-engine.ts'
@@ -50,44 +45,32 @@ import { type ImageDeps, transferImage, claimImage, reviewRemoval } from '../eng
 import { downloadBundle } from '../engine/bundles.ts'
 import { PortForwarder } from '../engine/port-forward.ts'
 import { serveEngineCall } from '../engine/serve.ts'
-import type { Interfaces } from '../host/choose-addresses.ts'
 import { measureDisks } from '../host/disk-space.ts'
 import { deviceOf } from '../host/follow-addresses.ts'
 import { hostProblems } from '../host/problems.ts'
-import { type StoredAddresses, sourceAddress } from '../host/stored-addresses.ts'
-import { BUILD, VERSION } from '../version.ts'
+import { sourceAddress } from '../host/stored-addresses.ts'
 import { ProcessWatchdog } from '../watchdog/process.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import { nodeProxy } from '../proxy/node-proxy.ts'
 import { nodeLogArchive } from './log-archive.ts'
-import type { NodeDeps } from './options.ts'
-import { type TrustFacts, trustFacts } from './trust-facts.ts'
+import { HostDescription, type HostDescriptionOptions } from './host-description.ts'
 import { isDisposable } from '../../services/model/kept-volumes.ts'
 import { agentNetworks } from './agent-networks.ts'
-import { listenersOf, readSshPorts } from '../host/ports.ts'
-import type { NodeListeners } from '../../services/net/reserved-ports.ts'
 import { MemoryKeeper } from '../../agent/memory/keeper.ts'
 import { systemOomKiller } from '../../runtime/oom-killer.ts'
 
-export interface AgentRuntimeOptions extends NodeDeps {
+export interface AgentRuntimeOptions extends HostDescriptionOptions {
   readonly registry: Registry
   readonly identity: Identity
   readonly dialer: Dialer
   readonly rateLimits: RegistryRateLimits
-  /** Returns the addresses at which other nodes reach this host. */
-  readonly place: () => Pick<StoredAddresses, 'address' | 'dataPathAddress' | 'localAddress'>
-  readonly interfaces: () => Interfaces
   /** Addresses (host:port) of the managers to try first. */
   readonly managers: readonly string[]
-  /** Whether the node is currently a manager. */
-  readonly isManager: () => boolean
   /** Whether the node's data directory was recently used on another machine. */
   readonly isMoved: () => boolean
   readonly onClone: (error: StatusError) => void
   readonly onNode: (node: Node) => void
   readonly onRoots: (roots: RootCertificates) => void
-  /** The node's current identity. */
-  readonly currentIdentity: () => Identity
 }
 
 /** Returns the agent's data directory. */
@@ -103,11 +86,10 @@ export class AgentRuntime {
   readonly #watchdog: ProcessWatchdog
   readonly #memory: MemoryKeeper
   readonly #executor: DockerExecutor
-  readonly #nat: EngineNat
   readonly #networks: OverlayNetworks
   readonly #proxy: NodeProxy
   readonly #docker: Dockerode
-  readonly #facts: HostFactsReader
+  readonly #host: HostDescription
   readonly #metrics: AgentMetrics
   readonly #keys: WireguardKeys
   #resumeLoop: Loop | undefined
@@ -115,19 +97,12 @@ export class AgentRuntime {
   #volumeOrders: VolumeOrders | undefined
   /** The network interface used to reach other nodes, as of the last check. */
   #device = ''
-  /**
-   * Cached trust information for the current identity, because computing it requires parsing
-   * certificates.
-   */
-  #trusted: { readonly identity: Identity; readonly facts: TrustFacts } | undefined
 
   constructor(options: AgentRuntimeOptions) {
     const { config, clock, random, fs, log, registry, identity, dialer } = options
     this.#options = options
     this.#docker = new Dockerode({ socketPath: config.engineSocket })
-    this.#facts = new HostFactsReader(options.commands, clock, () =>
-      JSON.stringify(options.interfaces()),
-    )
+    this.#host = new HostDescription(options)
     this.#keys = new WireguardKeys({
       fs,
       clock,
@@ -140,11 +115,16 @@ export class AgentRuntime {
     const metrics = new AgentMetrics(registry)
     this.#metrics = metrics
     metrics.watchDisks(registry, config.dataDir, path => nodeFs.freeBytes(path))
-    this.#nat = new EngineNat(options.commands)
-    this.#networks = agentNetworks(options, this.#docker, this.#keys, () => this.#listeners(), {
-      problemsChanged: () => this.agent.networksChanged(),
-      engineStamp: () => this.#executor.networkStamp.value,
-    })
+    this.#networks = agentNetworks(
+      options,
+      this.#docker,
+      this.#keys,
+      () => this.#host.listeners(),
+      {
+        problemsChanged: () => this.agent.networksChanged(),
+        engineStamp: () => this.#executor.networkStamp.value,
+      },
+    )
     this.disk = this.#buildDiskKeeper()
     this.logArchive = nodeLogArchive(options, agentDir(config.dataDir), () => !!this.disk.pressure)
     const { tracker } = this.disk
@@ -243,7 +223,13 @@ export class AgentRuntime {
         device: () => this.#device,
         disks: () => this.disk.disks,
       },
-      host: () => this.#hostFacts(),
+      host: async () => ({
+        ...(await this.#host.read()),
+        wireguardPublicKey: await this.#keys.announced(),
+        hasWatchdog: this.#watchdog.isWorking,
+        diskPressure: this.disk.pressure,
+        memory: this.#memory.condition,
+      }),
       localAddress: () => options.place().localAddress,
       hostProblems: () => this.#hostProblems(),
       onNode: options.onNode,
@@ -378,50 +364,4 @@ export class AgentRuntime {
       minFreeMib: config.minFreeMib,
     })
   }
-
-  /** Uses the certificate's role, which is known before the manager has started. */
-  #listeners(): NodeListeners {
-    const { config, currentIdentity } = this.#options
-    return listenersOf(config, currentIdentity().role === 'manager')
-  }
-
-  #trust(identity: Identity): TrustFacts {
-    if (this.#trusted?.identity !== identity)
-      this.#trusted = { identity, facts: trustFacts(identity) }
-    return this.#trusted.facts
-  }
-
-  async #hostFacts(): ReturnType<ConstructorParameters<typeof Agent>[0]['host']> {
-    const { config, place, isManager, log } = this.#options
-    const { address, dataPathAddress } = place()
-    const metrics = splitAddress(config.metricsListen)
-    // A listener on the IPv4 wildcard cannot be reached over IPv6.
-    const metricsHost = isIPv4(metrics.host) && !isIPv4(address) ? dataPathAddress : address
-    const facts = await this.#facts.read(sourceAddress(place())).catch((error: unknown) => {
-      log.warn("failed to read the host's network configuration", { error: messageOf(error) })
-      return { underlayMtu: 0, hostRoutes: [], policyRoutes: [] }
-    })
-    return {
-      ...facts,
-      wireguardPublicKey: await this.#keys.announced(),
-      hostname: config.hostname,
-      skeinVersion: VERSION,
-      skeinBuild: BUILD,
-      listeners: this.#listeners(),
-      sshPorts: await readSshPorts(systemHostPaths(config.hostRoot)),
-      logFormat: LOG_FORMAT,
-      hasWatchdog: this.#watchdog.isWorking,
-      diskPressure: this.disk.pressure,
-      memory: this.#memory.condition,
-      natMissing: await this.#nat.isMissing(),
-      dataPathAddress,
-      ipv6: hasIpv6(this.#options.interfaces()),
-      metricsAddress: joinAddress(metricsHost, metrics.port),
-      ...this.#trust(this.#options.currentIdentity()),
-      apiAddress: isManager() ? joinAddress(address, splitAddress(config.listen).port) : '',
-    }
-  }
 }
-
-const hasIpv6 = (interfaces: Interfaces): boolean =>
-  Object.values(interfaces).some(addresses => addresses?.some(({ family }) => family === 'IPv6'))
