@@ -191,6 +191,8 @@ export class NetworkPass {
       )
       return { ...done, ok: done.failures.size === 0 && listed.problem === undefined }
     })
+    // If one fails, the other must not overlap the next pass.
+    await Promise.allSettled([filtering, ensuring])
     const [filter, ensured] = await Promise.all([filtering, ensuring])
     if (isDrift) {
       metrics.repaired('engine', ensured.made)
