@@ -1,6 +1,7 @@
 // Measures what an idle one-node cluster with 40 services costs. Skein, Swarm and Nomad each have
 // a lab host, and are measured at the same time.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { REFRESH_MS } from '../../agent/tools/monitors.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { testedEngines } from '../lab/engine-build.ts'
 import { ensurePackages } from '../lab/install.ts'
@@ -51,7 +52,8 @@ export const footprintBenchmark: Benchmark = async ({ rounds, seconds, log }) =>
     await sleep(SETTLE_MS)
     for (let round = 0; round < rounds; round++)
       await Promise.all(contenders.map(each => measureUsage(each, seconds, log)))
-    await Promise.all(contenders.map(each => countPrograms(each, seconds, log)))
+    // A shorter count would depend on whether it includes the agent's periodic refresh.
+    await Promise.all(contenders.map(each => countPrograms(each, REFRESH_MS / 1_000, log)))
     for (let run = 0; run < LIST_RUNS; run++)
       for (const { host, list, figures } of contenders)
         figures.list.push(await commandCpuMs(host, list))
@@ -140,7 +142,7 @@ function rowsOf([skein, swarm, nomad]: Contenders): readonly Row[] {
   return [
     ...compared('idle CPU, of one core', 'cpu', '%', costVsPeer(2, 1)),
     ...compared('  with the shims of the containers', 'cpuWithShims', '%'),
-    ...compared('memory (PSS)', 'memory', 'MiB', costVsPeer(1.47, MARGIN.steady)),
+    ...compared('memory (PSS)', 'memory', 'MiB', costVsPeer(1.45, MARGIN.steady)),
     ...compared('programs started per minute', 'programs', 'times', atMost(12)),
     ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(3, 1)),
   ]

@@ -15,10 +15,10 @@ interface MeasuredUpdate {
   readonly ratio: number
 }
 
-const HEADLINE: MeasuredUpdate = { size: 30, order: 'stop-first', ratio: 0.33 }
+const HEADLINE: MeasuredUpdate = { size: 30, order: 'stop-first', ratio: 0.17 }
 const UPDATES: readonly MeasuredUpdate[] = [
-  { size: 6, order: 'stop-first', ratio: 0.33 },
-  { size: 6, order: 'start-first', ratio: 0.57 },
+  { size: 6, order: 'stop-first', ratio: 0.18 },
+  { size: 6, order: 'start-first', ratio: 0.35 },
   HEADLINE,
 ]
 const LIMIT_S = 600
