@@ -32,6 +32,7 @@ import { serveHttpsApi } from './api/https/listen.ts'
 import { BAD_USAGE, exitWithError } from './process/exit.ts'
 import { raisePriority } from './process/priority.ts'
 import { processMetrics } from './process/metrics.ts'
+import { toolThreads } from './process/tool-threads.ts'
 import { surviveUnhandledRejections } from './process/unhandled.ts'
 import { VERSION } from './version.ts'
 
@@ -52,6 +53,8 @@ async function main(): Promise<void> {
   await lockDataDir(config.dataDir, 'skein daemon')
   await lockNetwork(`skein daemon with data directory ${config.dataDir}`)
   const niceness = raisePriority()
+  const threads = toolThreads()
+  if (threads) process.env['GOMAXPROCS'] ??= String(threads)
   const log = jsonLog(config.logLevel)
   const registry = new Registry()
   processMetrics(registry)

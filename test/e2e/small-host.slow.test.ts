@@ -4,6 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
+import { toolThreads } from '../../daemon/process/tool-threads.ts'
 import { ensurePackages } from '../lab/install.ts'
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
@@ -26,8 +27,8 @@ await ensurePackages(['haproxy', 'restic'], line => t.comment(line))
 const cluster = await clusterFor(t, 'small-host', {
   hosts: 1,
   memoryMiB: { h1: LIMIT_MIB },
-  // restic's buffers grow with the number of CPUs, of which a small host has few.
-  daemonEnv: () => ({ GOMAXPROCS: '2' }),
+  // The daemon sees this machine's memory, so pass what it would choose on the small host.
+  daemonEnv: () => ({ GOMAXPROCS: String(toolThreads(512 * MIB, 2)) }),
 })
 const h1 = cluster.firstHost()
 // A positive score stands in for the daemon's negative one, which requires privileges.

@@ -21,6 +21,7 @@ import {
   runKey,
   type SetMember,
   type SetMembers,
+  smallNodeKeys,
   storedRun,
   updateRun,
 } from './set.ts'
@@ -77,7 +78,11 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
       sets.filter(set => runner.active(runKey(set)) && isCurrent(tx, set)),
     )
     const keysOf = (set: SetMembers): readonly string[] =>
-      store.view(tx => [...set.map(member => exclusionKey(tx, member)), ...groupKeys(tx, set)])
+      store.view(tx => [
+        ...set.map(member => exclusionKey(tx, member)),
+        ...groupKeys(tx, set),
+        ...smallNodeKeys(tx, set),
+      ])
     const isSecondary = (set: SetMembers): boolean =>
       store.view(tx => !set.some(member => isDefaultRun(tx, member)))
     const busy = new Set(wanted.flatMap(keysOf))

@@ -6,7 +6,10 @@ import { supports } from '../../../../proto/log-format.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { runningExtra, runSettings } from './requests.ts'
-import { parseTargetReference } from '../../../../services/model/backup-repository.ts'
+import {
+  CLUSTER_REPOSITORY,
+  parseTargetReference,
+} from '../../../../services/model/backup-repository.ts'
 import {
   backupsOf,
   mapBackups,
@@ -74,6 +77,19 @@ export function exclusionKey(tx: ReadTx, member: SetMember): string {
   const node = tx.get('node', homeNodeIds(member)[0] ?? '')
   const isConcurrent = supports(node?.description, 'backupDestinations')
   return isConcurrent ? `${member.id} ${member.backup.repository}` : member.id
+}
+
+/** A node with less memory cannot afford several restic processes next to its containers. */
+const SMALL_NODE_BYTES = 768 * 2 ** 20
+
+/**
+ * Returns the exclusion key with which a small node's backups take turns. Backups to the cluster
+ * have their own, so that a slow upload does not delay the backups that failover depends on.
+ */
+export function smallNodeKeys(tx: ReadTx, [member]: SetMembers): readonly string[] {
+  const node = tx.get('node', homeNodeIds(member)[0] ?? '')
+  if (!node || (node.description?.resources?.memoryBytes || Infinity) >= SMALL_NODE_BYTES) return []
+  return [`node ${node.id} ${member.backup.repository === CLUSTER_REPOSITORY}`]
 }
 
 /**

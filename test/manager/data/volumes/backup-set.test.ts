@@ -117,3 +117,22 @@ t.test('a new command is bound to the only writer, and rejected if there are sev
   await configure('a', { before: 'dump' })
   t.equal(service({ before: 'dump' }), '', 'an already stored command keeps working')
 })
+
+for (const [mib, atOnce] of [
+  [480, 1],
+  [960, 2],
+] as const)
+  t.test(`a node with ${mib} MiB runs ${atOnce} of two due backups at a time`, async t => {
+    const { w, backup, configure, orders } = await running(t)
+    await w.store.update(tx => {
+      const node = tx.get('node', 'n1')!
+      const resources = { ...node.description!.resources!, memoryBytes: mib * 2 ** 20 }
+      tx.update('node', { ...node, description: { ...node.description!, resources } })
+    })
+    await configure('a', { runId: 'first' })
+    await configure('c', { runId: 'second', repository: '/elsewhere/c' })
+    await w.run(100)
+    t.equal(orders().length, atOnce)
+    await w.run(2 * SECOND)
+    t.ok(backup('a').snapshot && backup('c').snapshot)
+  })
