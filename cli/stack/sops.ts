@@ -107,7 +107,10 @@ export class SopsDecryptor implements FileDecryptor {
     // This message of sops contains a hash of the plaintext.
     if (status === EXIT_MAC_MISMATCH) return 'the file was changed without sops (MAC mismatch)'
     // These quote the value or line that was added, which may be a password.
-    if (EXIT_INVALID_VALUE.includes(status ?? 0) || /unmarshal|invalid dotenv|^yaml: /i.test(`${stderr}`))
+    if (
+      EXIT_INVALID_VALUE.includes(status ?? 0) ||
+      /unmarshal|invalid dotenv|^yaml: /i.test(stderr.toString())
+    )
       return 'the file was changed without sops; restore it, and make the change with: sops FILE'
     const text = stderr
       .toString('utf8')

@@ -39,7 +39,10 @@ t.test('a file that another tool encrypted is rejected wherever it is read', asy
     for (const use of [SECRET_FILE, '    env_file: f\n', 'include: [f]\n'])
       t.match(await deploy(use, { f }), { code: 1, stderr })
     t.match(await deploy('', { '.env': f }), { code: 1, stderr })
-    for (const line of ['service create -d --env-file /app/f web:1', 'git link shop --token-file /app/f'])
+    for (const line of [
+      'service create -d --env-file /app/f web:1',
+      'git link shop --token-file /app/f',
+    ])
       t.match(await skein(...line.split(' ')), { stderr })
   }
   t.strictSame(services(), [])

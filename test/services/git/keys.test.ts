@@ -40,14 +40,17 @@ t.test('a key or ciphertext is neither a token nor a user name', async t => {
     key.export({ type: 'pkcs8', format: 'der' }).toString('base64'),
   )
   for (const value of [
-    ...[AGE, `"${AGE}"`, `SOPS_AGE_KEY=${AGE}`, PEM, PEM.replaceAll(/\s/g, ''), ...bodies],
+    AGE,
+    `"${AGE}"`,
+    `SOPS_AGE_KEY=${AGE}`,
+    PEM,
+    PEM.replaceAll(/\s/g, ''),
+    ...bodies,
     ...[AGE_FILE, PEM, 'openssh-key-v1\0', '\0GITCRYPTKEY\0'].map(btoa),
-    ...[
-      JSON.stringify(ec.export({ format: 'jwk' })),
-      'SKNKEY-1-a',
-      SOPS_CIPHERTEXT,
-      DOTENVX_CIPHERTEXT,
-    ],
+    JSON.stringify(ec.export({ format: 'jwk' })),
+    'SKNKEY-1-a',
+    SOPS_CIPHERTEXT,
+    DOTENVX_CIPHERTEXT,
   ])
     for (const field of ['token', 'username'])
       t.throws(() => given({ [field]: value }), /must not be sent/, value.slice(0, 20))
