@@ -90,6 +90,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'logs-updates': '10.80.245',
   autoscale: '10.80.246',
   'autoscale-cycle': '10.80.247',
+  'git-cancel': '10.80.237',
   'git-files': '10.80.248',
   'git-how-to': '10.80.250',
   'git-pushes': '10.80.251',

@@ -64,7 +64,12 @@ const job = aSpec('shop_job', { task, replicatedJob: { maxConcurrent: 1, totalCo
 for (const [kind, services, busy, done] of [
   ['a hook', [hooked], TaskState.RUNNING, TaskState.COMPLETE],
   ['a job', [web('v1'), job], TaskState.RUNNING, TaskState.COMPLETE],
-  ['an entrypoint', [web('migrating')], TaskState.STARTING, TaskState.RUNNING],
+  [
+    'an entrypoint',
+    [web('v1'), aSpec('shop_app', { task })],
+    TaskState.STARTING,
+    TaskState.RUNNING,
+  ],
 ] as const)
   for (const isLate of [false, true])
     t.test(`${kind} that starts ${isLate ? 'after' : 'before'} a sync finishes`, async t => {
@@ -75,7 +80,8 @@ for (const [kind, services, busy, done] of [
         s.w.store
           .view(tx => tx.list('task'))
           .filter(each => each.spec?.container?.image === 'migrating' && isRunnable(each))
-      agent.outcome = () => (isLate ? TaskState.READY : busy)
+      agent.outcome = () => busy
+      agent.hangs = isLate
       await s.push('c2', services, 5 * SECOND)
       await t.rejects(s.control.cancelGit(SHOP, caller), /may be migrating data/)
       const finishBuild = s.startBuild()
@@ -90,6 +96,7 @@ for (const [kind, services, busy, done] of [
       t.equal(migration().length, 1)
       t.match(linkFindings(await s.status()).join(), /waiting for shop_\S+, which may be migrating/)
       agent.outcome = usual
+      agent.hangs = false
       for (const each of migration()) agent.report(each, done)
       await s.run(40 * SECOND)
       t.same([s.image(), await s.attempt()], ['v3', '3 c3 GIT_SUCCEEDED'])
