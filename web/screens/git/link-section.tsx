@@ -1,5 +1,6 @@
 import type { GitLinkStatus } from '../../../proto/index.ts'
 import {
+  isChangedByHand,
   linkedStack,
   linkFindings,
   linkOutcome,
@@ -46,6 +47,7 @@ export function LinkSection({ links: [status] = [], error, reload }: GitLinksQue
       <details class="git-settings git-link" open={!status.link?.deployedCommit}>
         <summary>
           Git link{status.commit && `, running commit ${shortCommit(status.commit)}`}
+          {isChangedByHand(status) && ', changed by hand'}
         </summary>
         <div>
           <LinkFacts status={status} />
