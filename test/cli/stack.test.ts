@@ -143,6 +143,7 @@ t.test('rejects an oversized stack and reports its size and a workaround', async
       pathSettings: new Map(),
       warnings: [],
       unsetVariables: [],
+      fileNames: [],
     }
   }
   const options = { prune: false, dryRun: false }
