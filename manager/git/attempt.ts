@@ -5,7 +5,7 @@ import { type GitAttempt, type GitLink, GitState } from '../../proto/index.ts'
 const REPORTS_MAX = 20
 const MESSAGE_CHARACTERS_MAX = 2_000
 /**
- * The stored revision of an attempt that a user cancelled. Every release repeats a cancelled attempt
+ * The revision of an attempt that a user cancelled. Every release repeats a cancelled attempt
  * only if it has no revision, whereas a 0.4 manager would drop a new field and deploy the commit.
  */
 const NEVER_DEPLOYED = 0xffff_ffff

@@ -20,7 +20,7 @@ export function command(context: CommandContext): Command {
     .argument('<stack>')
     .option('-f, --follow', 'keep printing the output, including that of later attempts')
     .addOption(
-      new Option('--attempt <number>', 'show this attempt from skein git history')
+      new Option('--attempt <number>', 'show this attempt instead of the latest')
         .argParser(attemptNumber)
         .conflicts('follow'),
     )

@@ -29,10 +29,10 @@ async function linked(t: Test) {
       aHistory(t, s.w.deps, fs, async (_address, known) => {
         leader.calls++
         if (leader.isDown) throw new Error('connection refused')
-        return (await s.control.copyGitRecords({ known }, caller)).records
+        return s.gitHistory.missingFrom(known)
       }),
     print: (line: string) => s.server.deploys.at(-1)?.onLine(line),
-    list: async () => (await s.control.listGitAttempts(SHOP, caller)).attempts,
+    list: async () => (await s.control.listGitAttempts(SHOP, caller)).attempts ?? [],
     log: async (attempt: number) =>
       (await s.control.getGitLog({ ...SHOP, attempt }, caller)).status?.link?.attempt,
     async earlier(history: AttemptHistory) {
@@ -53,7 +53,7 @@ t.test(
     t.match(await s.log(2), { droppedLines: 501, output: { length: 2_000, 1999: 'step 2500' } })
     for (let line = 0; line < 500; line++) s.print('x'.repeat(5_000))
     await s.run(5 * SECOND)
-    t.equal((await s.log(2))?.output.length, 262)
+    t.equal((await s.log(2))?.output?.length, 262)
     t.equal(s.stored(), before)
   },
 )
