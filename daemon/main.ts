@@ -1,5 +1,6 @@
 // Entry point of `skein daemon`, the only Skein process on a host. Sets up the system dependencies,
 // starts the node, and logs and exits on a fatal error.
+import { availableParallelism, totalmem } from 'node:os'
 import { Registry } from 'prom-client'
 import { hostCommands } from '../agent/tools/commands.ts'
 import { persistentCommands } from '../agent/tools/persistent-commands.ts'
@@ -32,7 +33,7 @@ import { serveHttpsApi } from './api/https/listen.ts'
 import { BAD_USAGE, exitWithError } from './process/exit.ts'
 import { raisePriority } from './process/priority.ts'
 import { processMetrics } from './process/metrics.ts'
-import { toolThreads } from './process/tool-threads.ts'
+import { toolThreads } from '../services/model/small-host.ts'
 import { surviveUnhandledRejections } from './process/unhandled.ts'
 import { VERSION } from './version.ts'
 
@@ -53,7 +54,7 @@ async function main(): Promise<void> {
   await lockDataDir(config.dataDir, 'skein daemon')
   await lockNetwork(`skein daemon with data directory ${config.dataDir}`)
   const niceness = raisePriority()
-  const threads = toolThreads()
+  const threads = toolThreads(totalmem(), availableParallelism())
   if (threads) process.env['GOMAXPROCS'] ??= String(threads)
   const log = jsonLog(config.logLevel)
   const registry = new Registry()

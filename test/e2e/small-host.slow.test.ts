@@ -4,10 +4,9 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { toolThreads } from '../../daemon/process/tool-threads.ts'
 import { ensurePackages } from '../lab/install.ts'
-import { until } from '../support/cluster.ts'
-import { clusterFor } from '../support/e2e.ts'
+import { Cluster, until } from '../support/cluster.ts'
+import { labFor } from '../support/e2e.ts'
 
 const MIB = 2 ** 20
 const LIMIT_MIB = 512 - 160
@@ -24,13 +23,14 @@ volumes: { data: {} }
 `
 
 await ensurePackages(['haproxy', 'restic'], line => t.comment(line))
-const cluster = await clusterFor(t, 'small-host', {
-  hosts: 1,
-  memoryMiB: { h1: LIMIT_MIB },
-  // The daemon sees this machine's memory, so pass what it would choose on the small host.
-  daemonEnv: () => ({ GOMAXPROCS: String(toolThreads(512 * MIB, 2)) }),
-})
-const h1 = cluster.firstHost()
+// The runner makes Go programs trade memory for speed.
+delete process.env['GOGC']
+const lab = await labFor(t, 'small-host', 1, { memoryMiB: { h1: LIMIT_MIB } })
+const h1 = lab.host('h1')
+// As LXC does, show the host's size instead of this machine's.
+h1.disk.write('/srv/meminfo', 'MemTotal: 480000 kB\nMemFree: 200000 kB\nMemAvailable: 200000 kB\n')
+await h1.exec(['mount', '--bind', '/srv/meminfo', '/proc/meminfo'])
+const cluster = await Cluster.up(lab)
 // A positive score stands in for the daemon's negative one, which requires privileges.
 writeFileSync(`/proc/${cluster.daemonPid(h1)}/oom_score_adj`, '3')
 

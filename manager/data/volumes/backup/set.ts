@@ -3,6 +3,7 @@
 // transaction.
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import { supports } from '../../../../proto/log-format.ts'
+import { isSmallHost } from '../../../../services/model/small-host.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { runningExtra, runSettings } from './requests.ts'
@@ -79,16 +80,13 @@ export function exclusionKey(tx: ReadTx, member: SetMember): string {
   return isConcurrent ? `${member.id} ${member.backup.repository}` : member.id
 }
 
-/** A node with less memory cannot afford several restic processes next to its containers. */
-const SMALL_NODE_BYTES = 768 * 2 ** 20
-
 /**
  * Returns the exclusion key with which a small node's backups take turns. Backups to the cluster
  * have their own, so that a slow upload does not delay the backups that failover depends on.
  */
 export function smallNodeKeys(tx: ReadTx, [member]: SetMembers): readonly string[] {
   const node = tx.get('node', homeNodeIds(member)[0] ?? '')
-  if (!node || (node.description?.resources?.memoryBytes || Infinity) >= SMALL_NODE_BYTES) return []
+  if (!node || !isSmallHost(node.description?.resources?.memoryBytes)) return []
   return [`node ${node.id} ${member.backup.repository === CLUSTER_REPOSITORY}`]
 }
 

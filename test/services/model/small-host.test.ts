@@ -1,7 +1,7 @@
 // Goal: restic's threads are limited only on hosts that have little memory for their CPUs.
 // Method: a table of the sizes that hosts report, which are a little below their nominal ones.
 import t from 'tap'
-import { toolThreads } from '../../../daemon/process/tool-threads.ts'
+import { toolThreads } from '../../../services/model/small-host.ts'
 
 for (const [mib, cpus, threads] of [
   [220, 4, 1],
