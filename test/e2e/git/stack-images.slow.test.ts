@@ -15,7 +15,8 @@ const repository = await gitea.createRepository('shop')
 const tokenFile = join(h1.dir, 'token')
 writeFileSync(tokenFile, await gitea.createToken())
 const skein = (line: string): Promise<string> => cluster.run(h1, ...line.split(' '))
-const textOf = (stack: string): Promise<string> => skein(`run --rm ${stack}_worker cat /copy`)
+const textOf = async (stack: string): Promise<string> =>
+  (await h1.exec(cluster.command('run', `${stack}_worker`, 'cat', '/copy'))).stdout.trim()
 const publicId = (): Promise<string> => h1.docker('inspect', '--format', '{{.Id}}', IMAGE)
 
 t.test('each stack builds, reuses and rolls back its own images', async t => {
