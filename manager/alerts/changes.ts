@@ -124,7 +124,7 @@ export function changesAfter(
   const deploys = new Set(
     tx
       .list('revision')
-      .filter(({ outcome }) => outcome)
+      .filter(({ announced }) => announced)
       .map(({ meta }) => meta?.specVersion),
   )
   return events.slice(start).flatMap(event => {

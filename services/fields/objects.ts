@@ -199,6 +199,7 @@ export const STACK_SOURCE = message<P.StackSource>({
 })
 
 export const REVISION = message<P.Revision>({
+  ...status('announced'),
   ...status('id meta serviceId stackId number specVersion atMs author message pinned result'),
   ...status('sourceId commit'),
   spec: SERVICE_SPEC,

@@ -84,6 +84,7 @@ export function recordStackRevision(
     author,
     message,
     ...(commit && { commit }),
+    ...(outcome && { announced: true }),
   }
   const id = revisionId(stack.id, number)
   const whole = { ...make(v1.Revision, { id, ...metadata }), stack: content, outcome }

@@ -1,5 +1,5 @@
 // Goal: a manager's slow disk raises an alert, and a lost manager's own alert does not stay open.
-// Method: run the leader's alert loop on hand-built nodes in virtual time, and read a channel's queue.
+// Method: run the alert loop on hand-built nodes in virtual time, and read a channel's queue.
 import t, { type Test } from 'tap'
 import { AlertLoop } from '../../../manager/alerts/loop.ts'
 import { alertProblems } from '../../../manager/api/cluster/problems.ts'

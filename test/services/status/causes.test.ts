@@ -1,6 +1,7 @@
 // Goal: one cause is one line, and a problem with a cause of its own keeps its line.
-// Method: run the leader's loops in virtual time, or store hand-built objects, and fold the problems.
+// Method: fold the problems of hand-built objects, or of the leader's loops in virtual time.
 import t from 'tap'
+import { command } from '../../../cli/commands/cluster/status.ts'
 import { conditionsOf } from '../../../manager/alerts/conditions.ts'
 import { make } from '../../../proto/codec.ts'
 import { DependencyCondition, NodeState, type Problem, v1 } from '../../../proto/index.ts'
@@ -80,4 +81,22 @@ t.test('a line has the highest severity of its effects', async t => {
     length: 1,
     0: { code: 'node-unresponsive', severity: 'critical' },
   })
+})
+
+t.test('skein status prints one line for a cause, and its JSON lists every problem', async t => {
+  const problems = [
+    { code: 'crash-loop', kind: 'service', id: 's', name: 'web', message: 'has failed' },
+    { code: 'route-failing', kind: 'route', id: 'r', name: 'web.test', cause: 'crash-loop/s' },
+  ]
+  const control = { listProblems: async () => make(v1.ListProblemsResponse, { problems }) }
+  let text = ''
+  const stdout = { write: (more: string) => (text += more) }
+  const status = (...args: string[]) =>
+    command({ connect: async () => ({ control }), stdout } as never).parseAsync(args, {
+      from: 'user',
+    })
+  await t.rejects(status(), /found 1 problem$/)
+  t.match(text, /service web +has failed\n +also affects: web\.test\n +next:\s*$/)
+  await t.rejects(status('--format', 'json'), /found 2 problems/)
+  t.match(text, /"route-failing"/)
 })

@@ -255,7 +255,7 @@ function emitDeployEvents(
   if (!after?.outcome || after.outcome.state === before?.outcome?.state) return
   const { stackId, stack, number, outcome } = after
   const subject = subjectOf('stack', stackId, stack?.name ?? '')
-  if (outcome.state === DeployState.DEPLOY_SUCCEEDED)
+  if (outcome.state === DeployState.DEPLOY_SUCCEEDED && after.announced)
     return to.tell(subject, 'deployed', { to: String(number) })
   const isRolledBack = outcome.state === DeployState.DEPLOY_ROLLED_BACK
   if (!isRolledBack && outcome.state !== DeployState.DEPLOY_FAILED) return
