@@ -61,6 +61,8 @@ export interface DaemonSelection {
 export interface Attempt {
   /** Replaces the environment for interpolation, and missing env files. No program receives it. */
   readonly variables: Readonly<Record<string, string>>
+  /** Receives the names of the variables that the Compose files need, and that have no value. */
+  readonly onUnset?: (names: readonly string[]) => void
   readonly files: CheckoutFiles
   readonly builds: {
     run(context: CommandContext, api: Api, builds: readonly ComposeBuild[]): Promise<void>

@@ -30,9 +30,11 @@ export async function runAttempt(
   process.env['DOCKER_CONFIG'] = dockerConfig
   const trust = { verify: 'hostname', ca: input.certificatePem, isPinned: true } as const
   const outcome = { error: '', isTransient: false }
+  let unsetVariables: readonly string[] = []
+  const onUnset = (names: readonly string[]): void => void (unsetVariables = names)
   const exit = await run(argv, {
     ...deps,
-    attempt: { variables: input.variables, files, builds },
+    attempt: { variables: input.variables, files, builds, onUnset },
     decryptionEnv: input.ageKey === '' ? {} : { SOPS_AGE_KEY: input.ageKey },
     connect: (host, _access, signal) =>
       deps.connect(host, { token: input.token, trust }, signal).catch((error: unknown) => {
@@ -49,7 +51,7 @@ export async function runAttempt(
     },
   })
   if (exit !== Exit.DONE) outcome.error ||= `the deploy command exited with code ${exit}`
-  return { ...outcome, builds: Object.fromEntries(builds.records) }
+  return { ...outcome, unsetVariables, builds: Object.fromEntries(builds.records) }
 }
 
 /**

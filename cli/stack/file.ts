@@ -19,7 +19,7 @@ import { fileEncryptionOf } from '../../services/format/ciphertext.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import { isObjectName } from '../../services/model/names.ts'
 import { storedVariables } from '../attempt/env-files.ts'
-import { requireVariables } from '../attempt/variables.ts'
+import { requireVariables, unsetNames } from '../attempt/variables.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { posixPath } from '../local-files.ts'
@@ -94,9 +94,12 @@ export async function composeFiles(
     files.push({ fileName, text: await reader.read(fileName) })
   }
   const fileName = files[0]?.fileName ?? ''
+  // In a decrypted file, what looks like a name may be a part of a password.
+  const publicFiles = reader.hasDecrypted ? [] : files
   const directory = fileName === '-' ? posixPath('.') : posix.dirname(fileName)
   const { env, legacyEnv, unsetVariables } = await variables(reader, directory, flags.envFile)
   const shown = unsetVariables.map(message => decryptor.conceal(message))
+  context.attempt?.onUnset?.(unsetNames(publicFiles, env))
   if (context.attempt) requireVariables(shown)
   for (const message of shown) context.stderr.write(`Warning: ${unsetWarning(message)}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)

@@ -95,12 +95,9 @@ function sourceOf({ spec }: GitLink): unknown {
 }
 
 /** Whether the latest attempt was rejected because of a variable that the link has now. */
-function suppliesMissingVariable({ attempt, secrets }: GitLink, after: GitLink): boolean {
+function suppliesMissingVariable({ attempt }: GitLink, { secrets }: GitLink): boolean {
   if (attempt?.state !== GitState.GIT_REJECTED) return false
-  const mentioned = new Set(attempt.message.split(/\W+/))
-  return Object.keys(after.secrets?.variables ?? {}).some(
-    name => !secrets?.variables[name] && after.secrets?.variables[name] && mentioned.has(name),
-  )
+  return attempt.unsetVariables.some(name => Object.hasOwn(secrets?.variables ?? {}, name))
 }
 
 function runningCommit(tx: ReadTx, link: GitLink): PinChoice {

@@ -144,7 +144,12 @@ export class AttemptRun {
       missingImages.delete(this.#credential.id)
       // A repeated command prints only what is new.
       const printed = new Set(this.#output.lines)
-      const { error, isTransient, builds } = await this.#command(checkout, line => {
+      const {
+        error,
+        isTransient,
+        builds,
+        unsetVariables = [],
+      } = await this.#command(checkout, line => {
         if (!printed.has(line)) this.#print(line)
       })
       if (store.view(tx => migratingService(tx, nameOf(this.#link)))) startedMs = clock.monotonic()
@@ -156,6 +161,7 @@ export class AttemptRun {
       const failure = { state: waits ? waiting : GitState.GIT_REJECTED, message }
       await this.#change(attempt => ({
         builds,
+        unsetVariables,
         ...(isPreparing(attempt) && failure),
       }))
       if (!(await this.#pause())) return

@@ -45,6 +45,8 @@ export interface GitDeployResult {
   readonly error: string
   /** Whether the command failed only because a manager or node was unavailable. */
   readonly isTransient: boolean
+  /** See GitAttempt. */
+  readonly unsetVariables?: readonly string[]
   /** What the next attempt needs to skip unchanged builds. */
   readonly builds: Readonly<Record<string, string>>
 }

@@ -24,4 +24,5 @@ export interface AttemptInput {
 export interface AttemptResult extends Pick<AttemptInput, 'builds'> {
   readonly error: string
   readonly isTransient: boolean
+  readonly unsetVariables?: readonly string[]
 }

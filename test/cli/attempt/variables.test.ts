@@ -13,13 +13,15 @@ const service = (line: string) => `name: shop\nservices:\n  web:\n    image: web
 async function deploy(t: Test, given: Record<string, string>, variables = {}, root = '/checkout') {
   const local = { info: async () => make(v1.LocalInfoResponse, {}) }
   const builds = { run: async () => undefined }
-  const attempt = { variables, files: new CheckoutFiles(root, []), builds }
+  const unset: string[] = []
+  const onUnset = (names: readonly string[]) => void unset.push(...names)
+  const attempt = { variables, onUnset, files: new CheckoutFiles(root, []), builds }
   const { skein, files, store } = await realControl(t, local, {}, { attempt })
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   for (const [name, text] of Object.entries(given)) files.set(`${root}/${name}`, text)
   const result = await skein('deploy', '-d', `${root}/compose.yml`)
   const env = store.view(tx => tx.list('service')[0]?.spec?.task?.container?.env)
-  return { ...result, env }
+  return { ...result, env, unset }
 }
 
 t.test('rejects a variable without a value, and names its file', async t => {
@@ -81,4 +83,9 @@ t.test('a committed .env is used as it is, with a warning if the link disagrees'
   const { env, stderr } = await deploy(t, files, { A: 'link', B: 'same', C: 'other' })
   t.strictSame(env, ['A=file', 'B=same'])
   t.match(stderr, 'a committed file sets A;')
+})
+
+t.test('reports which variables a rejected commit needs', async t => {
+  const text = service("command: '$A ${B} ${C:?needed} ${D:-d} $$E $SET'")
+  t.strictSame((await deploy(t, { 'compose.yml': text }, { SET: '' })).unset, ['A', 'B', 'C'])
 })

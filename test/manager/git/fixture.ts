@@ -48,6 +48,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
   const server = {
     head: undefined as Commit | undefined,
     history: [] as Commit[],
+    unsetVariables: [] as string[],
     isDown: false,
     polls: 0,
     checkouts: 0,
@@ -115,7 +116,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
               signal,
               () => new StatusError('Cancelled', 'killed'),
             )
-          return { error, isTransient, builds: {} }
+          return { error, isTransient, builds: {}, unsetVariables: server.unsetVariables }
         },
       }
     },

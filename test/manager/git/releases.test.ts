@@ -139,6 +139,7 @@ t.test('a variable applies to the running commit while the newest is broken', as
 
 t.test('a commit that lacked a variable is tried again with it', async t => {
   const s = await start(t)
+  s.server.unsetVariables = ['KEY']
   await s.push(C, given => (given['KEY'] ? app('v3')(given) : '"KEY" is not set'))
   await s.set({ KEY: 'k' })
   t.equal(s.image(), 'v3')
