@@ -58,7 +58,7 @@ export async function inputsDigest(
   const dockerfile = build.dockerfile ?? read(...paths)
   const ownIgnores = build.dockerfile === undefined ? paths.map(path => `${path}.dockerignore`) : []
   const sources = contextSourcesOf(dockerfile)
-  // A path below a submodule does not exist, so the walk would not find it.
+  // A path below an unfetched submodule does not exist, so the walk would not find it.
   for (const path of sources.map(source => join(context, source)))
     if (files.contains(path)) files.require(path)
   await hashContext(hash, files, context, {

@@ -1,23 +1,26 @@
 // Confines a deploy to the files of one commit.
 import { readFileSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
+import type { UnfetchedContent } from '../../services/git/attempt.ts'
 import { isWithin } from '../../services/model/host-path.ts'
 import { Failure } from '../failure.ts'
 
 /** @see https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md */
-const LFS_POINTER = /^version https:\/\/git-lfs\.github\.com\/spec\/v1\r?\n(?:.*\r?\n)*oid sha256:/
+const LFS_POINTER =
+  /^\s*version https:\/\/(?:git-lfs|hawser)\.github\.com\/spec\/v1\r?\n(?:.*\r?\n)*oid sha256:/
 const LFS_POINTER_BYTES = 1024
+const LFS_SKIPPED = '.gitattributes does not track it, or .lfsconfig excludes it'
+const RETRY = 'correct that, then push a commit or sync the link'
 /** Ends the resolution of a loop of symbolic links. */
 const LINKS_MAX = 10
 
 export class CheckoutFiles {
   readonly root: string
-  readonly #submodules: ReadonlySet<string>
+  readonly #unfetched: readonly UnfetchedContent[]
 
-  /** @param submodules relative to `root` */
-  constructor(root: string, submodules: readonly string[]) {
+  constructor(root: string, unfetched: readonly UnfetchedContent[]) {
     this.root = root
-    this.#submodules = new Set(submodules.map(path => join(root, path)))
+    this.#unfetched = unfetched.map(each => ({ ...each, path: join(root, each.path) }))
   }
 
   /** Whether the path stays in the checkout, whether `..` or symbolic links are resolved first. */
@@ -33,14 +36,14 @@ export class CheckoutFiles {
         `${this.#shown(path)} is outside the repository, or is a symbolic link that leaves it; a Git link can read only the repository's files`,
       )
     const real = realPath(resolve(this.root, path))
-    for (let each = real; each !== this.root; each = dirname(each))
-      if (this.#submodules.has(each))
-        throw new Failure(
-          `${this.#shown(each)} is a Git submodule, which a Git link does not fetch; commit its files, or build the image in CI`,
-        )
+    const nearest = this.#unfetched.findLast(each => isWithin(real, each.path))
+    if (nearest?.kind === 'submodule')
+      throw new Failure(
+        `${this.#shown(nearest.path)} is a Git submodule that was not fetched: ${nearest.reason}; ${RETRY}`,
+      )
     if (isLfsPointer(real))
       throw new Failure(
-        `${this.#shown(real)} is stored in Git LFS, which a Git link does not fetch; commit the file itself, or build the image in CI`,
+        `${this.#shown(real)} is stored in Git LFS and was not fetched: ${nearest?.reason ?? LFS_SKIPPED}; ${RETRY}`,
       )
   }
 

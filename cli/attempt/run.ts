@@ -22,12 +22,19 @@ export async function runAttempt(
       "the link's registry credentials are not a JSON object; correct DOCKER_AUTH_CONFIG in its secret, or use --with-registry-auth"
     return { error, isTransient: false, builds: input.builds }
   }
-  const files = new CheckoutFiles(process.cwd(), input.submodules)
+  const files = new CheckoutFiles(process.cwd(), input.unfetched)
+  for (const { kind, path, reason } of input.unfetched) {
+    const what =
+      kind === 'lfs' ? `all LFS files of ${path || 'the repository'}` : `submodule ${path}`
+    deps.stderr.write(`Warning: did not fetch ${what}: ${reason}\n`)
+  }
   const builds = new AttemptBuilds(files, input.builds)
   const dockerConfig = mkdtempSync(join(tmpdir(), 'docker-'))
   const configFile = join(dockerConfig, 'config.json')
   writeFileSync(configFile, auths, { mode: 0o600 })
   process.env['DOCKER_CONFIG'] = dockerConfig
+  // These are Node's libraries, which may not suit the programs that this process starts.
+  delete process.env['LD_LIBRARY_PATH']
   const trust = { verify: 'hostname', ca: input.certificatePem, isPinned: true } as const
   const outcome = { error: '', isTransient: false }
   let unsetVariables: readonly string[] = []

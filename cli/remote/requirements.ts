@@ -25,6 +25,7 @@ export const RECOMMENDED: Readonly<Record<string, string>> = {
   rsync: 'rsync',
   restic: 'restic',
   git: 'git',
+  'git-lfs': 'git-lfs',
   ssh: 'openssh-client',
   bwrap: 'bubblewrap',
 }

@@ -7,13 +7,12 @@ import { systemClock } from '../../runtime/clock.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { socketPath } from '../api/local/control-socket.ts'
 import { GIT_LIMITS } from '../git/limits.ts'
-import { PACKAGES, findProgram, requirePrograms } from '../git/mounts.ts'
-import { runSandboxed } from '../git/sandbox.ts'
+import { PACKAGES, findProgram } from '../git/mounts.ts'
+import { probeSandbox } from '../git/probe.ts'
 import type { CheckedHost } from './checks.ts'
 import type { HostFinding } from './finding.ts'
 
 const CALL_LIMIT_MS = 3_000
-const SANDBOX_LIMIT_MS = 20_000
 const part = 'git'
 
 export interface GitHostFacts {
@@ -25,6 +24,7 @@ export interface GitHostFacts {
   readonly isApiOff: boolean
   readonly hasBuildx: boolean
   readonly hasSops: boolean
+  readonly hasLfs: boolean
 }
 
 /** Returns nothing unless the daemon is running as a manager. */
@@ -42,7 +42,9 @@ export async function checkGit(host: CheckedHost): Promise<readonly HostFinding[
     oneOff('Control', ...target, CALL_LIMIT_MS)
       .listGitLinks({})
       .catch(() => undefined),
-    missing.length > 0 ? '' : trySandbox().catch(messageOf),
+    missing.length > 0
+      ? ''
+      : probeSandbox({ clock: systemClock, limits: GIT_LIMITS }).catch(messageOf),
     run(['docker', 'buildx', 'version']),
   ])
   return evaluateGit({
@@ -52,11 +54,12 @@ export async function checkGit(host: CheckedHost): Promise<readonly HostFinding[
     isApiOff: config.apiListen === 'off',
     hasBuildx: buildx.code === 0,
     hasSops: findProgram('sops') !== undefined,
+    hasLfs: findProgram('git-lfs') !== undefined,
   })
 }
 
 export function evaluateGit(facts: GitHostFacts): readonly HostFinding[] {
-  const { links, missing, sandboxError, isApiOff, hasBuildx, hasSops } = facts
+  const { links, missing, sandboxError, isApiOff, hasBuildx, hasSops, hasLfs } = facts
   const findings: HostFinding[] = []
   const report = (isFault: boolean, text: string, next: string): void =>
     void findings.push({ part, verdict: isFault ? 'fault' : 'note', text, next })
@@ -72,7 +75,7 @@ export function evaluateGit(facts: GitHostFacts): readonly HostFinding[] {
     report(
       isUsed,
       `the sandbox for Git links does not work: ${sandboxError}`,
-      'install bubblewrap 0.8 or newer, and allow root to create mount and PID namespaces',
+      'install bubblewrap 0.8 or newer, and allow root to create and enter mount and PID namespaces',
     )
   if (isApiOff && isUsed)
     report(true, 'Git links need the HTTPS API', 'set api-listen, for example to 127.0.0.1:2443')
@@ -90,19 +93,11 @@ export function evaluateGit(facts: GitHostFacts): readonly HostFinding[] {
       'sops is missing; it is needed only if a Git link has encrypted files',
       'install it from https://getsops.io',
     )
+  if (!hasLfs)
+    report(
+      false,
+      'git-lfs is missing; it is needed only if a Git link deploys files from Git LFS',
+      'apt install git-lfs, or: dnf install git-lfs',
+    )
   return findings
-}
-
-/** Returns the error, or '' if Git runs in a sandbox. */
-async function trySandbox(): Promise<string> {
-  const { isSuccess, stderr } = await runSandboxed(
-    { clock: systemClock, limits: GIT_LIMITS },
-    {
-      title: 'git --version',
-      limitMs: SANDBOX_LIMIT_MS,
-      argv: ['git', '--version'],
-      programs: requirePrograms('git'),
-    },
-  )
-  return isSuccess ? '' : stderr.trim() || 'git --version failed'
 }

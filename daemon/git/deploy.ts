@@ -1,32 +1,19 @@
 // Runs `skein deploy` on a checkout, as a remote client of this manager.
-import { resolve } from 'node:path'
 import type { GitDeployRequest, GitDeployResult } from '../../manager/git/runner.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import { StatusError, hasCode } from '../../runtime/errors.ts'
-import {
-  ATTEMPT_COMMAND,
-  type AttemptInput,
-  type AttemptResult,
-} from '../../services/git/attempt.ts'
-import { CHECKOUT_MOUNT, type CheckedOutCommit } from './checkout.ts'
+import { type AttemptInput, type AttemptResult } from '../../services/git/attempt.ts'
+import type { CheckedOutCommit } from './checkout.ts'
+import { cliSandbox } from './cli-sandbox.ts'
 import { mebibytes } from './limits.ts'
-import { findProgram } from './mounts.ts'
 import { type SandboxDeps, runSandboxed } from './sandbox.ts'
 import { registrySecrets, scrubber } from './scrub.ts'
+import { CHECKOUT_MOUNT } from './workspace.ts'
 
-const DIST = resolve(import.meta.dirname, import.meta.url.endsWith('.ts') ? '../../dist' : '..')
-const DIST_MOUNT = '/skein/dist'
 const LOOPBACK: Readonly<Record<string, string>> = {
   '': '127.0.0.1',
   '0.0.0.0': '127.0.0.1',
   '::': '127.0.0.1',
-}
-const ENV = {
-  HOME: '/nonexistent',
-  // Otherwise an image would record the commit and the time of its build.
-  BUILDX_GIT_INFO: 'false',
-  BUILDX_NO_DEFAULT_ATTESTATIONS: 'true',
-  GIT_CONFIG_SYSTEM: '/etc/git/config',
 }
 
 export interface DeployDeps extends SandboxDeps {
@@ -45,7 +32,7 @@ export async function deployCheckout(
 ): Promise<GitDeployResult> {
   const { limits } = deps
   const { token, ageKey, registryAuth, variables, builds } = request
-  const argv = ['node', '--', `${DIST_MOUNT}/cli/main.js`, ATTEMPT_COMMAND, hostFlag(deps)]
+  const cli = await cliSandbox([hostFlag(deps), ...deployArguments(request)])
   const input: AttemptInput = {
     token,
     ageKey,
@@ -53,7 +40,7 @@ export async function deployCheckout(
     builds,
     certificatePem: deps.apiCertificate(),
     variables: { ...variables, SKEIN_COMMIT: checkout.commit },
-    submodules: checkout.submodules,
+    unfetched: checkout.unfetched,
   }
   const scrub = scrubber(
     [token, ageKey, ...registrySecrets(registryAuth)],
@@ -66,18 +53,9 @@ export async function deployCheckout(
     const { result } = await runSandboxed(deps, {
       title: 'the deploy',
       limitMs: limits.deployMs,
-      argv: [...argv, ...deployArguments(request)],
-      programs: {
-        node: process.execPath,
-        ...Object.fromEntries(['docker', 'git', 'sops'].map(name => [name, findProgram(name)])),
-      },
-      mounts: [
-        { source: checkout.source, target: CHECKOUT_MOUNT },
-        { source: DIST, target: DIST_MOUNT },
-      ],
-      files: { [ENV.GIT_CONFIG_SYSTEM]: '[safe]\ndirectory = *\n' },
+      ...cli,
+      mounts: [...cli.mounts, { source: checkout.source, target: CHECKOUT_MOUNT }],
       cwd: checkout.root,
-      env: ENV,
       input: JSON.stringify(input),
       onLine: line => request.onLine(clean(line)),
       signal,

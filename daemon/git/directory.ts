@@ -18,3 +18,12 @@ export async function changeTree(...argv: readonly string[]): Promise<void> {
 export async function removeTree(path: string): Promise<void> {
   if (existsSync(path)) await changeTree('rm', '-rf', '--', path)
 }
+
+/** Returns the size of a tree that is changing. `du` fails if a file disappears, but has a sum. */
+export function treeBytes(path: string): Promise<number> {
+  return new Promise(resolve => {
+    execFile('du', ['-sb', '--', path], { timeout: TIMEOUT_MS }, (_error, stdout) =>
+      resolve(Number(stdout.split('\t')[0])),
+    )
+  })
+}

@@ -27,7 +27,7 @@ export async function fetchRequested(
       return { revision: 'FETCH_HEAD' }
     } catch (error) {
       // Before version 2 of Git's protocol, a server sends only the tips of its branches.
-      if (!pin || !hasCode(error, 'Unavailable', 'NotFound')) throw error
+      if (!pin || !hasCode(error, 'Unavailable', 'NotFound', 'Unimplemented')) throw error
     }
   for (const depth of DEPTHS) {
     await repository.fetch(ref, depth)

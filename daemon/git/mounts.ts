@@ -1,5 +1,6 @@
-// Builds the command line of a bubblewrap sandbox. The daemon is root, so bubblewrap needs no user
-// namespace, and `setpriv` drops the privileges after the mounts are in place.
+// Builds the two command lines of a sandbox. Bubblewrap creates the namespaces as root, because
+// some hosts forbid unprivileged user namespaces. The program then joins them, because on other
+// hosts a child of bubblewrap has no capabilities, and so could never stop being root.
 // @see docs/design/git.md
 import { existsSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
@@ -8,6 +9,8 @@ import type { GitLimits } from './limits.ts'
 
 /** Not `nobody`, whose other processes could read the sandbox's memory. Debian reserves this ID. */
 export const SANDBOX_ID = 65530
+/** The file descriptor on which bubblewrap reports the sandbox's first process. */
+export const INFO_FD = 3
 /** The first file descriptor that carries the content of a file. */
 export const FIRST_FILE_FD = 4
 
@@ -23,6 +26,7 @@ const PROGRAM_DIR = '/programs'
 export const PACKAGES: Readonly<Record<string, string>> = {
   bwrap: 'bubblewrap',
   git: 'git',
+  nsenter: 'util-linux',
   prlimit: 'util-linux',
   setpriv: 'util-linux',
   ssh: 'openssh-client',
@@ -69,14 +73,18 @@ export function requirePrograms(...names: readonly string[]): Readonly<Record<st
   return Object.fromEntries(entries)
 }
 
-export function sandboxCommand(spec: SandboxSpec, limits: GitLimits): readonly string[] {
+export const isAlwaysMounted = (path: string): boolean =>
+  SYSTEM_PATHS.some(each => path.startsWith(`${each}/`))
+
+/** Returns a command that creates the sandbox, and then echoes its input until that is closed. */
+export function holderCommand(spec: SandboxSpec, limits: GitLimits): readonly string[] {
   const { bwrap = '', ...launchers } = requirePrograms('bwrap', 'setpriv', 'prlimit')
-  const { mounts = [], files = {}, cwd = '/', fileBytes = limits.temporaryBytes } = spec
+  const { mounts = [], files = {} } = spec
   const targets = [...SYSTEM_PATHS, ...mounts.map(({ target }) => target)]
   return [
     bwrap,
     ['--die-with-parent', '--unshare-pid', '--unshare-ipc', '--dev', '/dev'],
-    ['--cap-drop', 'ALL', '--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID'],
+    ['--cap-drop', 'ALL', '--info-fd', String(INFO_FD)],
     // The directory cannot be listed, so only a program that created a file can find it.
     ['--perms', '1733', '--size', String(limits.temporaryBytes), '--tmpfs', '/tmp'],
     // Otherwise only root could enter the parent of a mount point.
@@ -89,11 +97,22 @@ export function sandboxCommand(spec: SandboxSpec, limits: GitLimits): readonly s
     ...Object.keys(files).flatMap((path, index) => {
       return ['--perms', '0444', '--file', String(FIRST_FILE_FD + index), path]
     }),
-    ['--chdir', cwd, '--setenv', 'PATH', `${PROGRAM_DIR}:/usr/bin:/bin`, '--'],
-    ['setpriv', `--reuid=${SANDBOX_ID}`, `--regid=${SANDBOX_ID}`, '--clear-groups'],
-    ['--inh-caps=-all', '--no-new-privs', '--'],
-    ['prlimit', `--data=${limits.memoryBytes}`, `--fsize=${fileBytes}`, '--core=0', '--'],
-    // File modes are part of a service's spec, so they must not depend on the daemon's umask.
-    ['sh', '-c', 'umask 022 && exec "$@"', 'sh', ...spec.argv],
+    ['--chdir', '/', '--', '/bin/cat'],
+  ].flat()
+}
+
+/** Returns a command that runs the program, without privileges, in the sandbox of a process. */
+export function enterCommand(pid: number, spec: SandboxSpec, limits: GitLimits): readonly string[] {
+  const { nsenter = '' } = requirePrograms('nsenter')
+  const { cwd = '/', fileBytes = limits.temporaryBytes } = spec
+  // File modes are part of a service's spec, so they must not depend on the daemon's umask.
+  const script = `umask 022 && cd "$0" && export PATH=${PROGRAM_DIR}:/usr/bin:/bin && exec "$@"`
+  return [
+    [nsenter, `--target=${pid}`, '--mount', '--pid', '--ipc', '--root', '--wd', '--'],
+    // Only a sandbox has this path, so nothing runs if a process of the host has reused the PID.
+    [`${PROGRAM_DIR}/setpriv`, `--reuid=${SANDBOX_ID}`, `--regid=${SANDBOX_ID}`, '--clear-groups'],
+    ['--inh-caps=-all', '--bounding-set=-all', '--no-new-privs', '--', `${PROGRAM_DIR}/prlimit`],
+    [`--data=${limits.memoryBytes}`, `--fsize=${fileBytes}`, '--core=0', '--'],
+    ['/bin/sh', '-c', script, cwd, ...spec.argv],
   ].flat()
 }

@@ -2,7 +2,7 @@
 import type { GitRemote } from '../../manager/git/runner.ts'
 import { type Code, StatusError } from '../../runtime/errors.ts'
 import { parseGitUrl } from '../../services/git/url.ts'
-import { requirePrograms } from './mounts.ts'
+import { findProgram, requirePrograms } from './mounts.ts'
 import { type SandboxDeps, type SandboxRun, runSandboxed } from './sandbox.ts'
 import { scrubber } from './scrub.ts'
 
@@ -26,6 +26,8 @@ unpackLimit = 1
 auto = false
 [pack]
 threads = 1
+[lfs "transfer"]
+maxRetries = 2
 `
 
 const SSH_CONFIG = `BatchMode yes
@@ -49,16 +51,19 @@ const CAUSES: readonly (readonly [RegExp, Code, string])[] = [
     "the server's SSH host key has changed; if you expected this, pin the new key with --host-key",
   ],
   [
-    /certificate verification failed|SSL certificate problem|certificate subject name/,
+    /certificate verification failed|SSL certificate problem|certificate subject name|x509: /,
     'FailedPrecondition',
     "the server's certificate is not trusted; for a private CA, give its root with --ca-file",
   ],
   [
-    /Authentication failed|could not read (Username|Password)|Permission denied \(|error: 40[13]/,
+    /Authentication failed|could not read (Username|Password)|Permission denied \(|error: 40[13]|Authorization error|credentials for .* not found/,
     'FailedPrecondition',
     "authentication failed; check that the link's token or deploy key can read the repository",
   ],
   [/couldn't find remote ref/, 'NotFound', 'the branch does not exist'],
+  [/not our ref/, 'NotFound', 'the commit does not exist'],
+  [/^\[\w{64}\] /, 'NotFound', 'the server did not send an LFS object'],
+  [/request for unadvertised object/, 'Unimplemented', 'the server sends only branches and tags'],
   [
     /repository.* not found|not appear to be a git repository|Cannot find repository/i,
     'NotFound',
@@ -76,7 +81,7 @@ export type GitRun = Omit<SandboxRun, 'programs' | 'files' | 'env'>
 /** Returns the settings of a sandbox in which `git` has no credentials. */
 export function gitSandbox(): Required<Pick<SandboxRun, 'programs' | 'files' | 'env'>> {
   return {
-    programs: requirePrograms('git'),
+    programs: { ...requirePrograms('git'), 'git-lfs': findProgram('git-lfs') },
     files: { '/etc/git/config': GIT_CONFIG },
     env: { GIT_CONFIG_SYSTEM: '/etc/git/config', GIT_TERMINAL_PROMPT: '0' },
   }
@@ -97,8 +102,8 @@ export async function runRemote(
   const { isSuccess, stdout, stderr } = await runSandboxed(deps, {
     ...run,
     programs: { ...base.programs, ...own.programs },
-    files: { ...base.files, ...own.files },
-    env: { ...base.env, ...own.env },
+    files: { ...base.files, ...own.files, '/etc/git/ca.pem': remote.caPem },
+    env: { ...base.env, ...own.env, ...httpsEnv(remote) },
   })
   if (isSuccess) return stdout
   const lines = stderr.split(/[\r\n]+/).filter(Boolean)
@@ -126,23 +131,26 @@ function sshAccess({ sshKey, hostKeys }: GitRemote): Access {
 }
 
 /** Git asks the credential helper only for the link's own server, also after a redirect. */
-function httpsAccess({ url, token, username, caPem }: GitRemote): Access {
+function httpsAccess({ url, token, username }: GitRemote): Access {
   const user = username || TOKEN_USER
   if (/[\0\r\n]/.test(user + token))
     throw new StatusError('FailedPrecondition', 'the token or user name contains a line break')
   const helper = `[credential "${new URL(url).origin}"]
 helper = "!f() { test $1 != get || cat /etc/git/credential; }; f"
 `
-  const proxies = PROXY_VARIABLES.flatMap(name => {
-    const value = process.env[name]
-    return value ? [[name, value] as const] : []
-  })
   return {
     files: {
       '/etc/git/config': token === '' ? GIT_CONFIG : GIT_CONFIG + helper,
       '/etc/git/credential': `username=${user}\npassword=${token}\n`,
-      '/etc/git/ca.pem': caPem,
     },
-    env: { ...Object.fromEntries(proxies), ...(caPem && { GIT_SSL_CAINFO: '/etc/git/ca.pem' }) },
   }
+}
+
+/** Git LFS uses HTTPS even if the repository has an SSH URL. */
+function httpsEnv({ caPem }: GitRemote): Readonly<Record<string, string>> {
+  const proxies = PROXY_VARIABLES.flatMap(name => {
+    const value = process.env[name]
+    return value ? [[name, value] as const] : []
+  })
+  return { ...Object.fromEntries(proxies), ...(caPem && { GIT_SSL_CAINFO: '/etc/git/ca.pem' }) }
 }

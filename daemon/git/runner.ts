@@ -1,10 +1,11 @@
 // Implements the manager's GitRunner with the real `git`, OpenSSH and the CLI.
 import type { GitRunner } from '../../manager/git/runner.ts'
-import { type CheckoutDeps, checkOut, refOf } from './checkout.ts'
+import { checkOut, refOf } from './checkout.ts'
 import { type DeployDeps, deployCheckout } from './deploy.ts'
 import { removeTree } from './directory.ts'
 import { runRemote } from './remote.ts'
 import { keyPair, scanHostKeys } from './ssh-keys.ts'
+import type { CheckoutDeps } from './workspace.ts'
 
 export type GitRunnerDeps = CheckoutDeps & DeployDeps
 

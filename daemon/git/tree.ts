@@ -2,15 +2,21 @@
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
-import { type GitLimits, mebibytes } from './limits.ts'
+import { isWithin } from '../../services/model/host-path.ts'
+import type { GitLimits } from './limits.ts'
 
-const ENTRY = /^\d+ (\w+) \w+ +(\S+)\t(.*)$/s
-const BLOCK_BYTES = 4096
+const ENTRY = /^(\d+) (\w+) (\w+) +(\S+)\t(.*)$/s
+const SYMLINK_MODE = '120000'
 
 export interface CommitTree {
-  /** The approximate disk space that a checkout needs. */
-  readonly diskBytes: number
-  readonly submodules: readonly string[]
+  /** The size of all files. */
+  readonly bytes: number
+  /** The number of files and directories. */
+  readonly entries: number
+  /** The commit of each submodule, by path. */
+  readonly submodules: ReadonlyMap<string, string>
+  /** Whether there is a .gitattributes file, which Git LFS requires. */
+  readonly hasAttributes: boolean
   /** Covers the content of the given paths. */
   readonly digest: string
   readonly missingPaths: readonly string[]
@@ -19,7 +25,7 @@ export interface CommitTree {
 /**
  * @param listing the output of `git ls-tree -r -t -l -z`. A directory's ID covers its files.
  * @param paths if empty, the whole repository
- * @throws StatusError InvalidArgument if the commit exceeds a limit
+ * @throws StatusError InvalidArgument if the commit has too many files, or is malformed
  */
 export function readTree(listing: string, paths: readonly string[], limits: GitLimits): CommitTree {
   const entries = listing.split('\0', limits.entries + 2).slice(0, -1)
@@ -27,25 +33,41 @@ export function readTree(listing: string, paths: readonly string[], limits: GitL
   const watched = new Set(paths.map(path => posix.resolve('/', path).slice(1)))
   const missing = new Set(watched)
   const hash = createHash('sha256')
-  const submodules: string[] = []
+  const submodules = new Map<string, string>()
+  const links = new Set<string>()
+  const directories = new Set(['.'])
+  const others: string[] = []
   let bytes = 0
   for (const entry of entries) {
-    const [, type, size, path = ''] = ENTRY.exec(entry) ?? []
+    const [, mode, type, id = '', size, path = ''] = ENTRY.exec(entry) ?? []
     if (type === 'blob') bytes += Number(size)
-    if (type === 'commit') submodules.push(path)
+    if (type === 'commit') submodules.set(path, id)
+    if (type === 'tree') directories.add(path)
+    if (mode === SYMLINK_MODE) links.add(path)
+    else others.push(path)
+    // A submodule's commit covers every path in it.
+    const covered = type === 'commit' ? [...watched].filter(each => isWithin(each, path)) : [path]
     const isCovered =
-      watched.size === 0 || watched.has('') ? !path.includes('/') : watched.has(path)
-    missing.delete(path)
+      watched.size === 0 || watched.has('')
+        ? !path.includes('/')
+        : covered.some(each => watched.has(each))
+    for (const each of covered) missing.delete(each)
     if (isCovered) hash.update(`${entry}\0`)
   }
-  // The size of an object that the server did not send is not a number.
-  if (!(bytes <= limits.checkoutBytes))
+  // Otherwise a submodule or an LFS file could be written through a symbolic link, into `.git`.
+  if (others.some(path => links.has(path) || !directories.has(posix.dirname(path))))
     throw new StatusError(
       'InvalidArgument',
-      `the commit's files are larger than ${mebibytes(limits.checkoutBytes)}, the limit for a Git link`,
+      "the commit's tree is malformed; check it with git fsck",
     )
-  const diskBytes = bytes + entries.length * BLOCK_BYTES
-  return { diskBytes, submodules, digest: hash.digest('hex'), missingPaths: [...missing] }
+  return {
+    bytes,
+    entries: entries.length,
+    submodules,
+    hasAttributes: others.some(path => path.endsWith('.gitattributes')),
+    digest: hash.digest('hex'),
+    missingPaths: [...missing],
+  }
 }
 
 export function tooManyFiles({ entries }: GitLimits): StatusError {

@@ -24,8 +24,8 @@ export const DEPENDS = [
 ]
 /**
  * Recommended packages: Docker Engine, rsync for volume moves, restic for volume backups, HAProxy
- * for routes, arping for the floating address, openssl for SHA-crypt password hashes, and git, ssh
- * and bubblewrap for Git links.
+ * for routes, arping for the floating address, openssl for SHA-crypt password hashes, and git,
+ * git-lfs, ssh and bubblewrap for Git links.
  */
 export const RECOMMENDS = [
   'docker-ce | docker.io | moby-engine',
@@ -35,6 +35,7 @@ export const RECOMMENDS = [
   'iputils-arping',
   'openssl',
   'git',
+  'git-lfs',
   'openssh-client',
   'bubblewrap',
 ]

@@ -18,6 +18,7 @@ const TOOLS = [
   'dash',
   'findutils',
   'git',
+  'git-lfs',
   'haproxy',
   'iptables',
   'iproute2',

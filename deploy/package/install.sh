@@ -49,8 +49,8 @@ Debian, Ubuntu: apt install libatomic1 libstdc++6 iproute2 nftables iptables con
 Fedora, RHEL:   dnf install libatomic libstdc++ iproute nftables iptables-nft conntrack-tools iputils util-linux procps-ng kmod shadow-utils"
   has dockerd || say 'Docker Engine is not installed. Install it before this host joins a cluster.'
   has haproxy || say 'HAProxy is not installed. Install version 2.6 or newer if this host will serve routes.'
-  { has git && has ssh && has bwrap; } ||
-    say 'Install git, the OpenSSH client and bubblewrap if this host will be a manager that deploys from Git.'
+  { has git && has git-lfs && has ssh && has bwrap; } ||
+    say 'Install git, git-lfs, the OpenSSH client and bubblewrap if this host will be a manager that deploys from Git.'
 
   # Keep the running version intact until the daemon has restarted: install into whichever of the two
   # directories is not in use, then switch the symlink atomically.

@@ -6,6 +6,14 @@ export const ATTEMPT_COMMAND = '__git-attempt'
 /** The file descriptor to which the CLI writes the result. */
 export const RESULT_FD = 3
 
+/** A submodule that the checkout lacks, or a repository whose LFS files may still be pointers. */
+export interface UnfetchedContent {
+  readonly kind: 'submodule' | 'lfs'
+  /** Relative to the checkout. A repository is listed before its submodules. */
+  readonly path: string
+  readonly reason: string
+}
+
 export interface AttemptInput {
   readonly token: string
   /** The certificate chain of the manager's HTTPS API. */
@@ -15,8 +23,7 @@ export interface AttemptInput {
   readonly registryAuth: string
   /** Used only for interpolation and env files. */
   readonly variables: Readonly<Record<string, string>>
-  /** The paths of the commit's submodules, relative to the checkout. */
-  readonly submodules: readonly string[]
+  readonly unfetched: readonly UnfetchedContent[]
   /** The images of earlier builds, by the digest of their inputs. */
   readonly builds: Readonly<Record<string, string>>
 }

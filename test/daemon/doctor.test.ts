@@ -61,7 +61,8 @@ t.test('recommends HAProxy 3.0 only to hosts with an older version', async t => 
 
 t.test('what Git links need is a fault only if a link needs it', async t => {
   const ready = { missing: [], sandboxError: '', isApiOff: false, hasBuildx: true, hasSops: true }
-  const findings = (facts: Partial<GitHostFacts>) => evaluateGit({ ...ready, links: [], ...facts })
+  const findings = (facts: Partial<GitHostFacts>) =>
+    evaluateGit({ ...ready, hasLfs: true, links: [], ...facts })
   const verdicts = (facts: Partial<GitHostFacts>) => findings(facts).map(each => each.verdict)
   const links = [{ credentials: ['token'] }]
   const bare = { missing: ['bwrap', 'ssh', 'ssh-keygen'], hasBuildx: false, hasSops: false }
@@ -77,6 +78,7 @@ t.test('what Git links need is a fault only if a link needs it', async t => {
   ])
   t.strictSame(verdicts({ ...bare, links }), ['fault', 'note', 'note'])
   t.strictSame(verdicts({ hasSops: false, links: [{ credentials: ['age-key'] }] }), ['ok', 'fault'])
+  t.match(findings({ links, hasLfs: false })[1], { verdict: 'note', next: 'apt install git-lfs' })
   const broken = { sandboxError: 'bwrap: Unknown option --size', isApiOff: true }
   t.strictSame(verdicts(broken), ['note'])
   t.strictSame(verdicts({ ...broken, links }), ['fault', 'fault'])

@@ -58,7 +58,17 @@ t.test('a node that runs the image joins a cluster', async t => {
   t.notMatch(doctor, /^fault +(programs|kernel|engine)/m)
   t.notMatch(doctor, /is missing/)
   t.match(doctor, /^ok +proxy +HAProxy/m)
-  for (const tool of ['conntrack', 'bwrap', 'find', 'git', 'iptables', 'restic', 'rsync', 'wg'])
+  for (const tool of [
+    'conntrack',
+    'bwrap',
+    'find',
+    'git',
+    'git-lfs',
+    'iptables',
+    'restic',
+    'rsync',
+    'wg',
+  ])
     await run(`docker exec skein ${tool} ${tool === 'restic' ? 'version' : '--version'}`)
   await run(`${skein} swarm join --token ${await cluster.token('worker')} ${h1.address}:2377`)
   await isReady()

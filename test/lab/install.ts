@@ -54,9 +54,11 @@ const PROGRAMS = {
   'qemu-utils': 'qemu-img',
   e2fsprogs: 'mke2fs',
   git: 'git',
+  'git-lfs': 'git-lfs',
   age: 'age-keygen',
   bubblewrap: 'bwrap',
   strace: 'strace',
+  patchelf: 'patchelf',
   openssl: 'openssl',
   'xz-utils': 'xz',
 } as const
@@ -90,6 +92,7 @@ const SPECIAL: readonly Package[] = [
   'e2fsprogs',
   'age',
   'strace',
+  'patchelf',
   'openssl',
   'xz-utils',
 ]

@@ -44,13 +44,14 @@ for more than 5 seconds is rejected with \`Unavailable\`. The rejected request h
 The payload of a Git webhook is limited to 25 MiB, and must arrive within 30 seconds.
 
 ## Git checkouts
-A commit that exceeds one of these limits is not deployed.
+The limits include submodules and LFS files. A commit that needs more is not deployed.
 
 | quantity | limit |
 |---|---|
 | download of one commit, without its history | ${mebibytes(GIT_LIMITS.fetchedBytes)} |
 | files of a commit | ${mebibytes(GIT_LIMITS.checkoutBytes)} |
 | files and directories of a commit | ${GIT_LIMITS.entries.toLocaleString('en-US')} |
+| submodules, at any depth | ${GIT_LIMITS.submodules} |
 | time for a poll | ${GIT_LIMITS.queryMs / 1_000} s |
 | time for the download, and for writing the files | ${GIT_LIMITS.checkoutMs / 60_000} minutes each |
 | time for builds and uploads, without the rollout | ${GIT_LIMITS.deployMs / 60_000} minutes |

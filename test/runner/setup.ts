@@ -51,6 +51,7 @@ const DEPENDENCIES: readonly TestDependency[] = [
     fetch: fetchEngines,
   },
   { files: /^test\/daemon\/api\/docker\//, fetch: clientBuild },
+  { files: /^test\/daemon\/git\/.*\.slow\./, packages: ['git-lfs', 'patchelf'] },
   { files: /^test\/agent\/network\//, packages: ['nftables'] },
   { files: /^test\/agent\/volumes\//, packages: ['restic', 'rsync'] },
   { files: /\/(docker\/ecosystem|deploy\/monitoring)\./, packages: ['prometheus'] },

@@ -46,7 +46,7 @@ const EXCEPTIONS = {
     'agent/volumes/rsync.ts',
     'cli/attempt/checkout.ts',
     'cli/stack/sops.ts',
-    'daemon/git/checkout.ts',
+    'daemon/git/workspace.ts',
     'daemon/git/remote.ts',
     'daemon/proxy/binary.ts',
     'daemon/proxy/failure.ts',

@@ -17,7 +17,9 @@ function checkout(t: Test): CheckoutFiles {
   const base = realpathSync(t.testdir({ marker: 'outside', shop: { key: '', theme: {} } }))
   symlinkSync('..', join(base, 'shop/up'))
   symlinkSync('loop', join(base, 'shop/loop'))
-  return new CheckoutFiles(join(base, 'shop'), ['theme'])
+  return new CheckoutFiles(join(base, 'shop'), [
+    { kind: 'submodule', path: 'theme', reason: 'gone' },
+  ])
 }
 
 function write({ root }: CheckoutFiles, path: string, text: string): void {
@@ -93,7 +95,7 @@ t.test('the digest covers the inputs of a build, and nothing else', async t => {
   t.not(await digest(), plain)
 })
 
-t.test('a submodule or an LFS pointer fails only the builds that copy it', async t => {
+t.test('an unfetched submodule or an LFS pointer fails only the builds that copy it', async t => {
   const files = checkout(t)
   write(files, 'media/logo.png', POINTER)
   const digest = (source: string): Promise<unknown> =>

@@ -6,7 +6,7 @@ import type { CliDeps } from '../../../cli/run.ts'
 
 t.test('an invalid DOCKER_AUTH_CONFIG is not quoted', async t => {
   const builds = { digest: 'image' }
-  const input = { token: '', certificatePem: '', ageKey: '', variables: {}, submodules: [], builds }
+  const input = { token: '', certificatePem: '', ageKey: '', variables: {}, unfetched: [], builds }
   for (const registryAuth of ['hunter2', '{"auths": hunter2}', '"hunter2"', '["hunter2"]']) {
     const result = await runAttempt([], { ...input, registryAuth }, {} as CliDeps)
     t.match(result, { error: /not a JSON object.*DOCKER_AUTH_CONFIG/, isTransient: false, builds })

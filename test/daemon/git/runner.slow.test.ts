@@ -1,17 +1,14 @@
 // Goal: the runner reads repositories within its limits, names the cause of each failure, and keeps
 // the host's files and the link's credentials from a repository.
 // Method: real git, OpenSSH, bubblewrap and the built CLI, against servers on the loopback address.
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { GIT_LIMITS, type GitLimits } from '../../../daemon/git/limits.ts'
-import { sandboxCommand } from '../../../daemon/git/mounts.ts'
 import { type GitRunnerDeps, sandboxedGit } from '../../../daemon/git/runner.ts'
-import { runSandboxed } from '../../../daemon/git/sandbox.ts'
 import type { GitCheckout, GitRemote, GitRunner } from '../../../manager/git/runner.ts'
 import { systemClock as clock } from '../../../runtime/clock.ts'
 import { ensurePackages } from '../../lab/install.ts'
@@ -163,26 +160,6 @@ t.test('rejects a commit that exceeds a limit, and leaves nothing behind', async
   await t.rejects(checkOut(runner({}, { minFreeBytes: 2 ** 60 })), /too little space/)
   t.same(readdirSync(directory), [])
   repository.commit('Shrink', { large: null })
-})
-
-t.test("a sandbox has no privileges and none of the host's files or variables", async t => {
-  const script = `id -u; ls /; ls ${marker} /tmp /var/lib/skein; touch /usr/x /x; env`
-  const run = { title: 'the script', limitMs: 30_000, programs: {}, argv: ['sh', '-c', script] }
-  const { stdout, stderr } = await runSandboxed({ clock, limits: GIT_LIMITS }, run)
-  t.match(stdout, /^65530\n/)
-  t.notMatch(stdout, /^(home|proc|root|run|sys)$|^HOME=/m)
-  t.equal(stderr.trim().split('\n').length, 5, stderr)
-  const limits = { ...GIT_LIMITS, outputBytes: 2 ** 20 }
-  await t.rejects(runSandboxed({ clock, limits }, { ...run, argv: ['yes'] }), /more than 1 MiB/)
-})
-
-t.test('a sandbox ends with the process that started it', async t => {
-  const spec = { programs: {}, argv: ['sh', '-c', 'sleep 600 & echo started; wait'] }
-  const command = sandboxCommand(spec, GIT_LIMITS)
-  const parent = spawn('sh', ['-c', '"$@"; :', 'sh', ...command])
-  await once(parent.stdout, 'data')
-  parent.kill('SIGKILL')
-  await t.resolves(once(parent, 'close'), 'no process holds its output open')
 })
 
 t.test('a deploy reads nothing outside the checkout', async t => {

@@ -18,10 +18,10 @@ export const certificate = await serverCertificate('127.0.0.1')
 export class LocalRepository {
   readonly dir: string
 
-  constructor(dir: string) {
+  constructor(dir: string, format: 'sha1' | 'sha256' = 'sha1') {
     this.dir = dir
     mkdirSync(dir)
-    this.git('init', '-q', '--initial-branch=main')
+    this.git('init', '-q', '--initial-branch=main', `--object-format=${format}`)
   }
 
   git(...args: readonly string[]): string {
@@ -85,15 +85,16 @@ export async function httpsServer(t: Test, handle: RequestListener): Promise<str
   return `https://127.0.0.1:${await listen(t, createHttpsServer({ cert, key }, handle))}`
 }
 
-/** Runs sshd for each connection. It accepts only `publicKey`, and only serves the repository. */
+/** Runs sshd for each connection. It accepts only `publicKey`, and only runs `command`. */
 export async function sshServer(
   t: Test,
   { dir }: LocalRepository,
   publicKey: string,
+  command = `git-upload-pack ${dir}`,
 ): Promise<{ port: number; hostKey: string }> {
   const [key, authorized] = [`${dir}.host-key`, `${dir}.authorized`]
   execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', key])
-  writeFileSync(authorized, `restrict,command="git-upload-pack ${dir}" ${publicKey}\n`)
+  writeFileSync(authorized, `restrict,command="${command}" ${publicKey}\n`)
   mkdirSync('/run/sshd', { recursive: true })
   const settings = [`AuthorizedKeysFile=${authorized}`, 'StrictModes=no', 'UsePAM=yes']
   const args = ['-i', '-f', '/dev/null', '-h', key, ...settings.flatMap(each => ['-o', each])]
