@@ -60,7 +60,11 @@ t.test('other attempts are rejected with advice', async t => {
 t.test("so is another volume's snapshot, which the node does not find", async t => {
   const { store, run, restoring } = await setUp(t)
   const result = run('volume restore staging_db --snapshot b2')
-  await until(async () => restoring().length > 0, 30_000)
+  await until(
+    async () => restoring().length > 0,
+    30_000,
+    () => 'no restore has begun',
+  )
   await store.update(tx => abandonRestore(tx, tx.resolve('volume', 'staging_db'), 'no backup', 1))
   t.match((await result).stderr, /no backup.*--into/s)
 })

@@ -1,7 +1,7 @@
 // Goal: one ordinary repository runs as production and staging, as its how-to page says.
 // Method: two nodes follow the page with real Django, PostgreSQL and Gitea. Between the steps, the
 // test uses both sites. Commits change only the application's code.
-import { appendFileSync, cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
@@ -121,4 +121,20 @@ t.test('run production and staging', async t => {
       },
     },
   })
+})
+
+t.test('a copy from a repository outside the cluster leaves that repository alone', async t => {
+  const share = join(client.dir, 'backups')
+  const [live, staging] = ['shop_uploads', 'shop-staging_uploads']
+  const volume = (...args: string[]) => cluster.run(h1, 'volume', ...args)
+  await volume('backup', live, '--to', share, '--every', '24h')
+  await volume('restore', live, '--from', share, '--into', staging)
+  await until(
+    async () => (await curl(STAGING, '/uploads/after-the-backup')) !== '',
+    60_000,
+    () => volume('inspect', staging),
+  )
+  await volume('backup', staging, '--to', share)
+  for (const name of [live, staging])
+    t.equal(readdirSync(join(share, name, 'snapshots')).length, 1, name)
 })

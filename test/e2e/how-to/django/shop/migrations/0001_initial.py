@@ -6,7 +6,7 @@ class Migration(migrations.Migration):
         migrations.CreateModel(
             "Product",
             [
-                ("id", models.BigAutoField(primary_key=True)),
+                ("id", models.BigAutoField("ID", primary_key=True, auto_created=True, serialize=False)),
                 ("photo", models.FileField()),
                 ("size", models.IntegerField(null=True)),
             ],
