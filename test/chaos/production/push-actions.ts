@@ -91,7 +91,8 @@ export async function syncCommit(context: StepContext): Promise<boolean> {
     team.revisions = [...earlier]
     if (!(await team.apply(episode, apps, () => run(`git link ${stack} ${flag} ${WAIT}`))))
       return false
-    const isSet = (await run(`service inspect ${serviceOf(app)}`)).stdout.includes(entry)
+    const spec = await run(`service inspect --format '{{json .Spec}}' ${serviceOf(app)}`)
+    const isSet = spec.stdout.includes(entry)
     const deployed = (await rowOf(site, team))?.Deployed
     const evidence = `after ${flag} at ${commit}, ${deployed} runs ${isSet ? 'with' : 'without'} it`
     if (deployed !== commit || isSet !== flag.includes(entry))
