@@ -43,7 +43,7 @@ export function isPinPending({ pin, attempt, generation, head, paused }: GitLink
   return isPreparing(attempt) && !(isOvertaken && attempt.state === GitState.GIT_AWAITING_IMAGE)
 }
 
-export function withPin({ pin: _, ...link }: GitLink, pin: GitLink['pin']): GitLink {
+export function withPin({ pin: _pin, ...link }: GitLink, pin: GitLink['pin']): GitLink {
   return { ...link, ...(pin && { pin }) }
 }
 

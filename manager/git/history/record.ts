@@ -50,7 +50,7 @@ export function mergeEntries(own: AttemptEntry | undefined, other: AttemptEntry)
 }
 
 /** The store never has the end of an attempt that the next one replaced. */
-export function asEarlier({ watched: _, ...attempt }: GitAttempt): GitAttempt {
+export function asEarlier({ watched: _watched, ...attempt }: GitAttempt): GitAttempt {
   if (!isUnderway(attempt)) return attempt
   return { ...attempt, state: GitState.GIT_CANCELLED, message: 'superseded by a later attempt' }
 }
