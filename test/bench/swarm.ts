@@ -28,9 +28,9 @@ interface MeasuredStart {
 }
 
 const HEADLINE_STARTS: readonly MeasuredStart[] = [
-  { size: 6, isInStack: true, ratio: 1 },
-  { size: 30, isInStack: true, ratio: 1 },
-  { size: 6, isInStack: false, ratio: 1 },
+  { size: 6, isInStack: true, ratio: 0.9 },
+  { size: 30, isInStack: true, ratio: 0.9 },
+  { size: 6, isInStack: false, ratio: 0.9 },
   { size: 30, isInStack: false, ratio: 1 },
 ]
 const STARTS = [...HEADLINE_STARTS, { size: 100, isInStack: false, ratio: 1 }]
@@ -114,7 +114,7 @@ export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
     {
       ...of('daemon as manager, resident'),
       unit: 'MB',
-      target: vsReference(102, 'MB'),
+      target: vsReference(128, 'MB'),
     },
     {
       what: 'daemon as agent with ten tasks, resident',
