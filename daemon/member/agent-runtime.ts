@@ -53,13 +53,13 @@ import { ProcessWatchdog } from '../watchdog/process.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import { nodeProxy } from '../proxy/node-proxy.ts'
 import { nodeLogArchive } from './log-archive.ts'
-import { HostDescription, type HostDescriptionOptions } from './host-description.ts'
+import { HostDescriber, type HostDescriberOptions } from './host-describer.ts'
 import { isDisposable } from '../../services/model/kept-volumes.ts'
 import { agentNetworks } from './agent-networks.ts'
 import { MemoryKeeper } from '../../agent/memory/keeper.ts'
 import { systemOomKiller } from '../../runtime/oom-killer.ts'
 
-export interface AgentRuntimeOptions extends HostDescriptionOptions {
+export interface AgentRuntimeOptions extends HostDescriberOptions {
   readonly registry: Registry
   readonly identity: Identity
   readonly dialer: Dialer
@@ -89,7 +89,7 @@ export class AgentRuntime {
   readonly #networks: OverlayNetworks
   readonly #proxy: NodeProxy
   readonly #docker: Dockerode
-  readonly #host: HostDescription
+  readonly #host: HostDescriber
   readonly #metrics: AgentMetrics
   readonly #keys: WireguardKeys
   #resumeLoop: Loop | undefined
@@ -102,7 +102,7 @@ export class AgentRuntime {
     const { config, clock, random, fs, log, registry, identity, dialer } = options
     this.#options = options
     this.#docker = new Dockerode({ socketPath: config.engineSocket })
-    this.#host = new HostDescription(options)
+    this.#host = new HostDescriber(options)
     this.#keys = new WireguardKeys({
       fs,
       clock,

@@ -16,7 +16,7 @@ import { BUILD, VERSION } from '../version.ts'
 import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
 
-export interface HostDescriptionOptions extends NodeDeps {
+export interface HostDescriberOptions extends NodeDeps {
   /** Returns the addresses at which other nodes reach this host. */
   readonly place: () => Pick<StoredAddresses, 'address' | 'dataPathAddress' | 'localAddress'>
   readonly interfaces: () => Interfaces
@@ -26,14 +26,14 @@ export interface HostDescriptionOptions extends NodeDeps {
   readonly currentIdentity: () => Identity
 }
 
-export class HostDescription {
-  readonly #options: HostDescriptionOptions
+export class HostDescriber {
+  readonly #options: HostDescriberOptions
   readonly #facts: HostFactsReader
   readonly #nat: EngineNat
   /** Cached, because computing it requires parsing certificates. */
   #trusted: { readonly identity: Identity; readonly facts: TrustFacts } | undefined
 
-  constructor(options: HostDescriptionOptions) {
+  constructor(options: HostDescriberOptions) {
     const { commands, clock, interfaces } = options
     this.#options = options
     this.#facts = new HostFactsReader(commands, clock, () => JSON.stringify(interfaces()))
