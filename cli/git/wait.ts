@@ -7,7 +7,7 @@ import {
   type GitLinkStatus,
   GitState,
 } from '../../proto/index.ts'
-import { hasCode } from '../../runtime/errors.ts'
+import { hasCode, ignoreCodes } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { attemptResult, shortCommit } from '../../services/git/link-text.ts'
 import { nameOf } from '../../services/model/object-names.ts'
@@ -54,10 +54,7 @@ export async function waitForAttempt(
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined
     if (requested.pin && !current.commit.startsWith(requested.pin.commit))
-      throw new Failure(
-        `commit ${shortCommit(current.commit)} has superseded commit ${shortCommit(requested.pin.commit)}`,
-        { next: polling.next },
-      )
+      return endedAttempt(api, requested, current, polling.next)
     printer.printOutput(current)
     if (current.watched && announced !== current.number && !flags.quiet) {
       announced = current.number
@@ -75,6 +72,29 @@ export async function waitForAttempt(
   if (state === GitState.GIT_ROLLING_OUT)
     return context.stdout.write(`${name} is awaiting promotion of ${commit}.\n`)
   throwLast(context, await failuresOf(context, api, requested, attempt, left()))
+}
+
+/**
+ * Finds the pinned commit's attempt, because a queued commit starts as soon as that has ended.
+ * @throws Failure if it was superseded before its end
+ */
+async function endedAttempt(
+  api: Api,
+  requested: GitLink,
+  current: GitAttempt,
+  next: readonly string[],
+): Promise<GitAttempt> {
+  const pinned = requested.pin?.commit ?? ''
+  const listed = await api.control
+    .listGitAttempts({ stack: nameOf(requested) })
+    .catch(ignoreCodes('Unimplemented'))
+  const own = listed?.attempts.find(
+    ({ commit, generation }) => generation >= requested.generation && commit.startsWith(pinned),
+  )
+  if (own && own.state > GitState.GIT_ROLLING_OUT && own.state !== GitState.GIT_CANCELLED)
+    return own
+  const message = `commit ${shortCommit(current.commit)} has superseded commit ${shortCommit(pinned)}`
+  throw new Failure(message, { next })
 }
 
 /** Waits for the rollback, if there is one. The last failure has the exit code. */

@@ -86,6 +86,9 @@ export function pinAfterChange(
     return { ...kept, ...(isVariableChange ? runningCommit(tx, before) : NEWEST) }
   }
   if (suppliesMissingVariable(before, after)) return { ...(pin && { pin }), warnings: [] }
+  // If CI has failed, the image never arrives. A script that repeats the values still waits.
+  if (isVariableChange && !isRepeat && before.attempt?.state === GitState.GIT_AWAITING_IMAGE)
+    return runningCommit(tx, before)
   return (isVariableChange || pin) && !isUntried(before) ? runningCommit(tx, before) : NEWEST
 }
 

@@ -2,11 +2,19 @@
 import { type GitLink, GitState } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { shellQuote } from '../../runtime/text.ts'
+import { shortCommit } from '../../services/git/link-text.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import type { CallerIdentity } from '../access/principal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
-import { isHalted, isPreparing, withAttempt, withoutPreparation, withPin } from './attempt.ts'
+import {
+  isHalted,
+  isPinPending,
+  isPreparing,
+  withAttempt,
+  withoutPreparation,
+  withPin,
+} from './attempt.ts'
 import { requireNoMigration } from './migration.ts'
 import { isLinkToken } from './tokens.ts'
 
@@ -56,6 +64,20 @@ export function pauseLink(
   if (link.paused !== '') return []
   const name = shellQuote(nameOf(link))
   return [`the Git link of ${name} is now paused; to deploy pushes again: skein git resume ${name}`]
+}
+
+/**
+ * A pause protects a manual change, even from a deploy that was requested earlier in that pause.
+ * @returns a warning, if such a deploy was pending
+ */
+export function renewPause(tx: Tx, stack: string | undefined, nowMs: number): readonly string[] {
+  const [link] = tx.byName('link', stack ?? '')
+  if (!link?.pin?.ignoresPause || link.paused === '' || !isPinPending(link)) return []
+  pauseLink(tx, stack, link.paused, nowMs)
+  const commit = shortCommit(link.pin.commit)
+  return [
+    `this change cancels the deploy of commit ${commit} with the link's variables; to deploy that instead, run: skein git sync ${shellQuote(nameOf(link))} --commit ${commit}`,
+  ]
 }
 
 /** Revision numbers start again after a stack is removed. */

@@ -233,6 +233,19 @@ t.test('sync --commit waits for that commit, even during a pause', async t => {
   t.match(await play(line, [attempt(GitState.GIT_SUCCEEDED)]), { code: 1, stderr: 'superseded' })
 })
 
+t.test('sync --commit succeeds even if a queued commit starts between two polls', async t => {
+  const { play, change } = await linked(t)
+  const queued = attempt(GitState.GIT_DEPLOYING, { number: 3 })
+  for (const [generation, code] of [
+    [99, 0],
+    [1, 1],
+  ]) {
+    const earlier = attempt(GitState.GIT_SUCCEEDED, { commit: OLD, generation })
+    await change({ attempt: make(v1.GitAttempt, earlier.attempt) })
+    t.match(await play('git sync shop --commit aaaaaaa', [queued]), { code })
+  }
+})
+
 t.test('sync --commit is not sent to a leader that would ignore the commit', async t => {
   const { skein, control, stored } = await linked(t)
   const listGitLinks = async () => ({ links: [{ ...make(v1.GitLinkStatus, {}), link: stored() }] })

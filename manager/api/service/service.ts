@@ -25,7 +25,7 @@ import {
   rolledBack,
 } from '../../workloads/admission/revision.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { pauseLink } from '../../git/stack-changes.ts'
+import { pauseLink, renewPause } from '../../git/stack-changes.ts'
 import { stackOf } from '../../workloads/stack/labels.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
@@ -120,7 +120,9 @@ export async function updateService(
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
       ...autoscaleWarnings(service, next),
-      ...(request.rollback ? pauseLink(tx, stackOf(service), reason, nowMs) : []),
+      ...(request.rollback
+        ? pauseLink(tx, stackOf(service), reason, nowMs)
+        : renewPause(tx, stackOf(service), nowMs)),
     ]
     return { id: service.id, dataWarnings: mountChangeWarnings(tx, service), notices }
   })

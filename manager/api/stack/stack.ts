@@ -41,6 +41,7 @@ import {
   overwriteWarnings,
   pauseLink,
   recordAttemptDeploy,
+  renewPause,
 } from '../../git/stack-changes.ts'
 import { revertWarnings } from '../../git/reverted-variables.ts'
 import { authorOf } from '../author.ts'
@@ -143,7 +144,7 @@ async function applyStack(
       ? pauseLink(tx, name, 'the stack was rolled back', nowMs)
       : link
         ? []
-        : overwriteWarnings(tx, name)
+        : [...renewPause(tx, name, nowMs), ...overwriteWarnings(tx, name)]
     return { ...result, warnings: [...result.warnings, ...notices] }
   }
   await requireBundles(deps, name, specs, dryRun)

@@ -75,7 +75,10 @@ interface FileNeeds {
 
 /** Parses the file again and records the variables and files that the parser asks for. */
 function needsOf(text: string, given: ComposeOptions, stack: Stack): FileNeeds {
-  const { findPath: _, ...options } = given
+  const { findPath, storedVariables: stored, ...options } = given
+  // Without findPath, the parser would replace even a committed env file.
+  const standsFor = (path: string, isRequired: boolean): boolean =>
+    !findPath?.(path) && !!stored?.standsFor(path, isRequired)
   const [variables, secrets, files] = [new Set<string>(), new Set<string>(), new Set<string>()]
   const dotEnv = dotEnvPath(options)
   // The parser copies the variables, and so reads them all, unless they include the project name.
@@ -89,6 +92,7 @@ function needsOf(text: string, given: ComposeOptions, stack: Stack): FileNeeds {
   unlessRejected(() =>
     parseCompose(text, {
       ...options,
+      ...(stored && { storedVariables: { ...stored, standsFor } }),
       env,
       projectName: stack.name,
       readFile: path => {

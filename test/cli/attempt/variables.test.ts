@@ -21,7 +21,7 @@ async function deploy(t: Test, given: Record<string, string>, variables = {}, ro
   for (const [name, text] of Object.entries(given)) files.set(`${root}/${name}`, text)
   const result = await skein('deploy', '-d', `${root}/compose.yml`)
   const env = store.view(tx => tx.list('service')[0]?.spec?.task?.container?.env)
-  return { ...result, env, unset }
+  return { ...result, env, unset, sources: store.view(tx => tx.list('source')) }
 }
 
 t.test('rejects a variable without a value, and names its file', async t => {
@@ -80,9 +80,10 @@ t.test('they supply another env file only if it is required and Git ignores it',
 
 t.test('a committed .env is used as it is, with a warning if the link disagrees', async t => {
   const files = { 'compose.yml': service('env_file: .env'), '.env': 'A=file\nB=same\n' }
-  const { env, stderr } = await deploy(t, files, { A: 'link', B: 'same', C: 'other' })
+  const { env, stderr, sources } = await deploy(t, files, { A: 'link', B: 'same', C: 'other' })
   t.strictSame(env, ['A=file', 'B=same'])
   t.match(stderr, 'a committed file sets A;')
+  t.match(JSON.stringify(sources), 'A=file', 'the console can still edit the stack')
 })
 
 t.test('reports which variables a rejected commit needs', async t => {

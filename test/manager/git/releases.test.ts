@@ -1,11 +1,11 @@
 // Goal: a release is a commit plus the link's variables, and either can change without the other.
 // Method: run the leader's loops and the Control API in virtual time, with a scripted repository.
 import t, { type Test } from 'tap'
-import { withPin } from '../../../manager/git/attempt.ts'
+import { withAttempt, withPin } from '../../../manager/git/attempt.ts'
 import type { GitDeployRequest } from '../../../manager/git/runner.ts'
 import { RESTORED } from '../../../manager/state/store/restored.ts'
 import { make } from '../../../proto/codec.ts'
-import { type GitLink, NodeRole, v1 } from '../../../proto/index.ts'
+import { type GitLink, GitState, NodeRole, v1 } from '../../../proto/index.ts'
 import { linkFindings } from '../../../services/git/link-text.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
@@ -137,6 +137,18 @@ t.test('a variable applies to the running commit while the newest is broken', as
   }
 })
 
+t.test('a variable does not wait for an image that CI never builds', async t => {
+  const s = await start(t)
+  s.startBuild()
+  await s.push(C, app('v3'), 2 * SECOND)
+  await s.edit(link => withAttempt(link, { state: GitState.GIT_AWAITING_IMAGE }, 0))
+  s.server.building = Promise.resolve()
+  s.server.head = { id: C, services: 'no such image', digest: C }
+  await s.set({ PASSWORD: 'new' })
+  await s.run(20 * SECOND)
+  t.same([s.release(), await s.attempt()], ['v2 PASSWORD=new', `5 ${C} GIT_REJECTED`])
+})
+
 t.test('a commit that lacked a variable is tried again with it', async t => {
   const s = await start(t)
   s.server.unsetVariables = ['KEY']
@@ -183,6 +195,24 @@ t.test('a rollback cancels a deploy that was requested during the pause', async 
   finishBuild()
   await s.run(20 * SECOND)
   t.same([s.release(), await s.attempt()], ['v1 PASSWORD=old', `3 ${B} GIT_CANCELLED`])
+})
+
+t.test('a delayed deploy does not replace a later hotfix during the pause', async t => {
+  for (const method of ['deployStack', 'updateService'] as const) {
+    const s = await start(t)
+    await s.control.pauseGit(SHOP, caller)
+    s.server.isDown = true
+    await s.set({ PASSWORD: 'new' })
+    const services = app('hotfix')({ PASSWORD: 'new' })
+    const { id, meta } = s.service('shop_web')
+    const update = { id, specVersion: meta?.specVersion, spec: services[0] }
+    const request = { ...make(v1.DeployStackRequest, { name: 'shop' }), services, ...update }
+    const { warnings } = await s.control[method](request as never, caller)
+    s.server.isDown = false
+    await s.run(65 * SECOND)
+    t.equal(s.image(), 'hotfix')
+    t.match(warnings?.join(), /cancels the deploy of commit b{7}/)
+  }
 })
 
 t.test('a rollback is exact, and names the variables that it reverts', async t => {
