@@ -14,12 +14,12 @@ async function laggingManager(t: Test) {
   const catchUp = async (): Promise<void> => {
     leader.reads++
     if (!leader.isReachable) throw new Error('no quorum')
-    await api.store.update(tx => void tx.create('credential', credential))
+    await api.store.update(tx => tx.create('credential', credential))
   }
   const api = await startHttpsApi(t, undefined, undefined, {}, { catchUp })
   const token = await api.tokenOf('ci', 'viewer')
   const credential = api.store.view(tx => tx.get('credential', parseUserToken(token)!.id))!
-  await api.store.update(tx => void tx.delete('credential', credential.id))
+  await api.store.update(tx => tx.delete('credential', credential.id))
   return { ...api, token, leader }
 }
 
