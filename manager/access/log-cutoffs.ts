@@ -24,9 +24,12 @@ export function logCutoffs(tx: ReadTx, user: Principal): readonly LogCutoff[] {
     owner: storedOwner(each),
     atMs: each.meta?.createdAtMs ?? 0,
   }))
-  const others = [...workloads, ...grantTimes(tx, user)].toSorted((a, b) => a.atMs - b.atMs)
+  // A removed stack's workloads can outlast the creation of its successor.
+  const names = new Set(stacks.map(({ owner }) => owner.toLowerCase()))
+  const others = workloads.filter(({ owner }) => !names.has(owner.toLowerCase()))
+  const all = [...stacks, ...others, ...grantTimes(tx, user)].toSorted((a, b) => a.atMs - b.atMs)
   const first = new Map<string, LogCutoff>()
-  for (const each of [...stacks, ...others]) if (!first.has(each.owner)) first.set(each.owner, each)
+  for (const each of all) if (!first.has(each.owner)) first.set(each.owner, each)
   return [...first.values()].filter(isGranted)
 }
 

@@ -1,6 +1,7 @@
 // Turns the events of completed changes into items. An event's details may quote a container's
 // output, so they are never copied.
 import { type AlertItem, type Event, GitState, type Revision } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
 import { clusterProblem } from '../../services/status/leader.ts'
 import { rolledBackText } from '../../services/status/updates.ts'
@@ -15,6 +16,8 @@ export interface CompletedChange {
   readonly item: AlertItem
   /** Whether only channels with `deploys` receive it. */
   readonly isRoutine: boolean
+  /** Whether it is a service's part of a deploy, which only webhooks receive. */
+  readonly isDetail?: boolean
 }
 
 interface Wording {
@@ -92,20 +95,18 @@ function isPartOfStackRollback(tx: ReadTx, events: readonly Event[], end: Event)
   )
 }
 
-/** Whether the service's spec was written together with a stack revision, which is reported. */
-function isPartOfDeploy(
-  tx: ReadTx,
-  events: readonly Event[],
-  end: Event,
-  deploys: ReadonlySet<unknown>,
-): boolean {
-  if (end.kind !== 'service' || end.action === 'rollback-complete') return false
+const DEPLOY_ENDS = ['deployed', 'deploy-failed', 'deploy-rolled-back']
+
+/** Returns the version that wrote the spec of a created or updated service. */
+function specVersionOf(tx: ReadTx, events: readonly Event[], end: Event): number | undefined {
+  if (end.kind !== 'service' || !['create', 'update-complete'].includes(end.action))
+    return undefined
   const latest = tx.get('service', end.objectId)?.meta?.specVersion ?? 0
   const isWrite = ({ action, objectId, version }: Event): boolean =>
     objectId === end.objectId &&
     version <= end.version &&
     (action === 'create' || action === 'update')
-  return deploys.has(latest <= end.version ? latest : events.findLast(isWrite)?.version)
+  return latest <= end.version ? latest : events.findLast(isWrite)?.version
 }
 
 /** Only the lost manager knows whether it has sent `no-leader`, and it can no longer resolve it. */
@@ -120,19 +121,29 @@ export function changesAfter(
   events: readonly Event[],
   afterVersion: number,
 ): readonly CompletedChange[] {
-  const start = events.findLastIndex(({ version }) => version <= afterVersion) + 1
+  const ends = groupBy(
+    events.filter(({ kind, action }) => kind === 'stack' && DEPLOY_ENDS.includes(action)),
+    ({ name }) => name,
+  )
   const deploys = new Set(
     tx
       .list('revision')
       .filter(({ announced }) => announced)
       .map(({ meta }) => meta?.specVersion),
   )
-  return events.slice(start).flatMap(event => {
+  const changes = events.flatMap((event): CompletedChange | [] => {
+    const ofStack = ends.get(event.owner) ?? []
+    if (Math.max(event.version, ofStack.at(-1)?.version ?? 0) <= afterVersion) return []
+    const written = specVersionOf(tx, events, event)
+    const isDetail = written !== undefined && deploys.has(written)
+    // A service's item waits for the end of its deploy, so that they are one message.
+    const end = isDetail ? ofStack.find(each => each.version >= written) : event
+    const version = end ? Math.max(end.version, event.version) : 0
+    if (version <= afterVersion) return []
     if (event.action === 'manager-abandoned') return abandonedAlert(tx, event)
     const wording = event.kind === 'task' ? undefined : wordingOf(tx, event)
     if (!wording || isPartOfStackRollback(tx, events, event)) return []
-    if (isPartOfDeploy(tx, events, event, deploys)) return []
-    const { version, kind, objectId: id, name, owner, atMs: sinceMs } = event
+    const { kind, objectId: id, name, owner, atMs: sinceMs } = event
     const { code, severity, message, command, affected = [] } = wording
     const item: AlertItem = {
       state: 'changed',
@@ -147,6 +158,7 @@ export function changesAfter(
       message: sanitizeLine(message),
       remedy: `skein ${command} ${shellQuote(name)}`,
     }
-    return { version, owner, item, isRoutine: severity === 'info' }
+    return { version, owner, item, isRoutine: severity === 'info', isDetail }
   })
+  return changes.toSorted((a, b) => a.version - b.version)
 }

@@ -132,7 +132,11 @@ function fired(
   }
 }
 
-function wants(spec: AlertChannelSpec, { owner, item, isRoutine }: CompletedChange): boolean {
+function wants(
+  spec: AlertChannelSpec,
+  { owner, item, isRoutine, isDetail }: CompletedChange,
+): boolean {
+  if (isDetail && spec.type !== 'webhook') return false
   if (BLOCKING_CODES.includes(item.code)) return true
   return hasOwner(spec, owner) && (isRoutine ? spec.deploys : hasSeverity(spec, item))
 }

@@ -69,8 +69,8 @@ export function parseProject(
   findings.assertNoErrors()
   if (read === undefined)
     throw new StatusError('Internal', 'parsing was aborted, but no error was recorded')
-  const { warnings, unsetVariables } = findings
-  return { stack: { ...read, warnings, unsetVariables, fileNames: findings.fileNames }, tree }
+  const { warnings, unsetVariables, fileNames, ciphertexts } = findings
+  return { stack: { ...read, warnings, unsetVariables, fileNames, ciphertexts }, tree }
 }
 
 function diagnosticsFor({ decryptor }: ComposeOptions): ComposeDiagnostics {
@@ -95,7 +95,7 @@ function readStack(
   projectName: string | undefined,
   options: ComposeOptions,
   findings: ComposeDiagnostics,
-): Omit<Stack, 'warnings' | 'unsetVariables' | 'fileNames'> {
+): Omit<Stack, 'warnings' | 'unsetVariables' | 'fileNames' | 'ciphertexts'> {
   assertNotVersion1(root)
   root.only(FILE)
   const version = root.get('version')
@@ -136,7 +136,7 @@ function readStack(
       const before = findings.errorCount
       const spec = readService(name, service, context)
       services.set(name, spec)
-      checkServicePlaintext(spec, service)
+      checkServicePlaintext(spec, service, { kind: 'service', key: name })
       // Skip validation after an error: the spec is incomplete and would cause a second, misleading
       // error.
       if (findings.errorCount === before) checkService(spec, service)

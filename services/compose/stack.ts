@@ -8,6 +8,7 @@ import type {
   ServiceSpecInit,
 } from '../../proto/index.ts'
 import { OBJECT_NAME_MAX } from '../model/names.ts'
+import type { CiphertextUse } from './file/diagnostics.ts'
 import type { ComposeVariables } from './file/interpolate.ts'
 import type { VolumePolicy } from '../model/volume-policy.ts'
 
@@ -161,6 +162,8 @@ export interface Stack {
   readonly unsetVariables: readonly string[]
   /** The compose files that were read, including those of `include` and `extends`. */
   readonly fileNames: readonly string[]
+  /** These are also warnings. A deploy rejects those that are new. */
+  readonly ciphertexts: readonly CiphertextUse[]
 }
 
 /** One of the files to merge. */

@@ -45,6 +45,11 @@ export function isGitFilter(tool: string): boolean {
   return tool === 'git-crypt' || tool === OPENSSL
 }
 
+/** git-crypt works only in a repository, and SOPS values are useless without their metadata. */
+export function canApplicationDecrypt(tool: string | undefined): boolean {
+  return tool !== undefined && tool !== 'git-crypt' && tool !== 'SOPS'
+}
+
 /**
  * Describes the first encrypted setting of a container, without quoting its value.
  * @param settings `NAME=value`, or other strings

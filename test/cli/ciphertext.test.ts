@@ -89,6 +89,24 @@ t.test('an application can decrypt its own files and values', async t => {
   t.equal(Buffer.from(store.view(tx => tx.list('secret')[0]?.spec?.data ?? [])).toString(), f)
 })
 
+t.test('a stack that already runs with ciphertext keeps deploying, with a warning', async t => {
+  const { deploy } = await project(t)
+  const given = { f: ENCRYPTED_FILES[1][1], '.env': `PW=${DOTENVX_CIPHERTEXT}` }
+  for (const [use, key] of [
+    [ENV_FILE, 'allow_ciphertext: true'],
+    ['    configs: [c]\nconfigs:\n  c:\n    file: .env\n', 'decrypt: false'],
+    [SECRET_FILE, 'decrypt: false'],
+  ] as const) {
+    t.match(await deploy(ENV_FILE, { '.env': 'PW=plain' }), { code: 0 })
+    t.match(await deploy(use, given), { code: 1, stderr: key }, 'a new use is rejected')
+    // The key is not stored, so this leaves what 0.4 would have.
+    await deploy(`${use}    x-skein: { ${key} }\n`, given)
+    t.match(await deploy(use, given), { code: 0, stderr: key })
+  }
+  for (const f of [GIT_CRYPT_FILE, `PW=${SOPS_CIPHERTEXT}`])
+    t.match(await deploy(SECRET_FILE, { f }), { code: 1, stderr: 'is encrypted' })
+})
+
 t.test('a mounted file that Git should have decrypted causes a warning', async t => {
   const { deploy } = await project(t)
   const mount = '    volumes: [./f:/password:ro]\n'

@@ -144,6 +144,7 @@ t.test('rejects an oversized stack and reports its size and a workaround', async
       warnings: [],
       unsetVariables: [],
       fileNames: [],
+      ciphertexts: [],
     }
   }
   const options = { prune: false, dryRun: false }

@@ -7,6 +7,7 @@ import { type ClassifiedStack, locate } from '../request/locate.ts'
 import { deployRequest, type RequestOptions, requireRenewalSupport } from '../request/request.ts'
 import { sourceOfFiles, sourceOfText } from '../source/capture.ts'
 import type { Stack } from '../stack.ts'
+import { rejectNewCiphertext } from './ciphertext.ts'
 import type { LocalProject, LocalWork } from './local.ts'
 import { type LoadedProject, withDeployedNames } from './project.ts'
 import type { PlanQueries } from './queries.ts'
@@ -47,6 +48,7 @@ export async function planDeploy(
   const { name, writtenName = name } = project.stack
   const objects = await queries.objects([name, writtenName])
   const read = withDeployedNames(project, objects)
+  rejectNewCiphertext(read, objects.services)
   warn(read.warnings)
   if (!local) requireNoBuilds(read)
   const client = {

@@ -17,6 +17,14 @@ export interface FilePosition {
   readonly column: number
 }
 
+/** Encrypted content that the files do not declare, but that an application might decrypt. */
+export interface CiphertextUse {
+  readonly kind: 'service' | 'build' | 'secret' | 'config'
+  /** The key of the service, secret or config in the file. */
+  readonly key: string
+  readonly message: string
+}
+
 /** Thrown to abort the parsing of a value after its error has been recorded. */
 class ParseAborted extends Error {}
 
@@ -30,6 +38,7 @@ export class ComposeDiagnostics {
   readonly #parsed = new Set<string>()
   readonly #warnings = new Set<string>()
   readonly #unsetVariables = new Set<string>()
+  readonly #ciphertexts: CiphertextUse[] = []
   readonly #files: string[] = []
   readonly #errorCount = new Map<string, FilePosition>()
   readonly #spent = new Map<ComposeLimit, number>()
@@ -51,6 +60,16 @@ export class ComposeDiagnostics {
   /** The files that were parsed, in order. */
   get fileNames(): readonly string[] {
     return [...this.#parsed].map(name => this.#conceal(name))
+  }
+
+  get ciphertexts(): readonly CiphertextUse[] {
+    return this.#ciphertexts
+  }
+
+  recordCiphertext(use: CiphertextUse): void {
+    const message = this.#conceal(use.message)
+    this.#ciphertexts.push({ ...use, message })
+    this.#warnings.add(message)
   }
 
   recordFile(fileName: string): void {

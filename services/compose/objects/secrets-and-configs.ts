@@ -14,6 +14,7 @@ import {
   type ExternalContent,
   STACK_LABEL,
 } from '../stack.ts'
+import { reportCiphertext } from '../x-skein/ciphertext.ts'
 
 /** Linux limits an environment variable to 128 KiB. */
 const BUILD_SECRET_BYTES_MAX = 100 * 1024
@@ -50,16 +51,15 @@ export function buildSecretSource(
   return { variable: name, value: Buffer.from(data).toString('utf8') }
 }
 
-/** Returns `stored` itself if it is not encrypted, or if the declaration wants it as it is. */
+/** Returns `stored` itself if it is not a SOPS file, or if the declaration wants it as it is. */
 function decrypted(
   stored: Uint8Array,
   declaration: ComposeReader,
   file: ComposeReader,
   { decryptor }: ComposeOptions,
 ): Uint8Array {
-  if (isVerbatim(declaration) || !decryptor) return stored
-  const data = file.tried(() => decryptor.decrypt(file.text(), stored, VERBATIM_REMEDY))
-  return requirePlaintext(data, file.text(), declaration)
+  if (isVerbatim(declaration) || !decryptor || !sopsFormatOf(stored, file.text())) return stored
+  return file.tried(() => decryptor.decrypt(file.text(), stored, VERBATIM_REMEDY))
 }
 
 function isVerbatim(declaration: ComposeReader): boolean {
@@ -67,10 +67,17 @@ function isVerbatim(declaration: ComposeReader): boolean {
 }
 
 /** A complete SOPS document is accepted, because only its application can be meant to read it. */
-function requirePlaintext(data: Uint8Array, what: string, declaration: ComposeReader): Uint8Array {
+function checkPlaintext(
+  data: Uint8Array,
+  declaration: ComposeReader,
+  kind: 'secret' | 'config',
+  key: string,
+): void {
   const tool = encryptionOf(data)
-  if (tool === undefined || isVerbatim(declaration) || sopsFormatOf(data)) return data
-  return declaration.fail(`${what} ${undecryptable(tool)}${VERBATIM_REMEDY}`)
+  if (tool === undefined || isVerbatim(declaration) || sopsFormatOf(data)) return
+  const source = declaration.peek('file') ?? declaration.peek('environment')
+  const message = `${source?.text() ?? 'the content'} ${undecryptable(tool)}${VERBATIM_REMEDY}`
+  reportCiphertext(declaration, tool, { kind, key, message })
 }
 
 /** Reads the top-level `secrets:` or `configs:` section. Secrets cannot be defined inline. */
@@ -108,6 +115,7 @@ export function readPayloads(
     const templating = driver?.attempt('', () => driver.choice({ golang: 'golang' })) ?? ''
     const labels = { ...value.get('labels')?.record(), [STACK_LABEL]: stack }
     const data = value.attempt(new Uint8Array(), () => readData(value, options))
+    checkPlaintext(data, value, kind, key)
     const spec: SecretSpecInit = {
       annotations: { name, labels },
       ...(templating === '' ? {} : { templating: { name: templating } }),
@@ -191,10 +199,9 @@ function readData(reader: ComposeReader, options: ComposeOptions): Uint8Array {
     )
   if (file !== undefined)
     return decrypted(readNamedFile(file.text(), options, file), reader, file, options)
-  if (content !== undefined)
-    return requirePlaintext(new TextEncoder().encode(content.text()), 'the content', reader)
+  if (content !== undefined) return new TextEncoder().encode(content.text())
   const name = variable?.text() ?? ''
   const value = variable && variableOf(variable.env, name)
   if (value === undefined) return reader.fail(`environment variable "${name}" is not set`)
-  return requirePlaintext(new TextEncoder().encode(value), name, reader)
+  return new TextEncoder().encode(value)
 }

@@ -16,7 +16,7 @@ export function readBuilds(context: ComposeContext): readonly ComposeBuild[] {
   return (context.services?.entries() ?? []).flatMap(([name, service]) => {
     const build = service.peek('build')
     const builds = build?.attempt<ComposeBuild[]>([], () => [readBuild(name, build, context)]) ?? []
-    checkServicePlaintext(builds, service)
+    checkServicePlaintext(builds, service, { kind: 'build', key: name })
     return builds
   })
 }

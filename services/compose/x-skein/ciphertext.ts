@@ -1,6 +1,13 @@
 // Rejects settings that are still encrypted. Values are checked where they are used, because an
 // application may read and decrypt the project's `.env` itself.
-import { describeEncryptedSetting, fileEncryptionOf, isGitFilter } from '../../format/ciphertext.ts'
+import {
+  canApplicationDecrypt,
+  describeEncryptedSetting,
+  encryptionOf,
+  fileEncryptionOf,
+  isGitFilter,
+} from '../../format/ciphertext.ts'
+import type { CiphertextUse } from '../file/diagnostics.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeOptions } from '../stack.ts'
 import type { ComposeExtension } from './extension.ts'
@@ -16,13 +23,27 @@ export const allowCiphertext: ComposeExtension = {
   write: spec => (encryptedSettingIn(spec) === undefined ? undefined : true),
 }
 
-/** Reports an error if a service's spec or build has an encrypted value that it does not allow. */
-export function checkServicePlaintext(settings: object, service: ComposeReader): void {
+/** Reports an encrypted value in a service's spec or build, unless the service allows it. */
+export function checkServicePlaintext(
+  settings: object,
+  service: ComposeReader,
+  use: Omit<CiphertextUse, 'message'>,
+): void {
   const problem = encryptedSettingIn(settings)
   if (problem === undefined || service.peek('x-skein')?.peek('allow_ciphertext')?.boolean()) return
-  service.reportError(
-    `${problem}; if the application decrypts it, add "x-skein: { allow_ciphertext: true }"`,
-  )
+  const message = `${problem}; if the application decrypts it, add "x-skein: { allow_ciphertext: true }"`
+  const tool = encryptionOf(new TextEncoder().encode(JSON.stringify(stringsIn(settings))))
+  reportCiphertext(service, tool, { ...use, message })
+}
+
+/** If the application might decrypt the content, the deploy decides whether it is an error. */
+export function reportCiphertext(
+  reader: ComposeReader,
+  tool: string | undefined,
+  use: CiphertextUse,
+): void {
+  if (!canApplicationDecrypt(tool)) return reader.reportError(use.message)
+  reader.at.source.findings.recordCiphertext({ ...use, message: `${reader.place}: ${use.message}` })
 }
 
 /** Warns about a mounted file that is plaintext in its author's checkout, but not in this one. */

@@ -153,9 +153,15 @@ t.test("a limited role reads only the requests that its stacks' routes received"
     spec: { annotations: { name: 'blog' } },
     recreatedAtMs: all.entries[1]?.timeMs ?? 0,
   }
-  await w.store.update(tx => tx.create('stack', make(v1.Stack, stack)))
-  const reused = await read({}, { ...caller, role: 'person', person })
-  t.same(reused.paths, ['/blog'], 'but not those of an earlier stack with the same name')
+  w.clock.wrongMs = clock.now() - w.clock.now()
+  await w.store.update(tx => {
+    tx.create('stack', make(v1.Stack, stack))
+    const spec = { annotations: { name: 'next' }, roles: ['reader', 'watcher'] }
+    tx.create('credential', make(v1.Credential, { id: 'c2', spec }))
+  })
+  const newcomer = { ...person, credentialId: 'c2' }
+  const reused = await read({}, { ...caller, role: 'person', person: newcomer })
+  t.same(reused.paths, ['/blog'], 'a new token gets none of an earlier stack with the name')
 })
 
 t.test('reports a node that is down or runs an earlier release', async t => {

@@ -2,6 +2,7 @@
 // Method: a linked stack in virtual time, whose events are read after every step, as by a channel.
 import t from 'tap'
 import { changesAfter } from '../../../manager/alerts/changes.ts'
+import { decide } from '../../../manager/alerts/decide.ts'
 import { make } from '../../../proto/codec.ts'
 import { type ServiceSpec, UpdateFailureAction, v1 } from '../../../proto/index.ts'
 import { aSpec, caller } from '../api/fixture.ts'
@@ -53,7 +54,8 @@ t.test('a deploy is one notification, with its commit', async t => {
   await s.push('c3', both('bad'), 60 * SECOND)
   await s.control.restartService({ id: 'shop_web' }, caller)
   await s.run(30 * SECOND)
-  const items = store.view(tx => changesAfter(tx, store.events, 0)).map(({ item }) => item)
+  const changes = store.view(tx => changesAfter(tx, store.events, 0))
+  const items = changes.filter(({ isDetail }) => !isDetail).map(({ item }) => item)
   t.strictSame(
     items.map(({ name, message }) => `${name} ${message}`),
     [
@@ -64,4 +66,33 @@ t.test('a deploy is one notification, with its commit', async t => {
     ],
   )
   t.strictSame(items[1]?.affected.toSorted(), ['shop_api', 'shop_web'])
+})
+
+t.test("a webhook's message for a deploy still has the service items of 0.4", async t => {
+  const s = await aLinkedStack(t)
+  const { store } = s.w
+  let channels = ['webhook', 'slack'].map(type =>
+    make(v1.AlertChannel, { spec: { type, deploys: true } }),
+  )
+  const quiet = { conditions: [], sightings: new Map(), silences: [], nowMs: 0, monotonicMs: 0 }
+  for (const image of ['v1', 'v2']) {
+    await s.push(image, [aSpec('shop_web', { task: { container: { image } } })], 0)
+    if (image === 'v1') await s.link()
+    for (let step = 0; step < 90; step++) {
+      await s.run(SECOND)
+      channels = channels.map(channel => {
+        const changes = store.view(tx => changesAfter(tx, store.events, channel.eventVersion))
+        return decide(channel, { ...quiet, changes }, 'id') ?? channel
+      })
+    }
+  }
+  const [webhook, chat] = channels.map(({ queue }) =>
+    queue.map(({ items }) => items.map(({ kind, message }) => `${kind} ${message}`).toSorted()),
+  )
+  const [first, second] = [1, 2].map(n => `stack was deployed from commit v${n}, as revision ${n}`)
+  t.strictSame(chat, [[first], [second]])
+  t.strictSame(webhook, [
+    ['service was created, with image v1', first],
+    ['service was updated, with image v2', second],
+  ])
 })

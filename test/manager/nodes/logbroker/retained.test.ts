@@ -47,7 +47,7 @@ t.test('a node that was down receives a purge when it returns', async t => {
   await t.rejects(purge('shop'), /until these nodes are upgraded: n2/)
 })
 
-t.test("a role reads the logs of a name's current use only", async t => {
+t.test("a role reads a name's current logs, and those that it could always read", async t => {
   const { store, clock, control } = await bench()
   const step = async (action: () => unknown): Promise<number> => {
     clock.advance(1_000)
@@ -81,7 +81,7 @@ t.test("a role reads the logs of a name's current use only", async t => {
   const firstMs = await deploy()
   await addTeam('colleague')
   await deploy()
-  t.same(['old', 'colleague'].map(startOf), [firstMs, firstMs])
+  t.same(['old', 'colleague'].map(startOf), [oldMs, firstMs])
   const left = aTask('left', { serviceId: 'gone', serviceLabels: { [STACK_LABEL]: 'shop' } })
   await store.update(tx => tx.create('task', left))
   await step(() => control.removeStack({ name: 'shop' }, caller))
@@ -91,5 +91,6 @@ t.test("a role reads the logs of a name's current use only", async t => {
   t.throws(() => authorize('new', { targets: ['left'] }), { code: 'NotFound' })
   const secondMs = await deploy()
   await addTeam('auditor', ['*'])
-  t.same(['old', 'new', 'auditor'].map(startOf), [secondMs, secondMs, 0], 'during the removal')
+  await addTeam('late')
+  t.same(['old', 'new', 'late', 'auditor'].map(startOf), [oldMs, newMs, secondMs, 0])
 })
