@@ -1,6 +1,6 @@
 // Changes that only cause a warning in a manual deploy. The deploy of a commit is automatic, so it
 // rejects them until a user confirms.
-import { type Node, type Service, TaskState } from '../../../proto/index.ts'
+import { DependencyCondition, type Node, type Service, TaskState } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
@@ -23,6 +23,7 @@ export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Ser
   const known = new Set(earlier.map(({ id }) => id))
   const all = servicesOf(tx, stack)
   const added = all.filter(each => !known.has(each.id) && isServer(each))
+  const kept = earlier.filter(({ id }) => all.some(each => each.id === id))
   const risks = earlier.flatMap(old => {
     const current = tx.get('service', old.id)
     const texts =
@@ -35,7 +36,8 @@ export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Ser
           ]
         : [
             ...removalRisks(tx, old, current ? [] : added),
-            ...(current && added.length > 0 ? leftDataRisks(old, all) : []),
+            ...(isServer(old) ? leftDataRisks(old, all) : []),
+            ...(current && added.length > 0 ? [] : dependentRisks(old, kept)),
           ]
     return texts.map(text => `service ${nameOf(old)}: ${text}`)
   })
@@ -78,7 +80,23 @@ function routeRisks(old: Service, current: Service, all: readonly Service[]): re
   return [`it has no routes left, so the stack stops serving ${namesText(lost)}`]
 }
 
-/** A service that is renamed together with its volume would start empty. */
+/** A service that is only missing from the active profiles is removed too. */
+function dependentRisks(old: Service, kept: readonly Service[]): readonly string[] {
+  const dependents = kept.filter(({ spec }) =>
+    spec?.rollout?.dependsOn.some(
+      ({ service, optional, condition }) =>
+        service === nameOf(old) &&
+        !optional &&
+        condition !== DependencyCondition.DEPENDENCY_COMPLETED,
+    ),
+  )
+  if (dependents.length === 0) return []
+  return [
+    `it is removed, but is a dependency of ${namesText(dependents.map(each => nameOf(each)))}`,
+  ]
+}
+
+/** A database would be gone, or start empty if it is renamed together with its volume. */
 function leftDataRisks(old: Service, all: readonly Service[]): readonly string[] {
   const mounted = all.flatMap(({ spec }) => dataMounts(spec))
   return dataMounts(old.spec)

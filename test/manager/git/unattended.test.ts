@@ -68,3 +68,15 @@ t.test('a service loses its last route only to another service', async t => {
   await s.push('c3', [aSpec('shop_web'), aSpec('shop_app', { routes })])
   t.equal(await s.attempt(), '3 c3 GIT_SUCCEEDED')
 })
+
+t.test('a database or a dependency is removed only with force, and a worker at once', async t => {
+  const web = aSpec('shop_web', { rollout: { dependsOn: [{ service: 'shop_cache' }] } })
+  const cache = aSpec('shop_cache')
+  const s = await deployed(t, db(), cache, web, aSpec('shop_worker'))
+  await s.push('c2', [cache, web])
+  t.match(await s.message(), /^service shop_db: it is removed, and no service mounts/)
+  await s.push('c3', [db(), aSpec('shop_web')])
+  t.match(await s.message(), /^service shop_cache: it is removed, but is a dependency of shop_web/)
+  await s.push('c4', [db(), cache, web])
+  t.equal(await s.attempt(), '4 c4 GIT_SUCCEEDED')
+})
