@@ -2,6 +2,7 @@
 import {
   type DeployOutcome,
   DeployState,
+  type GitAttempt,
   type GitLink,
   type GitLinkSpec,
   GitState,
@@ -131,4 +132,13 @@ export function withRollback(
   if (!outcome || rollback?.state !== DeployState.DEPLOY_FAILED) return link
   const message = `failed, and the rollback to revision ${outcome.restoredRevision} ${outcomeLines(rollback).join('\n')}`
   return withAttempt(link, { state: GitState.GIT_FAILED, message }, nowMs)
+}
+
+/** The link follows only its latest attempt, but an earlier one's revision can still fail. */
+export function withLateFailure(attempt: GitAttempt, revision: Revision | undefined): GitAttempt {
+  const { state, unchanged, commit } = attempt
+  const outcome = revision?.commit === commit ? revision.outcome : undefined
+  if (state !== GitState.GIT_SUCCEEDED || unchanged || !outcome?.services.some(isFailure))
+    return attempt
+  return { ...attempt, state: STATES[outcome.state], message: outcomeLines(outcome).join('\n') }
 }

@@ -19,6 +19,7 @@ import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
 import { failureLines } from './failures.ts'
 import { migratingService } from './migration.ts'
 import { OutputTail } from './output.ts'
+import { keptVariablesLines } from './reverted-variables.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
 import { hasOrphanedTokens, unusedRoles, unusedTokens } from './tokens.ts'
 
@@ -106,7 +107,7 @@ function rollbackOf(tx: ReadTx, link: GitLink): DeployOutcome | undefined {
   return revisionOf(tx, link, link.attempt.revision + 1)?.outcome ?? undefined
 }
 
-function revisionOf(
+export function revisionOf(
   tx: ReadTx,
   link: GitLink,
   number = link.attempt?.revision ?? 0,
@@ -135,7 +136,9 @@ function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
   const output = new OutputTail(STORED_CHARACTERS_MAX)
   for (const line of [...attempt.output, ...failureLines(tx, revision)]) output.add(line)
   const droppedLines = attempt.droppedLines + output.count - output.lines.length
-  return { ...link, attempt: { ...attempt, output: output.lines, droppedLines } }
+  const previous = revisionOf(tx, link, revision.number - 1)
+  const message = [attempt.message, ...keptVariablesLines(tx, link, revision, previous)].join('\n')
+  return { ...link, attempt: { ...attempt, message, output: output.lines, droppedLines } }
 }
 
 function outcomeOf(tx: ReadTx, link: GitLink, nowMs: number): DeployOutcome | undefined {

@@ -20,7 +20,7 @@ import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf, servicesOf } from '../workloads/stack/history.ts'
 import { changedServices } from '../workloads/stack/outcome-state.ts'
 import { isUntried } from './decide.ts'
-import { isPinPending, isHalted } from './attempt.ts'
+import { isPinPending, isHalted, isPreparing } from './attempt.ts'
 import { differingVariables } from './reverted-variables.ts'
 
 export interface PinChoice {
@@ -86,9 +86,8 @@ export function pinAfterChange(
     return { ...kept, ...(isVariableChange ? runningCommit(tx, before) : NEWEST) }
   }
   if (suppliesMissingVariable(before, after)) return { ...(pin && { pin }), warnings: [] }
-  // If CI has failed, the image never arrives. A script that repeats the values still waits.
-  if (isVariableChange && !isRepeat && before.attempt?.state === GitState.GIT_AWAITING_IMAGE)
-    return runningCommit(tx, before)
+  // A build may hang, and an image may never arrive. A script that repeats the values still waits.
+  if (isVariableChange && !isRepeat && isPreparing(before.attempt)) return runningCommit(tx, before)
   return (isVariableChange || pin) && !isUntried(before) ? runningCommit(tx, before) : NEWEST
 }
 

@@ -1,9 +1,10 @@
 // A rollback restores a revision exactly, including passwords that have been changed since.
-import type { GitLink, StackContent } from '../../proto/index.ts'
+import type { GitLink, Revision, StackContent } from '../../proto/index.ts'
 import { isObject } from '../../runtime/json.ts'
 import { shellQuote } from '../../runtime/text.ts'
+import { namesText } from '../../services/format/counted.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { specName } from '../../services/model/object-names.ts'
+import { nameOf, specName } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { contentOf, revisionAt } from '../workloads/stack/history.ts'
 
@@ -20,6 +21,22 @@ export function revertWarnings(tx: ReadTx, name: string, number: number): readon
   const commit = shortCommit(target.commit ?? '') || 'COMMIT'
   return [
     `the rollback also reverts these variables: ${names.join(', ')}; to deploy the earlier commit with the current variables instead, run: skein git sync ${shellQuote(name)} --commit ${commit}`,
+  ]
+}
+
+/** A variable may be why a deploy failed, and no rollback or push takes it out of the link. */
+export function keptVariablesLines(
+  tx: ReadTx,
+  link: GitLink,
+  failed: Revision,
+  previous: Revision | undefined,
+): readonly string[] {
+  const names = differingVariables(tx, link, failed.stack, previous?.stack).filter(name =>
+    Object.hasOwn(link.secrets?.variables ?? {}, name),
+  )
+  if (names.length === 0) return []
+  return [
+    `this deploy changed the link's variables (${namesText(names)}), and the next one will use the same values; to correct one, run: skein git link ${shellQuote(nameOf(link))} --env NAME=VALUE`,
   ]
 }
 

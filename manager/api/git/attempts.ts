@@ -12,7 +12,8 @@ import {
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { isPreparing, isUnderway, publicAttempt, withCancellation } from '../../git/attempt.ts'
-import { willFetch } from '../../git/decide.ts'
+import { willFetch, withLateFailure } from '../../git/decide.ts'
+import { revisionOf } from '../../git/deployer.ts'
 import { ATTEMPTS_MAX } from '../../git/history/record.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -45,9 +46,15 @@ export async function getGitLog(
   return { status: { ...status, link: { ...link, attempt } } }
 }
 
-function attemptsOf({ gitHistory }: ControlDeps, link: GitLink | null): readonly GitAttempt[] {
+function attemptsOf(
+  { gitHistory, store }: ControlDeps,
+  link: GitLink | null,
+): readonly GitAttempt[] {
   if (!link?.attempt) return []
-  return [link.attempt, ...(gitHistory?.earlier(link) ?? []).map(publicAttempt)]
+  const earlier = (gitHistory?.earlier(link) ?? []).map(each =>
+    store.view(tx => withLateFailure(publicAttempt(each), revisionOf(tx, link, each.revision))),
+  )
+  return [link.attempt, ...earlier]
 }
 
 export const cancelGit = changing((tx, link, { stack, attempt: number }, nowMs) => {

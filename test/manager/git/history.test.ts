@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import type { AttemptHistory } from '../../../manager/git/history/history.ts'
 import { createMemoryStore } from '../../../manager/state/store/memory-proposer.ts'
 import { make } from '../../../proto/codec.ts'
-import { type GitLink, GitState, v1 } from '../../../proto/index.ts'
+import { type GitLink, GitState, TaskState, v1 } from '../../../proto/index.ts'
 import { MemoryFs } from '../../../runtime/fs.ts'
 import { caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
@@ -124,4 +124,20 @@ t.test('the output that a 0.4 leader stored stays readable', async t => {
   await s.w.store.update(tx => tx.update('link', { ...s.stored(), attempt }))
   await s.push('c2', 'invalid', 5 * SECOND)
   t.match(await s.log(2), old)
+})
+
+t.test('an attempt that is rolled back during the next build is listed as such', async t => {
+  const s = await linked(t)
+  await s.push('c2', [web('v2')])
+  s.startBuild()
+  await s.push('c3', [web('v3')], 2 * SECOND)
+  for (let crashes = 0; crashes < 2; crashes++) {
+    for (const task of s.w.running(s.service('shop_web').id))
+      s.w.agent('n1').report(task, TaskState.FAILED)
+    await s.run(20 * SECOND)
+  }
+  t.same(
+    (await s.list()).map(({ state = 0 }) => GitState[state]),
+    ['GIT_DEPLOYING', 'GIT_ROLLED_BACK', 'GIT_SUCCEEDED'],
+  )
 })

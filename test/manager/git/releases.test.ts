@@ -240,3 +240,21 @@ t.test("a deploy can read the stack's own addresses", async t => {
   )
   t.same(s.server.deploys.at(-1)?.addresses?.(), ['shop.example.com/'])
 })
+
+t.test('a variable does not wait for a build that hangs', async t => {
+  const s = await start(t)
+  s.startBuild()
+  await s.push(C, 'the build timed out', 2 * SECOND)
+  s.server.building = Promise.resolve()
+  await s.set({ PASSWORD: 'new' })
+  await s.run(20 * SECOND)
+  t.match(s.service('shop_web').spec?.task?.container?.env, ['PASSWORD=new'])
+})
+
+t.test('a failed deploy names the variables that it changed', async t => {
+  const s = await start(t)
+  await s.push(C, variables => app(variables['PASSWORD'] === 'typo' ? 'bad' : 'v3')(variables))
+  await s.set({ PASSWORD: 'typo' })
+  await s.run(60 * SECOND)
+  t.match((await s.status()).link?.attempt?.message, /changed the link's variables \(PASSWORD\)/)
+})
