@@ -5,11 +5,6 @@ export const GIT: CommandGroup = {
   summary: 'deploy stacks from Git repositories on every push',
   children: [
     {
-      name: 'cancel',
-      summary: 'end the build in progress',
-      load: () => import('../commands/git/cancel.ts'),
-    },
-    {
       name: 'history',
       summary: 'list the latest deploys from Git',
       load: () => import('../commands/git/history.ts'),

@@ -1,7 +1,6 @@
 import type { ExampleTable } from './example.ts'
 
 export const GIT_EXAMPLES: ExampleTable = {
-  'git cancel': [['End a build that hangs', 'shop']],
   'git history': [['List the latest attempts', 'shop']],
   'git link': [
     [
@@ -24,6 +23,7 @@ export const GIT_EXAMPLES: ExampleTable = {
   'git sync': [
     ['Try the newest commit again, and wait for the outcome', 'shop'],
     ['Return to an earlier commit, with the current variables', 'shop --commit 1a2b3c4'],
+    ['End a build that hangs', 'shop --cancel'],
   ],
   'git unlink': [['Stop deploying from Git, and keep the stack', 'shop']],
 }

@@ -206,7 +206,10 @@ t.test('history, logs --attempt and cancel work on the stored attempt', async t 
   const { skein, change, play } = await linked(t)
   const building = attempt(GitState.GIT_DEPLOYING, { subject: 'Fix', output: ['step'] })
   await change({ attempt: make(v1.GitAttempt, building.attempt) })
-  t.match(await skein('git', 'cancel', 'shop'), { code: 0, stdout: 'Attempt 2: cancelled' })
+  t.match(await skein('git', 'sync', '--cancel', 'shop'), {
+    code: 0,
+    stdout: 'Attempt 2: cancelled',
+  })
   t.match((await skein('git', 'history', 'shop')).stdout, /^2 +bbbbbbb .*cancelled +Fix$/m)
   const logs = (...flags: string[]) => skein('git', 'logs', 'shop', '--attempt', ...flags)
   t.match((await logs('2')).stdout, '  step\nAttempt 2: cancelled: stopped by a user')

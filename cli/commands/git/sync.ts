@@ -1,10 +1,19 @@
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
+import { GitState } from '../../../proto/index.ts'
 import { requireCommitSync } from '../../../services/git/sync-commit.ts'
+import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { readLink, withGitApi } from '../../git/api.ts'
+import { AttemptPrinter } from '../../git/printer.ts'
 import { waitForAttempt } from '../../git/wait.ts'
 import { addRolloutWaitOptions } from '../../spec/options.ts'
 import type { WaitFlags } from '../wait.ts'
+
+interface SyncFlags extends WaitFlags {
+  readonly force?: boolean
+  readonly commit?: string
+  readonly cancel?: boolean
+}
 
 export function command(context: CommandContext): Command {
   return addRolloutWaitOptions(new Command('sync'))
@@ -20,19 +29,39 @@ export function command(context: CommandContext): Command {
       '--force',
       'deploy a commit that was rejected for leaving data behind or interrupting a service',
     )
-    .action(
-      (stack: string, flags: WaitFlags & { readonly force?: boolean; readonly commit?: string }) =>
-        withGitApi(context, async api => {
-          const { commit } = flags
-          if (commit !== undefined) requireCommitSync(await readLink(api, stack))
-          const request = {
-            stack,
-            ...(commit !== undefined && { commit }),
-            ...(flags.force && { force: true }),
-          }
-          const link = (await api.control.syncGit(request)).status?.link
-          if (link && !flags.detach) await waitForAttempt(context, api, link, flags)
-          else context.stdout.write(`${stack}\n`)
-        }),
+    .addOption(
+      new Option(
+        '--cancel',
+        'end the build or image wait of a sync or push, and skip its commit',
+      ).conflicts(['commit', 'force']),
     )
+    .action((stack: string, flags: SyncFlags) =>
+      flags.cancel
+        ? withGitApi(context, api => cancel(context, api, stack), '0.5')
+        : withGitApi(context, api => sync(context, api, stack, flags)),
+    )
+}
+
+async function sync(
+  context: CommandContext,
+  api: Api,
+  stack: string,
+  flags: SyncFlags,
+): Promise<void> {
+  const { commit } = flags
+  if (commit !== undefined) requireCommitSync(await readLink(api, stack))
+  const request = {
+    stack,
+    ...(commit !== undefined && { commit }),
+    ...(flags.force && { force: true }),
+  }
+  const link = (await api.control.syncGit(request)).status?.link
+  if (link && !flags.detach) await waitForAttempt(context, api, link, flags)
+  else context.stdout.write(`${stack}\n`)
+}
+
+async function cancel({ stdout }: CommandContext, { control }: Api, stack: string): Promise<void> {
+  const attempt = (await control.cancelGit({ stack })).status?.link?.attempt
+  if (attempt?.state !== GitState.GIT_CANCELLED) stdout.write(`${stack} has nothing to cancel.\n`)
+  if (attempt) new AttemptPrinter(stdout).printState(attempt)
 }

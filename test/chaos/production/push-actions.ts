@@ -69,7 +69,7 @@ async function cancelBuild({ site, team, app }: StepContext): Promise<boolean> {
     hanging.test(await site.cluster.run(site.manager, 'git', 'logs', team.stack))
   await waitFor(isShown, OUTCOME_TIMEOUT_MS, POLL_MS)
   const wasShown = await isShown()
-  return (await team.skein(`git cancel ${team.stack}`)).code === 0 && wasShown
+  return (await team.skein(`git sync --cancel ${team.stack}`)).code === 0 && wasShown
 }
 
 /** Returns to the commit before a push, and sets and removes a variable, which must keep it. */

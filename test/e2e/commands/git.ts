@@ -38,10 +38,6 @@ export const GIT: readonly CommandScenario[] = [
     await c.until('git ls', /^linked +live +paused/m)
     await c.fails('nope', /nope/)
   }),
-  scenario('git cancel', async c => {
-    await c.ok('linked', /nothing to cancel/)
-    await c.fails('nope', /nope/)
-  }),
   scenario('git resume', async c => {
     await c.ok('linked', /^linked\n$/)
     await c.fails('nope', /nope/)

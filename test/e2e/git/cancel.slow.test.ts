@@ -38,7 +38,7 @@ async function untilEnded(name: string): Promise<void> {
 t.test('a cancel ends the build, and leaves the stack alone', async t => {
   const before = await site.containerIds('shop')
   await hang('first')
-  t.match(await shop.git('cancel'), { code: 0 })
+  t.match(await shop.git('sync', '--cancel'), { code: 0 })
   await untilEnded('first')
   t.same(await site.containerIds('shop'), before)
 })

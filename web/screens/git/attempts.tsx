@@ -105,7 +105,7 @@ function AttemptAction({
         verb="End the attempt"
         title={`Cancel attempt ${number} of ${stack}`}
         isDangerous
-        command={`skein git cancel ${shellQuote(stack)}`}
+        command={`skein git sync --cancel ${shellQuote(stack)}`}
         run={async () => {
           await control.cancelGit({ stack, attempt: number })
           reload()

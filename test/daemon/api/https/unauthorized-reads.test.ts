@@ -25,7 +25,7 @@ t.test('git link authorizes before it parses a secret', async t => {
     await t.rejects(shop.call('linkGit', { spec, secret: id }), /not found/)
     await t.rejects(asViewer(name), /permission denied/)
     const error = await admin.call('linkGit', { spec, secret: name }).catch(messageOf)
-    t.match(error, /is not a token, .* \(line 1\)|needs an SSH URL/)
+    t.match(error, /is not a token, .* env file|needs an SSH URL/)
     t.notMatch(error, HIDDEN_MARK)
   }
 
