@@ -67,8 +67,8 @@ export function abandonedData(tx: ReadTx, before: Service, after: Service): read
 }
 
 /**
- * Describes the data that the service used to write and that no service still writes, and the
- * volumes that it used to read and that no service still mounts.
+ * Describes the data that the service used to write, and the volumes that it used to read and that
+ * no service still mounts. A writer that loses its mount writes into its container instead.
  */
 function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
   const own = dataMounts(tx.get('service', id)?.spec ?? null)
@@ -76,12 +76,9 @@ function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
     if (mount.readOnly && !volumeOfMount(mount)) return []
     if (isVolatile(location) || own.some(each => each.location === location)) return []
     const mountsIt = (other: Service): boolean =>
-      other.id !== id &&
-      dataMounts(other.spec).some(
-        each => (mount.readOnly || !each.mount.readOnly) && pathsOverlap(each.location, location),
-      )
+      other.id !== id && dataMounts(other.spec).some(each => pathsOverlap(each.location, location))
     const nodes = holdersOf(tx, mount)
-    if (nodes.length === 0 || tx.list('service').some(mountsIt)) return []
+    if (nodes.length === 0 || (mount.readOnly && tx.list('service').some(mountsIt))) return []
     return leftBehind(tx, dataName({ mount, location }), mount.target, nodes)
   })
 }

@@ -80,3 +80,11 @@ t.test('a database or a dependency is removed only with force, and a worker at o
   await s.push('c4', [db(), cache, web])
   t.equal(await s.attempt(), '4 c4 GIT_SUCCEEDED')
 })
+
+t.test('a lost mount is rejected even if another service still has the volume', async t => {
+  const container = { ...db().task?.container, args: ['work'] }
+  const worker = aSpec('shop_worker', { task: { ...db().task, container } })
+  const s = await deployed(t, db(), worker)
+  await s.push('c2', [db({ target: '' }), worker])
+  t.match(await s.message(), /^service shop_db: volume shop_data is no longer mounted at \/data/)
+})
