@@ -10,6 +10,7 @@ import { make } from '../../../../proto/codec.ts'
 import { certificateRequest } from '../../../../proto/csr.ts'
 import { CredentialKind, v1 } from '../../../../proto/index.ts'
 import { systemRandom as random } from '../../../../runtime/random.ts'
+import { bench } from '../../../manager/api/fixture.ts'
 import { aConfig, aDaemon, init } from '../../node-fixture.ts'
 
 t.test('lists a bounded number of valid names, oldest first', async t => {
@@ -38,7 +39,7 @@ t.test('lists a bounded number of valid names, oldest first', async t => {
     CredentialKind.CERTIFICATE,
   )
   const names = store.view(credentialApiNames)
-  t.equal(names.length, 32)
+  t.equal(names.length, 34)
   const nowMs = Date.now()
   const request = {
     id: 'm1',
@@ -51,3 +52,25 @@ t.test('lists a bounded number of valid names, oldest first', async t => {
   t.ok(leaf.checkHost('prod.example.com'))
   for (const address of valid.slice(1)) t.ok(leaf.checkIP(address), address)
 })
+
+for (const login of ['password', 'single sign-on'])
+  t.test(`a user with a ${login} login cannot use up the names of others`, async t => {
+    const { store } = await bench()
+    let count = 0
+    const add = (user: string, name: string): Promise<void> =>
+      store.update(tx => {
+        const id = `c${1_000 + count++}`
+        const [userId, parentId] = login === 'password' ? [user, ''] : ['', `session-${id}`]
+        const session = { kind: CredentialKind.SESSION, annotations: { name: user } }
+        if (parentId) tx.create('credential', make(v1.Credential, { id: parentId, spec: session }))
+        const annotations = { name: id, labels: { [API_NAME_LABEL]: name } }
+        const spec = { kind: CredentialKind.CERTIFICATE, userId, annotations }
+        tx.create('credential', make(v1.Credential, { id, parentId, spec }))
+      })
+    for (let at = 0; at < 100; at++) await add('ann', `ann${at}`)
+    const before = store.view(credentialApiNames)
+    for (const name of ['ann0', 'prod', 'prod', 'ann99']) await add('bob', name)
+    t.same(store.view(credentialApiNames), [...before, 'prod', 'ann99'])
+    for (let at = 0; at < 100; at++) await add(`user${at}`, `host${at}`)
+    t.equal(store.view(credentialApiNames).length, 96)
+  })
