@@ -107,11 +107,35 @@ function short(reader: Reader): number | undefined {
   return undefined
 }
 
+export class TooManyItems extends Error {}
+
+/** Set only during withItemLimit(). Sharing it is safe because decoding is synchronous. */
+let itemsLeft: number | undefined
+
+/**
+ * Runs `decode` with a limit on the total number of list items and map entries. Packed numbers are
+ * cheap, and do not count.
+ * @throws TooManyItems as soon as the limit is exceeded
+ */
+export function withItemLimit<T>(limit: number, decode: () => T): T {
+  itemsLeft = limit
+  try {
+    return decode()
+  } finally {
+    itemsLeft = undefined
+  }
+}
+
+function countItem(): void {
+  if (itemsLeft !== undefined && --itemsLeft < 0) throw new TooManyItems()
+}
+
 /**
  * Appends an item to a list. Short lists are copied, because `push` would reserve space for a dozen
  * items and most lists have only one or two.
  */
 export function added<T>(list: readonly T[], item: T): readonly T[] {
+  countItem()
   if (list.length === 0) return [item]
   if (list.length === 1) return [list[0] as T, item]
   ;(list as T[]).push(item)
@@ -133,6 +157,7 @@ export function withEntry(
   read: (reader: Reader) => unknown,
   none: unknown,
 ): Record<string, unknown> {
+  countItem()
   const map = before === NO_ENTRIES ? {} : before
   const end = reach(reader)
   let key = ''

@@ -34,7 +34,7 @@ export const LIMITS = {
   certificateBytes: { most: 14 * KIB, what: "a site's certificate chain and key, in PEM" },
   requestBytes: { most: 4096 * KIB, what: 'one request to a manager' },
   /** The time that parsing takes depends on the number of values more than on their size. */
-  requestValues: { most: 200_000, what: 'values in the JSON or form body of one request' },
+  requestValues: { most: 200_000, what: 'values in one request' },
   /**
    * The largest replica count that has been benchmarked. A higher count is probably a typo and
    * would exhaust the managers' memory.

@@ -27,7 +27,7 @@ export function parseForm(text: string): URLSearchParams {
   return new URLSearchParams(text)
 }
 
-function tooManyValues(): StatusError {
+export function tooManyValues(): StatusError {
   return new StatusError(
     'ResourceExhausted',
     `the request body has too many values (limit ${MAX_VALUES}); split it into several requests`,

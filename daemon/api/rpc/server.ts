@@ -8,6 +8,7 @@ import { resetIfUnread } from '../../../proto/grpc-internals/served-call.ts'
 import { isRead, serviceDefinition } from '../../../proto/grpc.ts'
 import { v1 } from '../../../proto/index.ts'
 import type { ServiceName } from '../../../proto/handlers.ts'
+import { TooManyItems, withItemLimit } from '../../../proto/plain-parts.ts'
 import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import { LEADER } from '../../../proto/status.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -18,6 +19,7 @@ import type { Log } from '../../../runtime/log.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { LIMITS } from '../../../services/spec/limits.ts'
 import { SMALL_BYTES } from '../byte-semaphore.ts'
+import { tooManyValues } from '../http/request-values.ts'
 import { authorize } from './authorize.ts'
 import { encodeLongList, skipIfEncoded } from './long-list.ts'
 import { serverMetrics, type MethodMetrics } from './metrics.ts'
@@ -192,9 +194,9 @@ interface MethodContext {
 /** Decodes a request after its caller has been admitted, because decoding can be expensive. */
 function requestOf({ info, options }: MethodContext, bytes: Buffer, caller: Caller): unknown {
   if (bytes.length > SMALL_BYTES) options.precheck?.(info.path, caller)
-  const request = decode(info, bytes)
-  if (request instanceof Malformed) throw request.error
-  return request
+  const request = withItemLimit(LIMITS.requestValues.most, () => decode(info, bytes))
+  if (!(request instanceof Malformed)) return request
+  throw request.error.cause instanceof TooManyItems ? tooManyValues() : request.error
 }
 
 function unaryCall(

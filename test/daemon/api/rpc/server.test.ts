@@ -12,6 +12,7 @@ import { trustOf, type Identity } from '../../../../agent/identity/identity.ts'
 import { localIdentifier } from '../../../../daemon/api/rpc/peer.ts'
 import { addService, createRpcServer } from '../../../../daemon/api/rpc/server.ts'
 import { fromServiceError, unary } from '../../../../proto/call.ts'
+import { codec, make } from '../../../../proto/codec.ts'
 import { clientDuplex } from '../../../../proto/duplex.ts'
 import { clientFor, type GrpcClient } from '../../../../proto/grpc.ts'
 import { v1 } from '../../../../proto/index.ts'
@@ -19,6 +20,7 @@ import type { AgentMessage, ManagerMessage } from '../../../../proto/index.ts'
 import type { Caller, HandlersOf } from '../../../../proto/service.ts'
 import { clientCredentials, type ClientTrust } from '../../../../proto/tls.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
+import { LIMITS } from '../../../../services/spec/limits.ts'
 import { socketPath } from '../../../support/socket-path.ts'
 import { clock, serve, testCluster } from './fixture.ts'
 
@@ -93,6 +95,20 @@ const getNode = (credentials: grpc.ChannelCredentials): Promise<unknown> => {
 t.test('a manager is identified by its certificate', async t => {
   t.match(await getNode(asNode(manager)), { node: null })
   t.match(callers.at(-1), { nodeId: manager.nodeId, role: 'manager', address: /127\.0\.0\.1/ })
+})
+
+t.test('a request with too many list or map items does not reach its handler', async t => {
+  const client = controlOf(asNode(manager))
+  const create = (container: object): Promise<unknown> =>
+    unary(client, client.createService, { spec: { task: { container } } })
+  const args = Array.from({ length: LIMITS.requestValues.most }, () => '')
+  const rejected = { code: 'ResourceExhausted', message: /too many values \(limit 200000\)/ }
+  await t.rejects(create({ args }), { code: 'Unimplemented' })
+  await t.rejects(create({ args, mounts: [{}] }), rejected)
+  await t.rejects(create({ args, labels: { a: '' } }), rejected)
+  const specs = codec(v1.ContainerSpec)
+  const stored = specs.encode(make(v1.ContainerSpec, { args, env: ['A=1'] }))
+  t.equal(specs.decode(stored).args.length, args.length, 'stored objects have no limit')
 })
 
 t.test('a denial includes the worker, the method and the required role', async t => {
