@@ -30,6 +30,7 @@ import { entryChecks } from './doctor/entry-checks.ts'
 import { isHostShuttingDown } from './host/shutdown.ts'
 import { SkeinNode } from './node/node.ts'
 import { serveHttpsApi } from './api/https/listen.ts'
+import { ShutdownGuard } from './api/shutdown-guard.ts'
 import { BAD_USAGE, exitWithError } from './process/exit.ts'
 import { raisePriority } from './process/priority.ts'
 import { processMetrics } from './process/metrics.ts'
@@ -38,6 +39,8 @@ import { surviveUnhandledRejections } from './process/unhandled.ts'
 import { VERSION } from './version.ts'
 
 const STOP_LIMIT_MS = 40_000
+/** Enough for the console to replace a container that has the default stop timeout. */
+const FINISH_CHANGES_MS = 20_000
 /**
  * A small buffer that is retained, such as a Raft log entry, retains the whole pool block that it
  * was allocated from. Node 26's blocks of 64 KiB would multiply that memory by eight.
@@ -94,6 +97,7 @@ async function main(): Promise<void> {
   const socket = await serveControlSocket(node, listeners)
   const inherited = await inheritedSockets(process.env)
   const docker = await serveDocker(node, { ...listeners, inherited })
+  const shutdown = new ShutdownGuard()
   const httpsApi = serveHttpsApi(node, {
     ...listeners,
     inherited,
@@ -101,7 +105,13 @@ async function main(): Promise<void> {
     site: async () => {
       const { consoleSite } = await import('./api/console/site.ts')
       return calls =>
-        consoleSite({ calls, registry, clock: systemClock, log: log.child({ room: 'console' }) })
+        consoleSite({
+          calls,
+          registry,
+          shutdown,
+          clock: systemClock,
+          log: log.child({ room: 'console' }),
+        })
     },
   })
   const http = httpServer({
@@ -150,12 +160,16 @@ async function main(): Promise<void> {
     const agent = node.membership?.working?.agent
     if (agent?.needsLease() && (await isHostShuttingDown(hostCommands))) await agent.releaseLease()
   }
-  process.once('SIGTERM', signal => {
-    releaseLease()
+  const finishAndStop = (signal: string): void => {
+    // The lease is released last, because a change may still start a container.
+    shutdown
+      .close(systemClock, FINISH_CHANGES_MS)
+      .then(() => (signal === 'SIGTERM' ? releaseLease() : undefined))
       .then(() => stop(signal))
       .catch((error: unknown) => die('shutdown failed', error))
-  })
-  process.once('SIGINT', stop)
+  }
+  process.once('SIGTERM', finishAndStop)
+  process.once('SIGINT', finishAndStop)
   // Log this after installing the signal handlers, because a supervisor may send a signal as soon
   // as it reads the line.
   log.info('skein is up', {

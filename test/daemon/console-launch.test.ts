@@ -9,6 +9,7 @@ import t, { type Test } from 'tap'
 import { consoleSite } from '../../daemon/api/console/site.ts'
 import type { DockerApiCall } from '../../daemon/api/docker/call.ts'
 import { done, type HttpResponse, ok } from '../../daemon/api/http/response.ts'
+import { ShutdownGuard } from '../../daemon/api/shutdown-guard.ts'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
 import { systemClock } from '../../runtime/clock.ts'
@@ -100,6 +101,7 @@ class FakeDocker {
 
 /** @param docker replaces the Docker API, including its authorization */
 async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
+  const shutdown = new ShutdownGuard()
   const at = await startHttpsApi(
     t,
     () => ({}),
@@ -107,6 +109,7 @@ async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
       const site = consoleSite({
         calls: docker ? { ...calls, docker: call => docker.respond(call) } : calls,
         documents,
+        shutdown,
         clock: systemClock,
         log: silentLog,
         registry: new Registry(),
@@ -130,7 +133,7 @@ async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
   const body = { name: 'app', replaces: 'app', body: BODY }
   const launch = async (fields = {}, token = admin): Promise<string> =>
     (await at.ask('POST /api/containers', { token, body: { ...body, ...fields } })).text
-  return { ...at, admin, body, launch }
+  return { ...at, admin, body, launch, shutdown }
 }
 
 const failing =
@@ -215,6 +218,30 @@ t.test('the replacement continues after the browser has disconnected', async t =
     browser.on('error', () => undefined).end(JSON.stringify(body))
   })
   t.equal(docker.state, NEW)
+})
+
+t.test('a daemon that stops midway leaves one running container under the name', async t => {
+  for (const [step, ExitCode, expected, response] of [
+    ['POST /images/create', 0, OLD, 'is shutting down'],
+    ['POST /containers/old/stop', 0, NEW, '{"warning":""}'],
+    ['POST /containers/old/stop', 1, OLD, 'was restored'],
+  ] as const) {
+    const docker = new FakeDocker()
+    docker.newState = { ExitCode }
+    const { launch, shutdown } = await rig(t, docker)
+    let stateAtExit: Promise<string> | undefined
+    docker.before = line => {
+      if (line === step) stateAtExit = shutdown.close(systemClock, 60_000).then(() => docker.state)
+    }
+    t.match(await launch(), response)
+    t.same([await stateAtExit, docker.state], [expected, expected], step)
+  }
+})
+
+t.test('a step that hangs does not keep the daemon from stopping', async t => {
+  const shutdown = new ShutdownGuard()
+  const hanging = shutdown.run(() => new Promise(() => undefined))
+  await t.resolves(Promise.race([hanging, shutdown.close(systemClock, 1)]))
 })
 
 t.test('a new container that cannot start is removed', async t => {

@@ -23,6 +23,7 @@ import { MAX_VERSION, splitVersion } from '../docker/wire/versions.ts'
 import { withBodyReader } from '../http/request-body.ts'
 import { Router, splitTarget } from '../http/router.ts'
 import type { UserCalls, ConsoleSite } from '../https/site.ts'
+import { ShutdownGuard } from '../shutdown-guard.ts'
 import { bytesFromJson, bytesToJson, callMethod, controlOf } from './bridge.ts'
 import { streamChanges } from './changes.ts'
 import { UserDockerClient } from './containers/client.ts'
@@ -51,6 +52,7 @@ export interface ConsoleDeps {
   readonly directory?: string
   /** A queue that the caller owns and closes. By default, the site has its own. */
   readonly documents?: DocumentQueue
+  readonly shutdown?: ShutdownGuard
 }
 
 interface RouteDeps extends Omit<ConsoleDeps, 'registry'> {
@@ -124,6 +126,7 @@ export function routesOf({
   clock,
   documents,
   launches,
+  shutdown = new ShutdownGuard(),
   directory = pagesDirectory(),
   days = new ServiceActivityReader(calls, clock),
 }: RouteDeps): Readonly<Record<string, Handle>> {
@@ -169,7 +172,7 @@ export function routesOf({
       const body = asObject(await jsonOf(call))
       const docker = new UserDockerClient(calls, caller, clock)
       const release = launches.acquire()
-      const launched = launchContainer({ docker, control: control(caller), clock }, body)
+      const launched = launchContainer({ docker, control: control(caller), clock, shutdown }, body)
       return { warning: await launched.finally(release) }
     }),
     // Image and disk usage information is available only through the Docker API.

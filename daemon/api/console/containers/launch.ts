@@ -12,6 +12,7 @@ import {
 import { STACK_LABEL, stacksOfLabels } from '../../../../services/model/compose-project.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import type { Control } from '../../docker/backend.ts'
+import type { ShutdownGuard } from '../../shutdown-guard.ts'
 import type { UserDockerClient } from './client.ts'
 
 /** Enough for a leader election, or for a node's daemon to restart. */
@@ -24,6 +25,7 @@ export interface LaunchDeps {
   readonly docker: UserDockerClient
   readonly control: Pick<Control, 'getContainer'>
   readonly clock: Clock
+  readonly shutdown: ShutdownGuard
 }
 
 /**
@@ -59,11 +61,13 @@ async function replace(
   const spareName = (role: string): string => `${name.slice(0, 46)}-${role}-${id.slice(0, 12)}`
   const body = trialBody(launch.body, container?.owner || name)
   await docker.remove(await docker.create({ ...launch, name: spareName('new'), body }))
-  await swap(deps, { id, inspected, spareName: spareName('old') }, launch)
-  return docker.remove(id).then(
-    () => '',
-    (error: unknown) => `${spareName('old')} could not be removed: ${messageOf(error)}`,
-  )
+  return deps.shutdown.run(async () => {
+    await swap(deps, { id, inspected, spareName: spareName('old') }, launch)
+    return docker.remove(id).then(
+      () => '',
+      (error: unknown) => `${spareName('old')} could not be removed: ${messageOf(error)}`,
+    )
+  })
 }
 
 /**
@@ -143,7 +147,7 @@ async function swap(
 }
 
 async function requireNoCrash(
-  { docker, clock }: Omit<LaunchDeps, 'control'>,
+  { docker, clock }: Pick<LaunchDeps, 'docker' | 'clock'>,
   id: string,
 ): Promise<void> {
   await sleep(clock, MONITOR_MS)
