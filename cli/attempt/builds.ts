@@ -6,12 +6,12 @@ import type { ComposeBuild } from '../../services/compose/stack.ts'
 import { builderNode } from '../../services/docker/images/builder.ts'
 import { contentOf } from '../../services/docker/images/content.ts'
 import { findVersion } from '../../services/docker/images/version.ts'
-import { withTag } from '../../services/spec/image.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
-import { basesOf, valuesOf } from '../stack/build-order.ts'
-import { runBuilds } from '../stack/builds.ts'
+import { basesOf } from '../stack/build-order.ts'
+import { builtImage, tagBuild } from '../stack/build-tags.ts'
+import { buildImage } from '../stack/builds.ts'
 import { clusterImages } from '../stack/deployed-image.ts'
 import { guardBuild } from './build-guard.ts'
 import { inputsDigest } from './build-inputs.ts'
@@ -45,7 +45,7 @@ export class AttemptBuilds {
     const find = async ({ build, digest = '' }: PlannedBuild): Promise<string | undefined> => {
       const [id, content = ''] = this.records.get(digest)?.split(' ') ?? []
       if (id === undefined) return undefined
-      return (await findVersion(images, build.image, { id, content, digest: '' }))?.reference
+      return (await findVersion(images, build.image, { id, content, digest: '' }))?.image.Id
     }
     const reused = new Set<PlannedBuild>()
     for (const each of plan.values()) if ((await find(each)) !== undefined) reused.add(each)
@@ -57,18 +57,19 @@ export class AttemptBuilds {
       const { build, digest } = each
       if (!needed.has(build)) continue
       await runBuild(context, api, build)
-      const image = reused.has(each) ? undefined : await images.inspect(build.image)
-      if (digest && image?.Id) this.records.set(digest, `${image.Id} ${contentOf(image)}`)
+      const image = reused.has(each) ? undefined : await builtImage(api, build)
+      if (!image?.Id) continue
+      await tagBuild(api, build, image.Id)
+      if (digest) this.records.set(digest, `${image.Id} ${contentOf(image)}`)
     }
     for (const each of reused) {
       const { build } = each
       context.stdout.write(`Reusing ${build.image}, because its inputs have not changed\n`)
       // The name can be missing, or can refer to the image of a commit that was rolled back.
-      const reference = await find(each)
-      if (reference === undefined)
+      const id = await find(each)
+      if (id === undefined)
         throw new StatusError('Unavailable', `no available node has image ${build.image}`)
-      if (reference === build.image) continue
-      for (const name of [build.image, ...valuesOf(build, '--tag')]) await tag(api, reference, name)
+      await tagBuild(api, build, id)
     }
   }
 
@@ -104,14 +105,6 @@ export class AttemptBuilds {
   }
 }
 
-async function tag(api: Api, source: string, name: string): Promise<void> {
-  const full = withTag(name)
-  const at = full.lastIndexOf(':')
-  const query = new URLSearchParams({ repo: full.slice(0, at), tag: full.slice(at + 1) })
-  const response = await api.docker('POST', `/images/${encodeURI(source)}/tag?${query.toString()}`)
-  response.resume()
-}
-
 /** @throws StatusError Unavailable if the builder was lost, otherwise Failure */
 async function runBuild(context: CommandContext, api: Api, build: ComposeBuild): Promise<void> {
   const builderId = (): Promise<string | undefined> =>
@@ -120,7 +113,7 @@ async function runBuild(context: CommandContext, api: Api, build: ComposeBuild):
       .then(({ nodes }) => builderNode(nodes.filter(isReady))?.id, ignoreCodes('PermissionDenied'))
   const before = await builderId()
   try {
-    await runBuilds(context, api, [build], { dryRun: false, push: false })
+    await buildImage(context, api, build)
   } catch (cause) {
     const { service } = build
     if ((await builderId()) !== before)

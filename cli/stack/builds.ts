@@ -6,6 +6,7 @@ import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { usage } from '../failure.ts'
 import { inBuildOrder } from './build-order.ts'
+import { builtImage, tagBuild } from './build-tags.ts'
 import { hasDeployedImage } from './deployed-image.ts'
 
 const REGISTRY_LIMIT_MS = 10_000
@@ -55,13 +56,25 @@ export async function runBuilds(
   { dryRun, push }: { readonly dryRun: boolean; readonly push: boolean },
 ): Promise<void> {
   for (const build of builds) {
-    context.stdout.write(
-      `${dryRun ? 'Would build' : 'Building'} ${build.image} from ${build.context}\n`,
-    )
-    if (dryRun) continue
-    await docker(context, api, buildArguments(context, build), build)
+    if (dryRun) {
+      context.stdout.write(`Would build ${build.image} from ${build.context}\n`)
+      continue
+    }
+    await buildImage(context, api, build)
+    const id = (await builtImage(api, build))?.Id
+    if (id) await tagBuild(api, build, id)
     if (push) await docker(context, api, ['push', build.image])
   }
+}
+
+/** @throws StatusError if the build fails */
+export async function buildImage(
+  context: CommandContext,
+  api: Api,
+  build: ComposeBuild,
+): Promise<void> {
+  context.stdout.write(`Building ${build.image} from ${build.context}\n`)
+  await docker(context, api, buildArguments(context, build), build)
 }
 
 /**

@@ -7,7 +7,8 @@ import { realControl } from './real-control.ts'
 const APP = 'web: { build: ., image: shop-app }, worker: { image: "shop-app:latest" }'
 
 async function start(t: Test) {
-  const { skein, store, files, shown } = await realControl(t)
+  const { skein, store, files, shown, serveBuilder } = await realControl(t)
+  await serveBuilder()
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   const run = async (...words: string[]): Promise<void> => {
     const { code, stderr } = await skein(...words)

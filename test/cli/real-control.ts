@@ -1,8 +1,10 @@
 // Runs the CLI against the real control API with an in-memory store, so that requests and their
 // effects are tested together. Tests must create tasks themselves.
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { ServerCredentials } from '@grpc/grpc-js'
 import { Registry } from 'prom-client'
 import type { Test } from 'tap'
@@ -29,6 +31,8 @@ export interface RealControl extends Bench {
   readonly files: Map<string, string>
   /** External commands that the CLI ran in the foreground. */
   readonly shown: string[]
+  /** Serves a Docker API whose builder has every image. Returns the changes that it receives. */
+  readonly serveBuilder: () => Promise<readonly string[]>
   /** Standard input of the next command. */
   readonly stdin: { text: string }
   /** Aborting this controller simulates Ctrl-C for the current command and all later commands. */
@@ -123,5 +127,15 @@ export async function realControl(
     registry: new Registry(),
     isReachable: async () => false,
   }
-  return { ...made, skein, files, shown, stdin, interrupt, deps }
+  const serveBuilder = async (): Promise<readonly string[]> => {
+    const changes: string[] = []
+    const server = createServer(({ method, url = '' }, response) => {
+      if (method === 'POST') changes.push(url)
+      response.writeHead(url.includes('builder=1') ? 200 : 404).end('{"Id":"sha256:1"}')
+    })
+    await once(server.listen(join(dirname(path), 'skein.sock')), 'listening')
+    t.teardown(() => server.close().closeAllConnections())
+    return changes
+  }
+  return { ...made, serveBuilder, skein, files, shown, stdin, interrupt, deps }
 }

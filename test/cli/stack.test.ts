@@ -325,7 +325,8 @@ t.test('config prints the resolved file and rejects the same errors as deploy', 
 })
 
 t.test('builds missing images automatically and other images on request', async t => {
-  const { skein, files, shown } = await realControl(t)
+  const { skein, files, shown, serveBuilder } = await realControl(t)
+  const tags = await serveBuilder()
   files.set(
     '/p/compose.yml',
     'services: { web: { build: ./web }, api: { image: r.example/api:1, build: . } }',
@@ -341,6 +342,7 @@ t.test('builds missing images automatically and other images on request', async 
     'docker buildx build --load --tag p-web /p/web',
     'docker buildx build --load --tag r.example/api:1 /p',
   ])
+  t.match(tags, ['/sha256:1/tag?repo=p-web&tag=latest&builder=1', 'repo=r.example%2Fapi&tag=1'])
   t.match(await skein('deploy', '-d', '--build', '--push', '/p/compose.yml'), {
     code: 125,
     stderr: /--push: image name p-web does not include a registry/,
@@ -348,7 +350,8 @@ t.test('builds missing images automatically and other images on request', async 
 })
 
 t.test('a dry run does not report a service as unchanged if its image would be built', async t => {
-  const { skein, files } = await realControl(t)
+  const { skein, files, serveBuilder } = await realControl(t)
+  await serveBuilder()
   files.set('/p/compose.yml', 'services: { web: { build: . }, db: { image: db:1 } }')
   await skein('deploy', '-d', '--build', '/p/compose.yml')
   t.match(await skein('deploy', '--dry-run', '--exit-code', '--build', '/p/compose.yml'), {
@@ -359,7 +362,8 @@ t.test('a dry run does not report a service as unchanged if its image would be b
 })
 
 t.test('builds images after the images that they depend on', async t => {
-  const { skein, files, shown } = await realControl(t)
+  const { skein, files, shown, serveBuilder } = await realControl(t)
+  await serveBuilder()
   const deploy = async (services: string) => {
     files.set('/p/compose.yml', `services:\n${services}`)
     const { code, stderr } = await skein('deploy', '-d', '--build', '/p/compose.yml')

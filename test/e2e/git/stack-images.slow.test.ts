@@ -43,3 +43,9 @@ t.test('each stack builds, reuses and rolls back its own images', async t => {
   t.equal(await textOf('shop'), 'live')
   t.equal(await publicId(), before)
 })
+
+t.test('an earlier image from the build cache replaces the running one', async t => {
+  await skein('git resume shop')
+  for (const text of ['third', 'fourth', 'next']) await skein(`git link shop -e TEXT=${text}`)
+  t.equal(await textOf('shop'), 'next')
+})

@@ -48,6 +48,18 @@ export function imageRoutes(
     if (!newest) throw missing(name)
     return forward(backend, call, newest.node, `/images/${call.id}/${action}`)
   }
+  /** With `?builder=1`, a request goes only to the builder, if that node has the image. */
+  const onBuilder = async (
+    call: DockerApiCall,
+    action: string,
+  ): Promise<HttpResponse | undefined> => {
+    if (!call.flag('builder')) return undefined
+    const node = await builder.node()
+    const { status } = await requestNode(backend, call, node, `/images/${call.id}/json`, {
+      limitMs: LIMIT_MS,
+    })
+    return status === 404 ? undefined : forward(backend, call, node, `/images/${call.id}/${action}`)
+  }
   return [
     route('GET', '/images/json', call => listImages(backend, call)),
     route('POST', '/images/create', call => {
@@ -63,7 +75,11 @@ export function imageRoutes(
     route('GET', '/_skein/images/unused', call => listUnusedImages(backend, call)),
     ...buildRoutes(backend, builder, new Router(containers)),
     route('GET', '/images/get', call => save(backend, call, builder)),
-    route('GET', '/images/{id+}/json', call => inspect(backend, call, builder)),
+    route(
+      'GET',
+      '/images/{id+}/json',
+      async call => (await onBuilder(call, 'json')) ?? inspect(backend, call, builder),
+    ),
     route('GET', '/images/{id+}/history', call => onOne(call, 'history')),
     route('GET', '/images/{id+}/get', call => onOne(call, 'get')),
     route('POST', '/images/{id+}/push', async call => {
@@ -73,7 +89,11 @@ export function imageRoutes(
       const tag = call.text('tag')
       return onOne(call, 'push', tag === '' ? call.id : `${call.id}:${tag}`)
     }),
-    route('POST', '/images/{id+}/tag', call => tag(backend, call)),
+    route(
+      'POST',
+      '/images/{id+}/tag',
+      async call => (await onBuilder(call, 'tag')) ?? tag(backend, call),
+    ),
     route('POST', '/_skein/images/{id+}/push', call => pushImage(backend, call)),
     route('DELETE', '/images/{id+}', call => remove(backend, call)),
   ]
