@@ -137,7 +137,7 @@ t.test('an attempt that is rolled back during the next build is listed as such',
     await s.run(20 * SECOND)
   }
   t.same(
-    (await s.list()).map(({ state = 0 }) => GitState[state]),
+    (await s.list()).map(({ state }) => GitState[state ?? 0]),
     ['GIT_DEPLOYING', 'GIT_ROLLED_BACK', 'GIT_SUCCEEDED'],
   )
 })
