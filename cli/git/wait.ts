@@ -23,6 +23,12 @@ import { readLink } from './api.ts'
 import { AttemptPrinter } from './printer.ts'
 
 const POLL_MS = 300
+const NOT_FORCED =
+  '--force did not apply: it confirms only the commit that was tried last, so that you see the risks of a new one first'
+
+interface AttemptFlags extends WaitFlags {
+  readonly force?: boolean
+}
 
 /**
  * Prints the output of the attempt that serves the link's generation, or of one that replaces it.
@@ -32,7 +38,7 @@ export async function waitForAttempt(
   context: CommandContext,
   api: Api,
   requested: GitLink,
-  flags: WaitFlags,
+  flags: AttemptFlags,
 ): Promise<void> {
   const name = nameOf(requested)
   const left = countdown(context, flags)
@@ -71,7 +77,7 @@ export async function waitForAttempt(
   if (state === GitState.GIT_SUCCEEDED) return context.stdout.write(`${name} is up at ${commit}.\n`)
   if (state === GitState.GIT_ROLLING_OUT)
     return context.stdout.write(`${name} is awaiting promotion of ${commit}.\n`)
-  throwLast(context, await failuresOf(context, api, requested, attempt, left()))
+  throwLast(context, await failuresOf(context, api, requested, attempt, { ...flags, ...left() }))
 }
 
 /**
@@ -103,7 +109,7 @@ async function failuresOf(
   api: Api,
   link: GitLink,
   attempt: GitAttempt,
-  flags: WaitFlags,
+  flags: AttemptFlags,
 ): Promise<readonly Failure[]> {
   const name = nameOf(link)
   const { commit, state, revision } = attempt
@@ -117,7 +123,9 @@ async function failuresOf(
   const next = link.pin
     ? [`to list the commits that were deployed, run: skein stack history ${name}`]
     : [`push a fix, or try again with: skein git sync ${name}`]
-  return [new Failure(message, { exit, next })]
+  const isForced = link.forcedCommit !== '' && commit.startsWith(link.forcedCommit)
+  const why = flags.force && state === GitState.GIT_REJECTED && !isForced ? [NOT_FORCED] : []
+  return [new Failure(message, { exit, why, next })]
 }
 
 /** A user who may deploy but not read logs gets the link without its output. */

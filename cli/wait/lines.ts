@@ -60,7 +60,7 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup):
   if (task === undefined) {
     const old = slot.newest
     const text = old === undefined ? 'waiting' : `${stateName(observedState(old))} (old version)`
-    return { name: slot.name, text, mark: 'wait' }
+    return { name: slot.name, text, mark: slot.isDone ? 'good' : 'wait' }
   }
   const state = observedState(task)
   const where = task.nodeId === '' ? '' : ` on ${names.of(task.nodeId)}`

@@ -8,7 +8,7 @@ import {
 } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { rolloutText } from '../../services/model/rollout.ts'
-import { taskName } from '../../services/model/task.ts'
+import { appliedAtMs, taskName } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
@@ -24,7 +24,7 @@ import { EMPTY_WAIT_HISTORY, type WaitHistory } from './memory.ts'
 import type { WaitGoal } from './outcome.ts'
 import { waitLimitMs } from './poll.ts'
 import { RevisionWaitFailure } from './revision-failure.ts'
-import { failureReason } from './view.ts'
+import { failureReason, type ServiceSnapshot } from './view.ts'
 import { errorExcerpt } from '../../services/logs/crash-output.ts'
 
 /**
@@ -94,7 +94,7 @@ export async function waitForService(
         display.show(service.id, last)
         if (last.outcome.kind === 'done') {
           const tookMs = clock.monotonic() - startMs
-          options.companions?.up(service.id, clock.monotonic())
+          options.companions?.up(service.id, clock.monotonic(), lastStartMs(snapshot))
           const verdict = verdictOf(now, options.action)
           display.print(
             `${name}: ${last.running} of ${last.wanted} in ${elapsedText(tookMs)}${verdict}`,
@@ -113,7 +113,11 @@ export async function waitForService(
         const mayRecover =
           last.outcome.kind === 'failed' &&
           last.outcome.isRetried === true &&
-          options.companions?.mayRecover(service.id, clock.monotonic()) === true
+          options.companions?.mayRecover(
+            service.id,
+            clock.monotonic(),
+            last.outcome.task && appliedAtMs(last.outcome.task),
+          ) === true
         if (last.outcome.kind === 'failed' && !mayRecover) {
           options.companions?.failed(service.id, last.outcome.exit)
           throw await failed(api, last, names, name, options.action)
@@ -139,6 +143,12 @@ export async function waitForService(
     operation.done()
     feed.stop()
   }
+}
+
+/** The runs of a scheduled job are not part of a deploy. */
+function lastStartMs({ service, tasks }: ServiceSnapshot): number {
+  if (service?.spec?.schedule) return 0
+  return tasks.reduce((last, { status }) => Math.max(last, status?.runningAtMs ?? 0), 0)
 }
 
 /**

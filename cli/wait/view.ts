@@ -1,7 +1,7 @@
 import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
 import { eligibleNodes } from '../../services/model/global.ts'
 import { specName } from '../../services/model/object-names.ts'
-import { abandonedTask } from '../../services/model/restart.ts'
+import { abandonedTask, isCompleteAfterRollback } from '../../services/model/restart.ts'
 import { isCanarySlot } from '../../services/model/rollout.ts'
 import { isBetweenRuns, isGlobal, isJob, desiredReplicas } from '../../services/model/service.ts'
 import { isRunnable, isTerminal, isDesired, observedState } from '../../services/model/task.ts'
@@ -148,7 +148,10 @@ function slotView(
     newest: tasks[0],
     abandoned: abandonedTask(service, tasks, nodes),
     isSurplus: false,
-    isDone: isDone || (!isFinite && hasRunToCompletion(service, current)),
+    isDone:
+      isDone ||
+      (!isFinite && hasRunToCompletion(service, current)) ||
+      isCompleteAfterRollback(service, tasks, nodes),
   }
 }
 

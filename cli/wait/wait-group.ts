@@ -12,15 +12,18 @@ export class ServiceWaitGroup {
   /** Services that are waiting for their dependencies. */
   readonly #waiting = new Set<string>()
   #lastUpMs: number | undefined
+  /** When the newest task of the services that are up was started, in the cluster's time. */
+  #lastStartMs = 0
   #exit: Exit | undefined
 
   constructor(ids: readonly string[]) {
     this.#starting = new Set(ids)
   }
 
-  up(id: string, nowMs: number): void {
+  up(id: string, nowMs: number, startedAtMs = 0): void {
     this.#starting.delete(id)
     this.#lastUpMs = nowMs
+    this.#lastStartMs = Math.max(this.#lastStartMs, startedAtMs)
   }
 
   /**
@@ -53,11 +56,15 @@ export class ServiceWaitGroup {
     return [...this.#starting].some(id => !this.#waiting.has(id))
   }
 
-  /** Whether a service that keeps failing may still recover. */
-  mayRecover(id: string, nowMs: number): boolean {
+  /**
+   * Whether a service that keeps failing may still recover. As in a deploy's outcome, it gets one
+   * attempt after the others have started, however long its restart delay has become.
+   */
+  mayRecover(id: string, nowMs: number, failedAtMs = Infinity): boolean {
     this.#starting.delete(id)
     return (
       this.#isAnyStarting() ||
+      failedAtMs < this.#lastStartMs ||
       (this.#lastUpMs !== undefined && nowMs - this.#lastUpMs < RECOVERY_MS)
     )
   }

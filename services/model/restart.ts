@@ -115,6 +115,24 @@ export function abandonedTask(
 }
 
 /**
+ * Whether a rollback has nothing to run in the slot, because its program runs once, as a migration
+ * does. The last task of the restored spec shows that, unless it has been pruned.
+ */
+export function isCompleteAfterRollback(
+  service: Service,
+  slot: readonly Task[],
+  nodes: ReadonlyMap<string, Node>,
+): boolean {
+  if (!isRollback(service) || !service.spec?.task?.restart?.condition) return false
+  const last = abandonedTask(service, slot, nodes)
+  if (!last || isJob(service.spec)) return false
+  const restored = slot
+    .toSorted(byAge)
+    .findLast(task => !isDirty(task, service, nodes.get(task.nodeId)))
+  return observedState(restored ?? last) === TaskState.COMPLETE
+}
+
+/**
  * Whether the task is expected to keep running. Returns false if the orchestrator may replace the
  * task because the task has stopped or its node is lost or drained.
  */

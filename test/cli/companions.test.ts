@@ -35,3 +35,11 @@ t.test('stops waiting for a service whose dependency has failed', async t => {
   t.equal(all.waits('app', false), undefined)
   all.failed('app', REFUSED)
 })
+
+t.test('waits for a retry if the last crash preceded the start of another service', async t => {
+  const all = new ServiceWaitGroup(['db', 'web', 'worker'])
+  all.up('db', 3_000, 946_000)
+  all.up('web', 4_000, 100_000)
+  t.ok(all.mayRecover('worker', 30_000, 930_000))
+  t.notOk(all.mayRecover('worker', 32_000, 975_000))
+})

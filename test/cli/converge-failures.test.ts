@@ -207,3 +207,20 @@ t.test(
     t.strictSame([after(3_000), after(4_000)], ['waiting', 'done'])
   },
 )
+
+t.test('a rollback does not wait for a migration, which it does not repeat', async t => {
+  const { COMPLETE, SHUTDOWN } = TaskState
+  const ended = (order: number, state: TaskState): Task =>
+    aTask(revision(order, `web:${order}`, RestartCondition.NONE), { ...STOPPED, state, order })
+  const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
+  const restored = { ...revision(5, 'web:1', RestartCondition.NONE), updateStatus }
+  const kind = (...tasks: Task[]): string =>
+    watch(
+      { ...GOAL, action: 'rollback' },
+      [0, 60_000].map(atMs => [atMs, snapshot(restored, tasks)]),
+    ).outcome.kind
+  t.equal(kind(ended(1, COMPLETE), ended(2, COMPLETE)), 'done')
+  t.equal(kind(ended(1, COMPLETE), ended(2, TaskState.FAILED)), 'done')
+  t.equal(kind(ended(2, COMPLETE)), 'done', 'the history was pruned')
+  t.equal(kind(ended(1, SHUTDOWN), ended(2, COMPLETE)), 'failed', 'a server stays down')
+})

@@ -124,6 +124,19 @@ t.test('sync prints each line once, across an outage and a repeated attempt', as
   ])
 })
 
+t.test('sync explains why --force did not apply to an untried commit', async t => {
+  const { play, change } = await linked(t)
+  for (const [commit, line, isExplained] of [
+    [OLD, 'git sync shop --force', true],
+    [OLD, 'git sync shop', false],
+    [NEW, 'git sync shop --force', false],
+  ] as const) {
+    await change({ attempt: make(v1.GitAttempt, { commit, state: GitState.GIT_REJECTED }) })
+    const { stderr } = await play(line, [attempt(GitState.GIT_REJECTED, { message: 'risky' })])
+    t.equal(stderr.includes('--force did not apply'), isExplained, stderr)
+  }
+})
+
 t.test('sync has the exit codes of deploy', async t => {
   const { play } = await linked(t)
   const rolledBack = attempt(GitState.GIT_ROLLED_BACK, { revision: 2 })

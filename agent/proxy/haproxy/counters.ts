@@ -15,6 +15,12 @@ const MAX_DEPARTED_TASKS_PER_ROUTE = 100
 
 type RecentOutcomes = Pick<TaskCounters, 'failureStreak' | 'idleMs'>
 
+interface Streaks {
+  readonly failureStreak: number
+  readonly successStreak: number
+  readonly atMs: number
+}
+
 interface RouteTotals {
   readonly backend: string
   readonly counts: ProxyCounts
@@ -32,7 +38,7 @@ export class RouteLedger {
   /** The latest rows of the current worker, by backend and server. */
   readonly #rows = new Map<string, Map<string, HaproxyStatRow>>()
   /** The latest responses, by the totals that they were added to. */
-  readonly #latest = new WeakMap<ProxyCounts, { failureStreak: number; atMs: number }>()
+  readonly #latest = new WeakMap<ProxyCounts, Streaks>()
   /** The backends that have had a ready server ever since their latest sample. */
   readonly #served = new Set<string>()
   #backends: HaproxyPlan['backends'] = new Map()
@@ -80,8 +86,12 @@ export class RouteLedger {
       totals.status_5xx += uncounted
       if (row.server === BACKEND_ROW && !this.#hadTasks(row.backend)) continue
       if (successes + failures === 0) continue
-      const streak = (this.#latest.get(totals)?.failureStreak ?? 0) + failures
-      this.#latest.set(totals, { failureStreak: successes > 0 ? 0 : streak, atMs })
+      const { failureStreak = 0, successStreak = 0 } = this.#latest.get(totals) ?? {}
+      this.#latest.set(totals, {
+        failureStreak: successes > 0 ? 0 : failureStreak + failures,
+        successStreak: failures > 0 ? 0 : successStreak + successes,
+        atMs,
+      })
     }
     for (const row of rows) {
       const latest = this.#rows.get(row.backend) ?? new Map<string, HaproxyStatRow>()
@@ -150,6 +160,7 @@ export class RouteLedger {
       tasks: [...route.tasks].map(([taskId, counts]) => ({
         taskId,
         counters: summarize(counts, byTask.get(taskId) ?? []),
+        successStreak: this.#latest.get(counts)?.successStreak ?? 0,
         ...this.#latestOf(counts, nowMs),
       })),
     }

@@ -10,6 +10,7 @@ import {
   NO_RESPONSES,
   responsesByTask,
   type TaskResponses,
+  withoutPastErrors,
 } from './responses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
@@ -68,7 +69,7 @@ export class ResponseSampler {
     return this.#warm
   }
 
-  /** The responses that the other tasks had sent before the first sample. */
+  /** The other tasks' responses before the first sample, without errors that had ended. */
   get earlier(): ResponseCounts {
     return this.#earlier
   }
@@ -108,7 +109,10 @@ export class ResponseSampler {
       const [before, after] = [this.#latest.get(nodeId), responsesByTask(counters)]
       if (before) this.#warm = addInterval(this.#warm, [before, after], warm)
       if (before) this.#counts = addInterval(this.#counts, [before, after], isCanary)
-      else this.#earlier = addOthers(this.#earlier, after, isCanary)
+      else {
+        const usual = responsesByTask(counters.map(withoutPastErrors))
+        this.#earlier = addOthers(this.#earlier, usual, isCanary)
+      }
       this.#latest.set(nodeId, after)
     }
   }

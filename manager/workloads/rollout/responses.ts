@@ -15,6 +15,8 @@ const MARGIN = 0.01
 const FALSE_ALARM = 0.001
 /** Counts are stored again when one of them has grown by this factor. */
 const GROWTH = 1.2
+/** For a task that fails most requests, so many successes in a row are rarer than FALSE_ALARM. */
+const RECOVERY_STREAK = 10
 
 /** The responses that one node's proxy has received from each task, by task ID. */
 export type TaskResponses = ReadonlyMap<string, { readonly total: number; readonly errors: number }>
@@ -28,6 +30,16 @@ export function responsesByTask(routes: readonly RouteCounters[]): TaskResponses
     sums.set(taskId, { total: total + responsesOf(counters), errors: errors + counters.status_5xx })
   }
   return sums
+}
+
+/** Counters cover a task's whole life, but an outage that has ended does not show what is usual. */
+export function withoutPastErrors(route: RouteCounters): RouteCounters {
+  const tasks = route.tasks.map(task =>
+    task.counters && (task.successStreak ?? 0) >= RECOVERY_STREAK
+      ? { ...task, counters: { ...task.counters, status_5xx: 0 } }
+      : task,
+  )
+  return { ...route, tasks }
 }
 
 /**

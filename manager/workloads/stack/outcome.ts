@@ -15,6 +15,7 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
+import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { hasCrashed } from '../../../services/model/crash.ts'
 import {
@@ -31,11 +32,12 @@ import {
 import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
+import { isCompleteAfterRollback } from '../../../services/model/restart.ts'
 import { isRolloutHeld, rolloutOutcome } from '../../../services/model/rollout.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { isJob, desiredReplicas } from '../../../services/model/service.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { appliedAtMs, byAge, isDesired, observedState } from '../../../services/model/task.ts'
 import { isPausedManually, isRollback } from '../../../services/model/update.ts'
 import { isReverting } from '../../../services/model/seed.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
@@ -197,6 +199,9 @@ function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<strin
     )
     .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
     .map(task => task.slot || task.nodeId)
+  if (isOneOff)
+    for (const [key, slot] of groupBy(tasks, task => task.slot || task.nodeId))
+      if (isCompleteAfterRollback(service, slot, nodes)) slots.push(key)
   const wanted =
     desiredReplicas(spec, service.scaling) ?? eligibleNodes(service, [...nodes.values()]).length
   return new Set(slots).size >= wanted
@@ -230,7 +235,7 @@ function failStuckServices(
     // Ignore the update state, because an update never finishes while one of its tasks cannot be
     // scheduled.
     const idle = { ...service, rollout: null, updateStatus: null }
-    const placed = withoutUnplaced(service, tasks).tasks
+    const placed = withoutFinishedSlots(service, withoutUnplaced(service, tasks).tasks)
     if (permanentFailureReason(idle, placed, nodes, nowMs) === undefined) return results
     // A service with an excuse keeps waiting, but does not delay the verdict on the others.
     const detail = permanentFailureReason(idle, placed, nodes, nowMs, excuses)
@@ -239,5 +244,18 @@ function failStuckServices(
   return results.map(each => {
     const reason = reasons.get(each.name)
     return reason ? { ...each, result: ServiceResult.SERVICE_FAILED, reason } : each
+  })
+}
+
+/**
+ * A migration can finish before its update's monitoring period does, and is not stuck. A server
+ * whose replacement has exited is.
+ */
+function withoutFinishedSlots({ spec }: Service, tasks: readonly Task[]): readonly Task[] {
+  if (!spec?.task?.restart?.condition || isJob(spec)) return tasks
+  return [...groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
+    const [last, previous] = slot.toSorted(byAge).reverse().map(observedState)
+    const wasServer = previous === TaskState.RUNNING || previous === TaskState.SHUTDOWN
+    return last === TaskState.COMPLETE && !wasServer ? [] : slot
   })
 }

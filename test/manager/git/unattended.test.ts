@@ -88,3 +88,11 @@ t.test('a lost mount is rejected even if another service still has the volume', 
   await s.push('c2', [db({ target: '' }), worker])
   t.match(await s.message(), /^service shop_db: volume shop_data is no longer mounted at \/data/)
 })
+
+t.test('the rejection names the data of a database that is renamed with its volume', async t => {
+  const s = await deployed(t, db())
+  const volumeLabels = { [STACK_LABEL]: 'shop' }
+  const mounts = [{ type: MountType.VOLUME, source: 'shop_pgdata', target: '/data', volumeLabels }]
+  await s.push('c2', [aSpec('shop_postgres', { task: { container: { image: 'v1', mounts } } })])
+  t.match(await s.message(), /service shop_db: it is removed, and no service mounts shop_data at/)
+})

@@ -148,3 +148,13 @@ t.test("the proxy's own errors are divided among the tasks that did not respond"
     'downloads from the old task ended meanwhile',
   )
 })
+
+t.test("a task's successes are counted from its last error", async t => {
+  const ledger = new RouteLedger(new SimClock())
+  ledger.assign(backends('r', 'task'))
+  const streaks = ['5,5,0', '9,8,1', '12,11,1', '12,11,1', '16,15,1'].map(counts => {
+    ledger.record(parseStats(`# pxname,svname,stot,hrsp_2xx,hrsp_5xx\nb,task,${counts}`))
+    return ledger.countersOf('r')?.tasks[0]?.successStreak
+  })
+  t.same(streaks, [5, 0, 3, 3, 7])
+})

@@ -111,16 +111,51 @@ for (const isDown of [true, false])
     t.equal(state() === UpdateState.UPDATE_PAUSED, !isDown)
   })
 
+async function aRoutedSite(t: Test) {
+  const site = await aSite(t)
+  const ingress = { annotations: { name: 'ingress' }, driver: 'overlay', ingress: true }
+  await site.w.store.update(tx =>
+    tx.create('network', make(v1.Network, { id: 'ingress', spec: ingress })),
+  )
+  return site
+}
+
+for (const [past, status_5xx, successStreak, expected] of [
+  ['no errors', 0, 200, UpdateState.UPDATE_PAUSED],
+  ['an outage that has ended', 30, 120, UpdateState.UPDATE_PAUSED],
+  ['errors that continue', 300, 2, UpdateState.UPDATE_COMPLETED],
+  ['errors on a 0.4 node', 300, undefined, UpdateState.UPDATE_COMPLETED],
+] as const)
+  t.test(`a repeated release that returns a 500 every 2 s, after ${past}`, async t => {
+    const { w, deploy, release, service, state } = await aRoutedSite(t)
+    const routes = [{ host: 'shop.example.com', path: '/', port: 80 }]
+    const spec = { replicated: { replicas: 1 }, routes }
+    const old = {
+      counters: { status_2xx: 200, status_5xx },
+      ...(successStreak && { successStreak }),
+    }
+    await release('web', 'web:1', null, spec)
+    await runProxies(w, () => {
+      const tasks = w.tasks(service('web').id).map(({ id: taskId, spec, status }) => {
+        if (spec?.container?.image === 'web:1') return { taskId, ...old }
+        const runMs = status?.runningAtMs ? w.clock.now() - status.runningAtMs : 0
+        return { taskId, counters: { status_5xx: Math.floor(runMs / (2 * SECOND)) } }
+      })
+      return [{ tasks }]
+    })
+    for (const seconds of [12, 25]) {
+      await deploy('web', 'web:2', null, spec)
+      await w.run(seconds * SECOND)
+    }
+    t.equal(state(), expected)
+  })
+
 for (const [seconds, expected] of [
   [12, UpdateState.UPDATE_COMPLETED],
   [60, UpdateState.UPDATE_PAUSED],
 ] as const)
   t.test(`a rolling update whose tasks each return 503 for ${seconds} s`, async t => {
-    const { w, deploy, release, service, state } = await aSite(t)
-    const ingress = { annotations: { name: 'ingress' }, driver: 'overlay', ingress: true }
-    await w.store.update(tx =>
-      tx.create('network', make(v1.Network, { id: 'ingress', spec: ingress })),
-    )
+    const { w, deploy, release, service, state } = await aRoutedSite(t)
     const spec = {
       replicated: { replicas: 6 },
       routes: [{ host: 'shop.example.com', path: '/', port: 80 }],

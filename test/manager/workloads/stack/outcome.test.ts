@@ -5,6 +5,7 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import {
   CredentialKind,
+  RestartCondition,
   type Revision,
   RolloutStage,
   type ServiceSpecInit,
@@ -33,6 +34,29 @@ t.test('a stack rollback runs no hook, even for a service that it creates again'
   t.same(s.running(), { api: 'v1', web: 'v1', old: 'v1', side: 'v1' })
   t.equal(hookRuns(), runsBefore)
   t.same(s.results(), ['succeeded', 'succeeded', 'succeeded'])
+})
+
+t.test('a migration alone is updated, and rolled back after its task was pruned', async t => {
+  const s = await aStack(t)
+  const task = { restart: { condition: RestartCondition.NONE } }
+  s.w.agent('n1').outcome = () => TaskState.COMPLETE
+  await s.deploy([spec('migrate', 'v1', { task })])
+  const pruned = s.w.tasks(s.service('migrate').id)
+  await s.deploy([spec('migrate', 'v2', { task })])
+  await s.w.store.update(tx => {
+    for (const { id } of pruned) tx.delete('task', id)
+  })
+  await s.back(1)
+  t.same(s.results(), ['succeeded', 'succeeded', 'succeeded'])
+})
+
+t.test("a deploy fails if a server's replacement exits with code 0", async t => {
+  const s = await aStack(t)
+  const task = { restart: { condition: RestartCondition.ON_FAILURE } }
+  await s.deploy([spec('web', 'v1', { task })])
+  s.w.agent('n1').outcome = () => TaskState.COMPLETE
+  await s.deploy([spec('web', 'v2', { task })])
+  t.match(s.results()[1], /^failed/)
 })
 
 t.test('the outcome lists the service that failed and those that continued', async t => {
