@@ -130,7 +130,11 @@ function runningCommit(tx: ReadTx, link: GitLink): PinChoice {
 
 /** Returns why a deploy would undo what the pause protects, or ''. */
 function obstacleOf(tx: ReadTx, link: GitLink, commit: string, changed: readonly string[]): string {
-  if (link.paused === RESTORED || isDrill(tx)) return RESTORED
+  // A link that was paused before the backup keeps its own reason.
+  const isRestored = tx
+    .cluster()
+    .restores.some(({ atMs }) => atMs > (link.attempt?.startedAtMs ?? 0))
+  if (link.paused === RESTORED || isRestored || isDrill(tx)) return RESTORED
   if (commit === '') return 'the stack is not running a commit'
   if (servicesOf(tx, nameOf(link)).some(({ stopped }) => stopped)) return 'the stack is stopped'
   return changed.length > 0 ? `that would undo manual changes to ${namesText(changed)}` : ''

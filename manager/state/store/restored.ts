@@ -82,7 +82,7 @@ function pausedLink(link: GitLink, nowMs: number): GitLink {
   const cancelled = { state: GitState.GIT_CANCELLED, revision: 0, message, endedAtMs: nowMs }
   const attempt = link.attempt?.endedAtMs === 0 ? { ...link.attempt, ...cancelled } : link.attempt
   const pin = link.pin && { pin: { ...link.pin, ignoresPause: false } }
-  return { ...link, ...pin, attempt, reports: [], paused: message }
+  return { ...link, ...pin, attempt, reports: [], paused: link.paused || message }
 }
 
 function leftBehind(node: Node, version: number, nowMs: number): Node {

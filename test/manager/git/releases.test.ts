@@ -258,3 +258,12 @@ t.test('a failed deploy names the variables that it changed', async t => {
   await s.run(60 * SECOND)
   t.match((await s.status()).link?.attempt?.message, /changed the link's variables \(PASSWORD\)/)
 })
+
+t.test('a link that was paused before a restore only stores a variable', async t => {
+  const s = await start(t)
+  await s.control.pauseGit(SHOP, caller)
+  const restores = [make(v1.RestoreRecord, { atMs: s.w.clock.now() })]
+  await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), restores }))
+  t.match(await s.set({ PASSWORD: 'new' }), RESTORED)
+  t.equal(s.server.deploys.length, 2)
+})
