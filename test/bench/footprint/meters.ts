@@ -43,7 +43,8 @@ export async function programsStarted(host: Host, seconds: number): Promise<read
   await once(strace, 'spawn')
   const output = text(strace.stderr)
   await sleep(seconds * 1_000)
-  if (!strace.kill('SIGINT')) throw new Error(`strace exited early: ${await output}`)
+  // strace can hang while it detaches from many threads. The kernel detaches them when it dies.
+  if (!strace.kill('SIGKILL')) throw new Error(`strace exited early: ${await output}`)
   return [...(await output).matchAll(/execve\("([^"]+)"/g)].map(([, path = '']) => basename(path))
 }
 
