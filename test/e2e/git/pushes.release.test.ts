@@ -149,7 +149,9 @@ t.test('no commit removes data', LONG, async t => {
   t.strictSame(await stored(), names, 'so does its revert')
 
   const { anonymous, declared } = services
-  const removal = await vault.deploy('Remove three services', compose({ anonymous, declared }))
+  const removal = await vault.repository.push('Remove services', compose({ anonymous, declared }))
+  t.match(await vault.outcome(removal), { message: /no service mounts vault_records/ })
+  t.equal((await vault.git('sync', '--force')).code, 0)
   await until(
     async () => (await site.containers('vault')).length === 2,
     15_000,
