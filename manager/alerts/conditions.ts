@@ -12,6 +12,7 @@ import { groupBy } from '../../runtime/collections.ts'
 import { isAgentUp } from '../../services/model/node.ts'
 import { sharedCause } from '../../services/status/causes.ts'
 import type { ProblemCode } from '../../services/status/problem.ts'
+import { NOT_RUNNING } from '../../services/status/causes.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
 /** The related problems of one object. */
@@ -31,20 +32,7 @@ const TOPICS: Readonly<Record<string, readonly ProblemCode[]>> = {
   unable: ['node-unable', 'node-disk-pressure'],
   backup: ['backup-failed', 'backup-overdue'],
   certificate: ['certificate-invalid', 'certificate-expiring'],
-  health: [
-    'blocked',
-    'rollout-stopped',
-    'crash-loop',
-    'job-failed',
-    'update-paused',
-    'update-failing',
-    'update-waiting',
-    'tasks-starting',
-    'tasks-pending',
-    'unhealthy',
-    'replicas-missing',
-    'route-failing',
-  ],
+  health: [...NOT_RUNNING, 'route-failing'],
 }
 
 const codes = (...list: readonly ProblemCode[]): ReadonlySet<string> => new Set(list)

@@ -9,7 +9,7 @@ import { problemKey } from './lines.ts'
 import type { Problem, ProblemCode, StatusState } from './problem.ts'
 
 const LOST: readonly ProblemCode[] = ['node-down', 'node-unresponsive']
-const NOT_RUNNING: readonly ProblemCode[] = [
+export const NOT_RUNNING: readonly ProblemCode[] = [
   'blocked',
   'rollout-stopped',
   'crash-loop',
