@@ -51,11 +51,14 @@ function writtenLocations(
   node: Node,
   anonymousVolumes = task.storage?.inheritedVolumes,
 ): readonly string[] {
-  const anonymous = Object.values(anonymousVolumes ?? {})
+  const written = mountsOn(task, node).filter(({ readOnly, source }) => !readOnly && source !== '')
+  return [...Object.values(anonymousVolumes ?? {}), ...written.map(locationOf)]
+}
+
+/** Returns a task's mounts as the engine of a node gets them. */
+export function mountsOn(task: Task, node: Node): readonly Mount[] {
   try {
-    const mounts = expandTask(withUnboundMounts(task), node).container?.mounts ?? []
-    const written = mounts.filter(({ readOnly, source }) => !readOnly && source !== '')
-    return [...anonymous, ...written.map(locationOf)]
+    return expandTask(withUnboundMounts(task), node).container?.mounts ?? []
   } catch {
     // A task whose templates cannot be expanded never runs.
     return []

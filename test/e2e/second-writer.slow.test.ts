@@ -8,6 +8,8 @@ import { POSTGRES_BINDS, postgresCommand, postgresPath } from '../chaos/postgres
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 
+/** A server that keeps no file open, and saves when it is stopped. */
+const WIKI = `trap 'touch /data/saved; exit' INT TERM; busybox httpd -f -p 8080 & wait`
 const STEP_MS = 180_000
 const LIMIT = { timeout: 900_000 }
 t.setTimeout(LIMIT.timeout)
@@ -51,8 +53,9 @@ function deploy(extra: object = {}): ReturnType<typeof cluster.skein> {
   const cache = service('keys', ['redis-server', '--dir', '/data'])
   const file = join(h1.dir, 'compose.json')
   const queue = service('jobs', ['sh', '-c', 'mkdir -p /data/q; exec sleep 3600 3>>/data/q/jobs'])
-  const volumes = { data: {}, keys: {}, jobs: {} }
-  writeFileSync(file, JSON.stringify({ services: { db, cache, queue }, volumes }))
+  const wiki = service('pages', ['sh', '-c', WIKI])
+  const volumes = { data: {}, keys: {}, jobs: {}, pages: {} }
+  writeFileSync(file, JSON.stringify({ services: { db, cache, queue, wiki }, volumes }))
   return cluster.skein(h1, 'deploy', '--name', 'app', '-f', file)
 }
 
@@ -74,6 +77,14 @@ t.test('a command can import rows and write files, but not start a server', LIMI
   t.match(await sh('app_queue', 'touch /data/upload && echo job >>/data/q/jobs'), {
     stderr: /jobs: Read-only file system.*Note: the database in \/data\/q /s,
   })
+})
+
+t.test('a second instance of an unknown server is killed before it saves', LIMIT, async t => {
+  t.match(await sh('app_wiki', `sleep 1; ${WIKI}`, '--timeout=30s'), {
+    code: 137,
+    stderr: /listens on port 8080 and can write to \/data/,
+  })
+  t.match(await sh('app_wiki', 'test ! -e /data/saved && touch /data/upload'), { code: 0 })
 })
 
 t.test("the manual's example imports a dump into a database with a password", LIMIT, async t => {

@@ -130,8 +130,9 @@ export class DockerController implements Controller {
     }
     const inspect = await this.#inspector.inspect()
     this.#phase = inspect ? phaseOf(inspect.State.Status) : 'absent'
-    if (inspect) await this.#deps.databases?.watch(inspect.Id, inspect.State.Pid)
-    this.#deps.databases?.observed(inspect?.Config.Labels)
+    const { databases } = this.#deps
+    if (inspect) await databases?.watch(inspect.Id, inspect.State.Pid)
+    databases?.observed(inspect?.Config.Labels)
     if (!inspect) return ABSENT
     await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const phase = phaseOf(inspect.State.Status)
@@ -149,6 +150,7 @@ export class DockerController implements Controller {
       health: phase !== 'running' ? '' : this.#hooks.isStarting ? 'starting' : health,
       needsHealthPolling:
         !this.#isPaused && health !== 'unhealthy' && healthOf(inspect) === 'unhealthy',
+      ...(isServing && databases && { recheckInMs: databases.recheckInMs }),
       ...(isServing && health === 'starting' && { recheckInMs: this.#probe.poll(inspect) }),
       exitCode: inspect.State.ExitCode,
       ...(inspect.oomCause === 'neighbours' && { isShortageVictim: true }),

@@ -25,14 +25,17 @@ import { openSubpath } from './subpaths.ts'
 
 /** The locations that the command holds, one per line. */
 const HELD_LABEL = 'io.skein.command.holds'
+const WATCH_MS = 500
 
 export interface DatabaseGuardDeps {
-  readonly adapter: Pick<EngineAdapter, 'inspectImage' | 'inspectVolume'>
+  readonly adapter: Pick<EngineAdapter, 'inspectImage' | 'inspectVolume' | 'kill'>
   readonly hostPaths: Pick<HostPaths, 'locate'>
   readonly pinDirectory: PinDirectory
   readonly kernelFiles: KernelFiles
   readonly openFiles: ListOpenFiles
   readonly writersOf: WriterFinder
+  /** Returns the command's mounts, with templates expanded. */
+  mounts(): readonly Mount[]
 }
 
 export class DatabaseGuard {
@@ -40,6 +43,8 @@ export class DatabaseGuard {
   readonly #task: Task
   /** Whether the command has been seen serving a database. */
   #isServer = false
+  /** Why the command was killed, or ''. */
+  #conflict = ''
   #held: HeldLocations = 'all'
   /** Paths in the container. */
   #readOnly: readonly string[] = []
@@ -53,13 +58,24 @@ export class DatabaseGuard {
     return this.#isServer ? 'all' : this.#held
   }
 
+  /** How soon watch() should be called again. */
+  get recheckInMs(): number {
+    return this.#watched().size > 0 ? WATCH_MS : Infinity
+  }
+
   /** Call this while the command runs. A server may be recognizable only once it has started. */
   async watch(containerId: string, pid: number): Promise<void> {
-    const { oneOffSource, spec, storage } = this.#task
-    if (!oneOffSource || this.#isServer) return
-    if (!readListeners(this.#deps.kernelFiles, pid)?.ports.length) return
-    const declared = (spec?.container?.mounts ?? []).filter(isWritableData).map(each => each.target)
-    for (const target of [...declared, ...Object.keys(storage?.inheritedVolumes ?? {})]) {
+    const ports = readListeners(this.#deps.kernelFiles, pid)?.ports ?? []
+    if (ports.length === 0) return
+    for (const [target, location] of this.#watched()) {
+      const port = this.#siblingPorts(location, pid).find(each => ports.includes(each))
+      // Until observed() has been called, it is unknown which mounts are read-only.
+      if (port !== undefined && this.#held !== 'all') {
+        this.#conflict = `like the service's task, the command listens on port ${port} and can write to ${target}; to run a second server, stop the service first`
+        // Given a grace period, the server would save its outdated state over that of the task.
+        return this.#deps.adapter.kill(containerId)
+      }
+      if (this.#isServer) continue
       const files = await this.#deps.openFiles(containerId, path =>
         isWithin(path, normalPath(target)),
       )
@@ -114,8 +130,35 @@ export class DatabaseGuard {
   }
 
   explain(error: string): string {
+    if (error !== '' && this.#conflict !== '') return `${error}: ${this.#conflict}`
     if (error === '' || this.#readOnly.length === 0) return error
     return `${error} (${readOnlyAdvice(this.#readOnly.join('\n'))})`
+  }
+
+  /** Returns the locations that a one-off command can write to, by path in its container. */
+  #watched(): ReadonlyMap<string, string> {
+    const { oneOffSource, storage } = this.#task
+    if (!oneOffSource) return new Map()
+    const declared = this.#deps.mounts().filter(isWritableData)
+    const all = [
+      ...declared.map(mount => [mount.target, locationOf(mount)] as const),
+      ...Object.entries(storage?.inheritedVolumes ?? {}),
+    ]
+    return new Map(all.filter(([target]) => !this.#readOnly.includes(normalPath(target))))
+  }
+
+  /** Returns the ports of the service's tasks that write to a location. */
+  #siblingPorts(location: string, ownPid: number): readonly number[] {
+    const { kernelFiles, writersOf } = this.#deps
+    const networkOf = (pid: number): string | undefined => kernelFiles.link(`/proc/${pid}/ns/net`)
+    return (
+      writersOf(location)
+        .filter(({ serviceId }) => serviceId === this.#task.oneOffSource?.serviceId)
+        .map(({ status }) => status?.container?.pid ?? 0)
+        // In a shared network namespace, the sockets are the task's, and a second bind fails.
+        .filter(pid => networkOf(pid) !== networkOf(ownPid))
+        .flatMap(pid => readListeners(kernelFiles, pid)?.ports ?? [])
+    )
   }
 
   /** Returns the data directories of the servers that the image, the command or the tasks run. */

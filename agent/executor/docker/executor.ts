@@ -45,6 +45,7 @@ import type {
 } from '../types.ts'
 import { EngineAdapter, type EngineInfo, graceMsOf } from './adapter.ts'
 import { containerUser } from './container-user.ts'
+import { mountsOn } from '../../task/database-users.ts'
 import { DatabaseGuard } from './database-guard.ts'
 import { DockerController } from './controller.ts'
 import { archiveLog, containerLines } from './container-logs.ts'
@@ -217,7 +218,10 @@ export class DockerExecutor implements Executor {
       },
     }
     if (task.engine) return new ContainerController(task, deps)
-    const databases = isCommand(task) ? new DatabaseGuard(task, { ...deps, writersOf }) : undefined
+    const mounts = () => mountsOn(task, objects.node())
+    const databases = isCommand(task)
+      ? new DatabaseGuard(task, { ...deps, writersOf, mounts })
+      : undefined
     return new DockerController(task, objects, { ...deps, databases })
   }
 

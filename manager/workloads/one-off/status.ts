@@ -32,8 +32,9 @@ export function oneOffStatus({ runs }: Service, task: Task | undefined): OneOffS
   // The run's record has no exit code if the managers ended the run, and its error is shortened.
   const isOwnError = error !== '' && error.startsWith(run.error)
   const isOom = reason === 'oom' || reason === 'node-memory'
+  const wasKilled = isOom || container?.signal === 'SIGKILL'
   if (isOwnError && run.exitCode !== 0 && (reason === 'exit' || isOom))
-    return status(OneOffStage.ONE_OFF_EXITED, isOom ? error : '', run.exitCode)
+    return status(OneOffStage.ONE_OFF_EXITED, wasKilled ? error : '', run.exitCode)
   if (!isOwnError) return status(OneOffStage.ONE_OFF_FAILED, run.error, FAILED)
   const exitCode = [NOT_EXECUTABLE, NOT_FOUND].includes(run.exitCode) ? run.exitCode : FAILED
   return status(OneOffStage.ONE_OFF_FAILED, error, exitCode)

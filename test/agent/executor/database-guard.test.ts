@@ -22,7 +22,7 @@ const PG = { 'postmaster.opts': '', PG_VERSION: '17' }
 const POSTGRES = { Cmd: ['postgres'], Env: ['PGDATA=/data/18/docker'] }
 const REDIS = { Cmd: ['redis-server'], WorkingDir: '/data' }
 
-const SERVER = aTask({ serviceId: 'db', status: { container: { containerId: 'c1' } } })
+const SERVER = aTask({ serviceId: 'db', status: { container: { containerId: 'c1', pid: 1 } } })
 const LISTENING = '   0: 00000000:1F90 00000000:0000 0A '
 
 /** Returns the files that a shell has open after a script, as if `root` were its root directory. */
@@ -42,8 +42,16 @@ async function guarded(
   files: Files,
   Config = {},
   type: MountType = VOLUME,
-  { usedLocation = '', volumeSubpath = '', script = '', sockets = '' } = {},
+  {
+    usedLocation = '',
+    volumeSubpath = '',
+    script = '',
+    sockets = '',
+    taskSockets = '',
+    network = '',
+  } = {},
 ) {
+  let isKilled = false
   const root = t.testdir(files)
   const mounts = Object.keys(files).map(source => ({
     type,
@@ -54,6 +62,9 @@ async function guarded(
   const spec = make(v1.ContainerSpec, { args: ['./script'], mounts })
   const deps = {
     adapter: {
+      kill: async () => {
+        isKilled = true
+      },
       inspectImage: async () => ({ Config }),
       inspectVolume: async (path: string) => ({ path, driver: 'local', options: {}, labels: {} }),
     },
@@ -61,7 +72,11 @@ async function guarded(
     pinDirectory: systemPinDirectory,
     writersOf: (location: string) => ((usedLocation || location) === location ? [SERVER] : []),
     openFiles: await openedBy(t, script, root),
-    kernelFiles: { read: () => sockets, link: () => undefined },
+    kernelFiles: {
+      read: (path: string) => (path.startsWith('/proc/1/') ? taskSockets : sockets),
+      link: (path: string) => network || path,
+    },
+    mounts: () => spec.mounts,
   }
   const task = aTask({ oneOffSource: { serviceId: 'db' }, spec: { container: spec } })
   const [guard, restarted] = [new DatabaseGuard(task, deps), new DatabaseGuard(task, deps)]
@@ -69,7 +84,11 @@ async function guarded(
   restarted.observed(guard.apply(spec).labels)
   await restarted.watch('c2', 2)
   const readOnly = restarted.apply(spec).mounts.filter(mount => mount.readOnly)
-  return { held: restarted.held, readOnly: readOnly.map(({ target }) => target) }
+  return {
+    held: restarted.held,
+    readOnly: readOnly.map(({ target }) => target),
+    ...(isKilled ? { error: restarted.explain('killed') } : {}),
+  }
 }
 
 const CASES: readonly [string, string[], Files, object?, MountType?][] = [
@@ -120,6 +139,18 @@ for (const [name, script, sockets, held] of [
   t.test(`a command that ${name}`, LINUX, async t => {
     const result = await guarded(t, STORE, {}, VOLUME, { usedLocation: 'other', script, sockets })
     t.same(result, { readOnly: [], held })
+  })
+
+for (const [name, files, options, error] of [
+  ['is killed if it can write to the same files', STORE, {}, /^killed: .*port 8080 .* \/data;/],
+  ['may use another port', STORE, { sockets: LISTENING.replace('1F90', '1F91') }, /^$/],
+  ['may run while the service is stopped', STORE, { usedLocation: 'other' }, /^$/],
+  ['may run on read-only files', { data: PG }, {}, /^$/],
+  ["is not inferred from the sockets of the host's network", STORE, { network: 'host' }, /^$/],
+] as const)
+  t.test(`a second server ${name}`, async t => {
+    const sockets = { sockets: LISTENING, taskSockets: LISTENING, ...options }
+    t.match((await guarded(t, files, {}, VOLUME, sockets)).error ?? '', error)
   })
 
 t.test('a command holds a database that no task uses', async t => {
