@@ -9,7 +9,7 @@ import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 
 /** A server that keeps no file open, and saves when it is stopped. */
-const WIKI = `trap 'touch /data/saved; exit' INT TERM; busybox httpd -f -p 8080 & wait`
+const WIKI = `trap 'touch /data/saved; exit' INT TERM; httpd -f -p 8080 & wait`
 const STEP_MS = 180_000
 const LIMIT = { timeout: 900_000 }
 t.setTimeout(LIMIT.timeout)

@@ -39,18 +39,19 @@ export function isUnattended(
 
 /**
  * Whether a lost node's containers have stopped, now that its leases have expired. A host that does
- * not respond is assumed to be off or to enforce its lease. One that responds without a working
- * daemon must prove it, because its watchdog may have been killed too.
+ * not respond is off or enforces its lease, provided that it has a watchdog. One that responds
+ * without a working daemon must prove it, because its watchdog may have been killed too.
  */
 export async function checkFence(deps: LoopDeps, node: Node): Promise<boolean> {
   const { id, description, status, volumeLeases } = node
   const hasLeases =
     volumeLeases.length > 0 || deps.store.view(tx => tx.tasksOnNode(id).some(hasExclusiveVolume))
   if (!hasLeases || description?.leaseReleased) return true
-  if (description?.hasWatchdog && !status?.unattended) return true
+  if (!description?.hasWatchdog) return false
+  if (!status?.unattended) return true
   const address = probeAddress(node)
   if (address === undefined) return true
-  const listen = description?.listeners['volume-listen']
+  const listen = description.listeners['volume-listen']
   if (listen === undefined) return !(await deps.isReachable(address))
   const receiptAddress = joinAddress(splitAddress(address).host, splitAddress(listen).port)
   // A worker's firewall may drop connections to the manager port.

@@ -148,7 +148,7 @@ function delayOf(input: FailoverInput): FailoverDecision | undefined {
  * Returns the reason why containers may still be running on the volumes' node, or '' if they are
  * known to have stopped.
  */
-function fenceRisk({ members, home, tasks }: FailoverInput): string {
+function fenceRisk({ members, home, tasks, mode }: FailoverInput): string {
   if (!home)
     return "the volume's node was removed from the cluster, and its containers may still be running"
   const host = nodeName(home)
@@ -163,7 +163,9 @@ function fenceRisk({ members, home, tasks }: FailoverInput): string {
   if (engineProblem(home) !== undefined && tasks.some(mayBeWriting))
     return `Docker Engine on ${host} was not responding when the node was lost, so its containers may still be running`
   if (outlivesLease(home))
-    return `the daemon on ${host} exited or hung before the node was lost, so its containers may still be running`
+    return `the daemon on ${host} exited or had no fencing watchdog when the node was lost, so its containers may still be running`
+  if (mode === 'dry-run' && !home.description?.hasWatchdog)
+    return `${host} has no working fencing watchdog; upgrade its daemon, or see its log`
   const unconfirmed = members.find(member => !hasConfirmedLease(home, nameIn(member)))
   if (unconfirmed && !unconfirmed.volume.failover)
     return `volume ${nameIn(unconfirmed)} has no failover policy, so its containers may still be running on ${host}`

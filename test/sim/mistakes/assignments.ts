@@ -24,10 +24,10 @@ export const ASSIGNMENTS: readonly Mistake[] = [
     edits: [edit('agent/fencer.ts', 'this.#isWatching = true', '')],
   },
   {
-    name: 'a node without a watchdog is considered fenced although its host responds',
-    scenario: 'frozen-writer-without-watchdog',
+    name: 'a node without a watchdog is considered fenced',
+    scenario: 'writer-killed-at-cut-without-watchdog',
     reports: /is written by task/,
-    edits: [edit('manager/nodes/dispatcher/fencing.ts', 'description?.hasWatchdog', 'true')],
+    edits: [edit('manager/nodes/dispatcher/fencing.ts', 'description?.hasWatchdog', 'description')],
   },
   {
     name: 'a host without a daemon is considered fenced without a receipt from its watchdog',

@@ -14,8 +14,8 @@ async function write(stage: Stage, name: string): Promise<void> {
   await stage.settle()
 }
 
-/** Pauses the daemon of a worker that holds an exclusive volume until its lease has long expired. */
-async function freezeWriter(stage: Stage, hasWatchdog: boolean): Promise<void> {
+/** Returns a worker that holds an exclusive volume. */
+async function writeOnWorker(stage: Stage, hasWatchdog: boolean): Promise<Host> {
   const { world } = stage
   const container = { mounts: mountsOf(EXCLUSIVE_SERVICE, 'replicated') }
   const placement = { constraints: ['node.role==worker'] }
@@ -25,6 +25,13 @@ async function freezeWriter(stage: Stage, hasWatchdog: boolean): Promise<void> {
   host.hasWatchdog = hasWatchdog
   await world.finished(host.stop().then(() => host.start()))
   await stage.settle()
+  return host
+}
+
+/** Pauses the daemon of a worker that holds an exclusive volume until its lease has long expired. */
+async function freezeWriter(stage: Stage, hasWatchdog: boolean): Promise<void> {
+  const { world } = stage
+  const host = await writeOnWorker(stage, hasWatchdog)
   host.life?.stall(2 * FENCED_AFTER_MS)
   await world.run(2 * FENCED_AFTER_MS - 1_000)
   if (hasWatchdog && stage.hostOf(stage.task(EXCLUSIVE_SERVICE)) === host)
@@ -112,6 +119,14 @@ export const VOLUMES = {
         host.kill()
       }
       return loseLeader(stage, fault, 'moves')
+    },
+  },
+  'writer-killed-at-cut-without-watchdog': {
+    async play(stage) {
+      const host = await writeOnWorker(stage, false)
+      stage.world.isolate(host)
+      host.kill()
+      await stage.world.run(2 * FENCED_AFTER_MS)
     },
   },
   /** Scenario: the next leader neither saw the daemon stop nor reaches its host. */

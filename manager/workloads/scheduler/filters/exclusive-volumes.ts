@@ -30,7 +30,7 @@ function useOf(task: string, node: ReturnType<ClusterView['nodeOf']>, view: Clus
   const host = node?.description?.hostname || (node?.id ?? '')
   if (node?.status?.state !== NodeState.DOWN) return `is in use by ${task} on ${host}`
   if (outlivesLease(node))
-    return `may still be in use by ${task} on ${host}, where the Skein daemon has stopped; start the daemon, or remove the node: skein node rm ${view.referenceTo(node.id)}`
+    return `may still be in use by ${task} on ${host}, where the Skein daemon has stopped or has no fencing watchdog; start the daemon, or remove the node: skein node rm ${view.referenceTo(node.id)}`
   if (engineProblem(node) !== undefined)
     return `may still be in use by ${task} on ${host}, whose engine was not responding when the node was lost; make sure that the host is off, and remove the node: skein node rm ${view.referenceTo(node.id)}`
   return `may still be in use by ${task} on ${host}, which is down; that task will stop within a minute`

@@ -29,7 +29,12 @@ async function cluster(t: Test, nodeIds = ['n1', 'n2'], logFormat = LOG_FORMAT) 
     tx.create('cluster', make(v1.Cluster, { id: 'c', logFormat, spec: {} }))
     const volumeLeases = ['a', 'b'].map(volume => ({ id: volume, volume }))
     for (const id of nodeIds) {
-      const description = { ...aDescription(id), logFormat, volumeLeaseIds: ['a', 'b'] }
+      const description = {
+        ...aDescription(id),
+        logFormat,
+        hasWatchdog: true,
+        volumeLeaseIds: ['a', 'b'],
+      }
       tx.create('node', aNode(id, { description, volumeLeases }))
     }
   })
@@ -146,4 +151,11 @@ t.test('a move, a drain and a failover all skip a node that lacks capacity', asy
   await control.cancelVolumeMove({ id: 'a' }, LOCAL)
   await lose('n1')
   t.match(await failOver('a'), { volume: { move } })
+})
+
+t.test('a volume cannot fail over from a node without a watchdog', async t => {
+  const { database, change, problems } = await cluster(t)
+  await database('a')
+  await change('n1', { description: make(v1.NodeDescription, { volumeLeaseIds: ['a'] }) })
+  t.match(await problems(), [/n1 has no working fencing watchdog/])
 })
