@@ -16,9 +16,10 @@ import { DRIFT_CHECK_MS, NetworkPass, type PassDeps } from './pass.ts'
 import type { PassResult } from './pass-result.ts'
 import { LinkWatch } from './doctor/link-watch.ts'
 import { newlyStranded, type SendSyn, StrandedConnections } from './paths/stranded.ts'
+import { UdpFlows } from './paths/udp-flows.ts'
 import { gatewayOf, type NetworkPlan } from './plan/plan.ts'
 import { Repairs } from './repairs.ts'
-import { tableChanges } from '../tables/changes.ts'
+import { movedAddresses } from '../tables/changes.ts'
 import { subnetOf, type SubnetPlan } from './plan/subnets.ts'
 import {
   type NetworkState,
@@ -65,6 +66,7 @@ export class OverlayNetworks implements NodeNetworks {
   readonly #links: LinkWatch
   readonly #linkLoop: Loop
   readonly #stranded: StrandedConnections
+  readonly #udpFlows: UdpFlows
   /** Separate from the reconciliation loop, so that a slow firewall never delays an update. */
   readonly #firewallLoop: Loop
   #state: NetworkState | undefined
@@ -103,6 +105,7 @@ export class OverlayNetworks implements NodeNetworks {
       pass: () => this.#runPass(),
     })
     this.#stranded = new StrandedConnections(deps)
+    this.#udpFlows = new UdpFlows(deps)
     this.#links = new LinkWatch(deps)
     this.#linkLoop = new Loop({
       ...deps,
@@ -120,7 +123,7 @@ export class OverlayNetworks implements NodeNetworks {
 
   update(state: NetworkState): void {
     const { dns, firewall, holder } = this.#deps
-    const { removed, added } = movedAddresses(this.#state, state)
+    const { removed, added } = movedAddresses(this.#state?.networks ?? new Map(), state.networks)
     const stranded = newlyStranded(this.#state, state)
     const ended = [...removed].filter(address => !stranded.lost.has(address))
     this.#generation += 1
@@ -212,7 +215,7 @@ export class OverlayNetworks implements NodeNetworks {
   async stop(): Promise<void> {
     this.#stopped = true
     await Promise.all([this.#loop.stop(), this.#linkLoop.stop(), this.#firewallLoop.stop()])
-    await this.#stranded.stop()
+    await Promise.all([this.#stranded.stop(), this.#udpFlows.stop()])
     await this.#deps.dns.stop()
     await this.#deps.holder.stop()
     this.#passes.notify()
@@ -242,6 +245,7 @@ export class OverlayNetworks implements NodeNetworks {
       // stopped receiving new connections.
       this.#passes.notify()
       this.#stranded.programmed(generation)
+      if (result.programmed) this.#udpFlows.programmed(state, result)
       this.#conntrackErrors = await this.#deps.firewall.cut(generation)
     } catch (error) {
       this.#failure = `network: ${messageOf(error)}`
@@ -376,23 +380,4 @@ export class OverlayNetworks implements NodeNetworks {
   #nextPass(timeoutMs: number): Promise<void> {
     return nextEvent(this.#deps.clock, timeoutMs, this.#passes.listen)
   }
-}
-
-/**
- * Returns the addresses that no longer belong to any endpoint, and the addresses of added
- * endpoints.
- */
-function movedAddresses(
-  before: NetworkState | undefined,
-  after: NetworkState,
-): { readonly removed: ReadonlySet<string>; readonly added: ReadonlySet<string> } {
-  const [removed, added] = [new Set<string>(), new Set<string>()]
-  for (const rows of tableChanges(before?.networks ?? new Map(), after.networks)) {
-    for (const { address } of rows.removed) removed.add(address)
-    for (const { address } of rows.added) added.add(address)
-  }
-  if (removed.size > 0)
-    for (const { endpoints } of after.networks.values())
-      for (const { address } of endpoints) removed.delete(address)
-  return { removed, added }
 }

@@ -18,6 +18,9 @@ export interface PassResult {
   readonly problems: readonly string[]
   /** Whether the kernel state matches the tables for every network that was not rejected. */
   readonly programmed: boolean
+  readonly hostAddresses: readonly string[]
+  /** Increases whenever a full pass rewrites the packet filter, as after it was flushed. */
+  readonly filterRevision: number
   /** Whether another reconciliation pass should run soon to try to fix a problem. */
   readonly retry: boolean
 }

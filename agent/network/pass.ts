@@ -78,6 +78,8 @@ const NOTHING: PassResult = {
   failed: new Map(),
   problems: [],
   programmed: true,
+  hostAddresses: [],
+  filterRevision: 0,
   retry: false,
 }
 
@@ -99,6 +101,7 @@ export class NetworkPass {
   #programmed: () => unknown = () => undefined
   #settled: ReconciledState | undefined
   #needsFullPass = false
+  #filterRevision = 0
   /** Details of the last full reconciliation pass, including the engine's networks at that time. */
   #compared: Compared | undefined
   /**
@@ -194,6 +197,7 @@ export class NetworkPass {
     // If one fails, the other must not overlap the next pass.
     await Promise.allSettled([filtering, ensuring])
     const [filter, ensured] = await Promise.all([filtering, ensuring])
+    this.#filterRevision += filter.changed.length
     if (isDrift) {
       metrics.repaired('engine', ensured.made)
       metrics.repaired('firewall', filter.changed.length)
@@ -245,6 +249,8 @@ export class NetworkPass {
       failed,
       problems,
       programmed: kernel.ok && filter.ok && unsealed.size === 0,
+      hostAddresses: hostAddresses(devices),
+      filterRevision: this.#filterRevision,
       retry:
         !(kernel.ok && filter.ok && ensured.ok && names.ok) ||
         unsealed.size > 0 ||

@@ -63,3 +63,22 @@ export function hasSameFrame(a: NetworkTable, b: NetworkTable): boolean {
   const keys = Object.keys(b) as (keyof NetworkTable)[]
   return keys.every(key => key === 'endpoints' || a[key] === b[key])
 }
+
+/**
+ * Returns the addresses that no longer belong to any endpoint, and the addresses of added
+ * endpoints.
+ */
+export function movedAddresses(
+  before: ReadonlyMap<string, NetworkTable>,
+  after: ReadonlyMap<string, NetworkTable>,
+): { readonly removed: ReadonlySet<string>; readonly added: ReadonlySet<string> } {
+  const [removed, added] = [new Set<string>(), new Set<string>()]
+  for (const rows of tableChanges(before, after)) {
+    for (const { address } of rows.removed) removed.add(address)
+    for (const { address } of rows.added) added.add(address)
+  }
+  if (removed.size > 0)
+    for (const { endpoints } of after.values())
+      for (const { address } of endpoints) removed.delete(address)
+  return { removed, added }
+}

@@ -1,7 +1,7 @@
 // Server and clients for the e2e tests of published ports. They cover idle TCP connections and UDP
 // datagrams sent from a fixed port.
 // Usage: node flow.mjs serve | idle ADDRESS COUNT SECONDS | watch ADDRESS COUNT | later ADDRESS
-// SECONDS | datagrams ADDRESS SOURCE_PORT
+// SECONDS | datagrams ADDRESS SOURCE_PORT | follow ADDRESS COUNT
 // ADDRESS is HOST:PORT.
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -146,5 +146,26 @@ async function datagrams(sourcePort) {
   process.exit()
 }
 
-const run = { serve, idle, watch, later, datagrams }[what]
+/**
+ * Sends requests from one socket until `count` tasks have responded. Prints how many requests were
+ * lost after the first response.
+ */
+async function follow(count) {
+  const socket = createSocket('udp4').on('error', () => undefined)
+  const tasks = new Set()
+  let lost = 0
+  socket.on('message', name => {
+    if (tasks.size > 0) lost -= 1
+    if (tasks.add(String(name)).size < count) return
+    say(lost)
+    process.exit()
+  })
+  for (;;) {
+    if (tasks.size > 0) lost += 1
+    socket.send('who?', port, host)
+    await sleep(200)
+  }
+}
+
+const run = { serve, idle, watch, later, datagrams, follow }[what]
 await run(...numbers.map(Number))

@@ -1,5 +1,6 @@
-// Deletes the conntrack entries of endpoints that were removed or are unreachable.
+// Deletes the conntrack entries that lead to the wrong place.
 import type { Commands } from '../../tools/commands.ts'
+import { MARK_MASK } from '../plan/mesh.ts'
 import { TIMEOUT_MS } from './own-table.ts'
 
 /**
@@ -16,6 +17,9 @@ const CLOSED_STATE = 'TIME_WAIT'
 
 /** Matches an established TCP connection. The first addresses are those that the client uses. */
 const ESTABLISHED = /^tcp .* ESTABLISHED src=([\d.]+) dst=([\d.]+) sport=(\d+) dport=(\d+)/gm
+
+/** Matches the destination of a UDP flow that is not translated. */
+const UNTRANSLATED_UDP = /^udp .*? dst=([\d.]+) sport=\d+ dport=(\d+) .*?src=\1 /gm
 
 /** A TCP connection as its client sees it. */
 export interface TcpFlow {
@@ -50,21 +54,35 @@ export async function flushUnestablished(commands: Commands, address: string): P
   await flush(commands, address, state => state === undefined || state === 'SYN_SENT')
 }
 
+/** Deletes the UDP flows that this node's load balancer has sent to `address`. */
+export async function flushBalancedUdp(commands: Commands, address: string): Promise<void> {
+  await conntrack(commands, ['-D', '-p', 'udp', '--dst-nat', '--reply-src', address])
+}
+
+/**
+ * Deletes the UDP flows that reached a published port before the load balancer had a rule for it.
+ * @param sockets the ports, as ADDRESS:PORT
+ */
+export async function flushUnbalancedUdp(
+  commands: Commands,
+  sockets: ReadonlySet<string>,
+): Promise<void> {
+  const listed = await conntrack(commands, ['-L', '-p', 'udp', '--mark', `0/${MARK_MASK}`])
+  const left = new Set(sockets)
+  for (const [, address = '', port = ''] of listed.matchAll(UNTRANSLATED_UDP))
+    if (left.delete(`${address}:${port}`))
+      await conntrack(commands, ['-D', '-p', 'udp', '--dport', port, '--reply-src', address])
+}
+
 /** @returns the listing from before the deletion */
 async function flush(
   commands: Commands,
   address: string,
   isDeleted: (state: string | undefined) => boolean,
 ): Promise<string> {
-  const run = async (action: string, ...which: readonly string[]): Promise<string> => {
-    // The server is the source of the replies, even if the client used a service address.
-    const argv = ['conntrack', action, ...which, '--reply-src', address]
-    const { code, stdout, stderr } = await commands.run(argv, undefined, TIMEOUT_MS)
-    // conntrack exits with 1 when it found nothing to delete.
-    if (code !== 0 && !stderr.includes('0 flow entries'))
-      throw new Error(`conntrack: ${stderr.trim().slice(0, 200)}`)
-    return stdout
-  }
+  // The server is the source of the replies, even if the client used a service address.
+  const run = (...args: readonly string[]): Promise<string> =>
+    conntrack(commands, [...args, '--reply-src', address])
   const listed = await run('-L')
   const kinds = new Map<string, readonly string[]>()
   for (const [, protocol = '', state] of listed.matchAll(FLOW)) {
@@ -75,4 +93,12 @@ async function flush(
   }
   for (const which of kinds.values()) await run('-D', ...which)
   return listed
+}
+
+async function conntrack(commands: Commands, args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await commands.run(['conntrack', ...args], undefined, TIMEOUT_MS)
+  // conntrack exits with 1 when it found nothing to delete.
+  if (code !== 0 && !stderr.includes('0 flow entries'))
+    throw new Error(`conntrack: ${stderr.trim().slice(0, 200)}`)
+  return stdout
 }
