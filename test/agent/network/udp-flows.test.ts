@@ -1,7 +1,7 @@
 // Goal: a UDP flow is balanced again when it leads to the wrong place, and only then.
 // Method: run a node's network layer against a model kernel, and read its conntrack commands.
 import t, { type Test } from 'tap'
-import { EndpointState, type NetworkTable, Protocol } from '../../../proto/index.ts'
+import { EndpointState, type NetworkTable, PortProtocol } from '../../../proto/index.ts'
 import { aState, aTask, ingress } from './builders.ts'
 import { World } from './world.ts'
 
@@ -39,7 +39,7 @@ t.test('flows that began while their port had no rule are deleted', async t => {
   const flow = (to: string, port: number): string =>
     `udp      17 28 src=192.0.2.9 dst=${to} sport=5 dport=${port} [UNREPLIED] src=${to} dst=192.0.2.9 sport=${port} dport=5 mark=0 use=1\n`
   kernel.flows = flow('192.0.2.1', 514) + flow('192.0.2.1', 123) + flow('192.0.2.77', 514)
-  const ports = [{ target: 514, published: 514, protocol: Protocol.UDP }]
+  const ports = [{ target: 514, published: 514, protocol: PortProtocol.UDP }]
   const published = ingress({ services: [{ serviceId: 'web', name: 'web', ports }] })
   const expected = ['conntrack -D -p udp --dport 514 --reply-src 192.0.2.1']
   t.same(await deletions(ingress()), [])
