@@ -2,7 +2,7 @@
 // etcd and SQLite are not among them, because the kernel's file locks work across containers.
 // @see docs/design/volumes.md#commands-and-databases
 import { posix } from 'node:path'
-import type { Task } from '../../proto/index.ts'
+import { type Mount, MountType, type Task } from '../../proto/index.ts'
 
 /** Marks the container of a hook or a one-off command. */
 export const COMMAND_LABEL = 'io.skein.command'
@@ -13,6 +13,13 @@ const POSTGRES = /^(?:\S*\/)?(?:postgres|postmaster)$/
 const REDIS = /^(?:\S*\/)?(?:redis|redis-stack|valkey|keydb)-server$/
 /** Flags with which these servers exit before they open their data. */
 const QUERY_FLAG = /^(?:-[vVC?]|--(?:version|help|describe-config|test-memory|check-system))$/
+
+/** Where the images of databases keep their data, whatever a derived image is called. */
+const DATABASE_TARGET = /^\/(?:var\/lib|bitnami)\/(?:postgresql|rabbitmq)(?:\/|$)/
+/** An image or a program. */
+const DATABASE_NAME =
+  /(?:^|\/)(?:postgres|redis|valkey|keydb|nats|rabbitmq|(?:eclipse-)?mosquitto|couchdb|zookeeper)(?:-server)?(?:[:@]|$)/
+const DATA_TARGET = /data|jetstream|^\/(?:var\/lib|bitnami)\//
 
 /** Entries that only a server creates, so that directories with dumps do not match. */
 export const DATABASE_ENTRIES = [
@@ -36,6 +43,26 @@ export interface ProcessConfig {
 /** Whether the task is a hook or a one-off command, which borrows the volumes of a service. */
 export function isCommand({ spec, oneOffSource }: Task): boolean {
   return Boolean(oneOffSource) || spec?.container?.labels[COMMAND_LABEL] !== undefined
+}
+
+/** Returns a mount in which all replicas on a node would open the same database. */
+export function commonDatabaseMount({ spec }: Pick<Task, 'spec'>): Mount | undefined {
+  if (!spec?.container?.mounts.length) return undefined
+  const { image, command, args, env, dir, mounts } = spec.container
+  const [program = ''] = [...command, ...args]
+  const isDatabase = [image, program].some(name => DATABASE_NAME.test(name))
+  const words = [...command, ...args, ...env, dir].flatMap(text => text.split(/\s+/))
+  const variable = words.filter(word => /[{$]/.test(word))
+  return mounts.find(
+    ({ type, source, volumeSubpath, target, readOnly }) =>
+      (type === MountType.VOLUME || type === MountType.BIND) &&
+      source !== '' &&
+      !readOnly &&
+      (DATABASE_TARGET.test(target) || (isDatabase && DATA_TARGET.test(target))) &&
+      !`${source}${volumeSubpath}`.includes('.Task.') &&
+      // As in `--dir /data/$HOSTNAME`, each replica may have its own directory.
+      !variable.some(word => word.includes(`${target}/`)),
+  )
 }
 
 export function startsDatabase([program = '', flag = '']: readonly string[]): boolean {

@@ -1,5 +1,6 @@
 import type { Task } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
+import { commonDatabaseMount } from '../../../../services/model/databases.ts'
 import { hasExclusiveVolume } from '../../../../services/model/fencing.ts'
 import {
   addressFor,
@@ -12,6 +13,7 @@ import { mountsData } from '../../../data/marks/sites.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { boundPorts } from '../host-ports.ts'
+import { databaseReplicaFilter } from './database-replicas.ts'
 import { exclusiveVolumeFilter } from './exclusive-volumes.ts'
 import { type Filter, rejecting } from './filter.ts'
 import { hasHostPaths, hostPathFilter } from './host-paths.ts'
@@ -61,6 +63,7 @@ const KINDS: readonly Kind[] = [
   { create: fixedAddress, isAlone: task => task.spec?.networks.some(hasStaticAddresses) ?? false },
   { create: volumeFilter, isAlone: task => mountedVolumes(task).length > 0 },
   { create: hostPathFilter, isAlone: hasHostPaths },
+  { create: databaseReplicaFilter, isAlone: task => commonDatabaseMount(task) !== undefined },
   { create: missingDataFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
   {
