@@ -3,6 +3,7 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Random } from '../runtime/random.ts'
 import type { CheckoutFiles } from './attempt/checkout.ts'
 import type { Api } from './connection.ts'
+import type { BuiltImageIds } from '../services/compose/deploy/local.ts'
 import type { ComposeBuild, FoundPath } from '../services/compose/stack.ts'
 import type { Paint } from './output/color.ts'
 import type { RemoteAccess } from './remote.ts'
@@ -65,7 +66,7 @@ export interface Attempt {
   readonly onUnset?: (names: readonly string[]) => void
   readonly files: CheckoutFiles
   readonly builds: {
-    run(context: CommandContext, api: Api, builds: readonly ComposeBuild[]): Promise<void>
+    run(context: CommandContext, api: Api, builds: readonly ComposeBuild[]): Promise<BuiltImageIds>
   }
 }
 

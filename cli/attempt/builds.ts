@@ -2,20 +2,24 @@
 // has moved, so the image of an earlier build with the same inputs is reused.
 import { type Node, NodeState } from '../../proto/index.ts'
 import { StatusError, ignoreCodes, messageOf } from '../../runtime/errors.ts'
+import type { BuiltImageIds } from '../../services/compose/deploy/local.ts'
 import type { ComposeBuild } from '../../services/compose/stack.ts'
 import { builderNode } from '../../services/docker/images/builder.ts'
 import { contentOf } from '../../services/docker/images/content.ts'
+import { tagPath } from '../../services/docker/images/holders.ts'
 import { findVersion } from '../../services/docker/images/version.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
-import { basesOf } from '../stack/build-order.ts'
-import { builtImage, tagBuild } from '../stack/build-tags.ts'
-import { buildImage } from '../stack/builds.ts'
+import { baseNamesOf, basesOf, imageNamesOf } from '../stack/build-order.ts'
+import { buildImage, requireOwnImages } from '../stack/builds.ts'
 import { clusterImages } from '../stack/deployed-image.ts'
 import { guardBuild } from './build-guard.ts'
 import { inputsDigest } from './build-inputs.ts'
 import type { CheckoutFiles } from './checkout.ts'
+
+/** Tagging can copy the image to the builder. */
+const TAG_LIMIT_MS = 600_000
 
 interface PlannedBuild {
   readonly build: ComposeBuild
@@ -38,7 +42,11 @@ export class AttemptBuilds {
    * @param builds in build order
    * @throws Failure if a build is rejected or fails
    */
-  async run(context: CommandContext, api: Api, builds: readonly ComposeBuild[]): Promise<void> {
+  async run(
+    context: CommandContext,
+    api: Api,
+    builds: readonly ComposeBuild[],
+  ): Promise<BuiltImageIds> {
     const plan = await this.#plan(context, builds)
     await this.#forgetUnused(api, plan)
     const images = clusterImages(api)
@@ -53,14 +61,15 @@ export class AttemptBuilds {
     const needed = new Set(builds)
     for (const { build } of reused) needed.delete(build)
     for (const build of needed) for (const base of plan.get(build)?.bases ?? []) needed.add(base)
+    const built = new Map<string, string>()
     for (const each of plan.values()) {
       const { build, digest } = each
       if (!needed.has(build)) continue
-      await runBuild(context, api, build)
-      const image = reused.has(each) ? undefined : await builtImage(api, build)
-      if (!image?.Id) continue
-      await tagBuild(api, build, image.Id)
-      if (digest) this.records.set(digest, `${image.Id} ${contentOf(image)}`)
+      const id = await runBuild(context, api, build)
+      for (const name of imageNamesOf(build)) built.set(name, id)
+      await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
+      const image = reused.has(each) ? undefined : await images.inspect(id)
+      if (digest && image) this.records.set(digest, `${id} ${contentOf(image)}`)
     }
     for (const each of reused) {
       const { build } = each
@@ -69,8 +78,12 @@ export class AttemptBuilds {
       const id = await find(each)
       if (id === undefined)
         throw new StatusError('Unavailable', `no available node has image ${build.image}`)
-      await tagBuild(api, build, id)
+      for (const name of imageNamesOf(build)) {
+        await tag(api, id, name)
+        built.set(name, id)
+      }
     }
+    return built
   }
 
   /** Checks all builds before the first one runs. */
@@ -105,15 +118,20 @@ export class AttemptBuilds {
   }
 }
 
+async function tag(api: Api, id: string, name: string): Promise<void> {
+  const response = await api.docker('POST', tagPath(id, name), TAG_LIMIT_MS)
+  response.resume()
+}
+
 /** @throws StatusError Unavailable if the builder was lost, otherwise Failure */
-async function runBuild(context: CommandContext, api: Api, build: ComposeBuild): Promise<void> {
+async function runBuild(context: CommandContext, api: Api, build: ComposeBuild): Promise<string> {
   const builderId = (): Promise<string | undefined> =>
     api.control
       .listNodes({})
       .then(({ nodes }) => builderNode(nodes.filter(isReady))?.id, ignoreCodes('PermissionDenied'))
   const before = await builderId()
   try {
-    await buildImage(context, api, build)
+    return await buildImage(context, api, build)
   } catch (cause) {
     const { service } = build
     if ((await builderId()) !== before)

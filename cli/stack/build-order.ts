@@ -44,12 +44,10 @@ export function basesOf(
   readFile: (path: string) => Uint8Array,
 ): readonly ComposeBuild[] {
   const producers = new Map(
-    builds.flatMap(each =>
-      [each.image, ...valuesOf(each, '--tag')].map(name => [shortName(name), each] as const),
-    ),
+    builds.flatMap(each => imageNamesOf(each).map(name => [name, each] as const)),
   )
-  return [...dockerfileImagesOf(build, readFile), ...contextImagesOf(build)]
-    .flatMap(image => producers.get(shortName(image)) ?? [])
+  return baseNamesOf(build, readFile)
+    .flatMap(name => producers.get(name) ?? [])
     .filter(producer => producer !== build)
 }
 
@@ -62,6 +60,19 @@ export function dockerfileImagesOf(
   const options = { args: pairsOf(build, '--build-arg'), target: valuesOf(build, '--target')[0] }
   const images = imagesUsedBy(dockerfileOf(build, readFile), options)
   return images.filter(image => !replaced.has(shortName(image)))
+}
+
+/** Returns the short names that a build gives to its image. */
+export function imageNamesOf(build: ComposeBuild): readonly string[] {
+  return [build.image, ...valuesOf(build, '--tag')].map(shortName)
+}
+
+/** Returns the short names of the images that a build uses. */
+export function baseNamesOf(
+  build: ComposeBuild,
+  readFile: (path: string) => Uint8Array,
+): readonly string[] {
+  return [...dockerfileImagesOf(build, readFile), ...contextImagesOf(build)].map(shortName)
 }
 
 function contextImagesOf(build: ComposeBuild): readonly string[] {

@@ -1,13 +1,18 @@
 // Builds the images of `build:` sections with BuildKit on one node, through the cluster's Docker
 // API. The images are then available on every node.
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { BuiltImageIds } from '../../services/compose/deploy/local.ts'
 import type { ComposeBuild, Stack } from '../../services/compose/stack.ts'
-import { hasCode } from '../../runtime/errors.ts'
+import { StatusError, hasCode } from '../../runtime/errors.ts'
+import { asObject, tryParseJson } from '../../runtime/json.ts'
+import { IMAGE_ID_KEY } from '../../services/docker/buildkit/exported.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { usage } from '../failure.ts'
-import { inBuildOrder } from './build-order.ts'
-import { builtImage, tagBuild } from './build-tags.ts'
-import { hasDeployedImage } from './deployed-image.ts'
+import { baseNamesOf, imageNamesOf, inBuildOrder } from './build-order.ts'
+import { clusterImages, hasDeployedImage } from './deployed-image.ts'
 
 const REGISTRY_LIMIT_MS = 10_000
 
@@ -54,27 +59,61 @@ export async function runBuilds(
   api: Api,
   builds: readonly ComposeBuild[],
   { dryRun, push }: { readonly dryRun: boolean; readonly push: boolean },
-): Promise<void> {
+): Promise<BuiltImageIds> {
+  const built = new Map<string, string>()
   for (const build of builds) {
     if (dryRun) {
       context.stdout.write(`Would build ${build.image} from ${build.context}\n`)
       continue
     }
-    await buildImage(context, api, build)
-    const id = (await builtImage(api, build))?.Id
-    if (id) await tagBuild(api, build, id)
-    if (push) await docker(context, api, ['push', build.image])
+    const id = await buildImage(context, api, build)
+    for (const name of imageNamesOf(build)) built.set(name, id)
+    await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
+    if (!push) continue
+    await docker(context, api, ['push', build.image])
+    await requireOwnImages(api, built, imageNamesOf(build))
   }
+  return built
 }
 
-/** @throws StatusError if the build fails */
+/**
+ * `FROM` and a push accept only names, which a concurrent build can move to its own image.
+ * @throws StatusError Aborted if one of the names no longer refers to the image built for it
+ */
+export async function requireOwnImages(
+  api: Api,
+  built: BuiltImageIds,
+  names: readonly string[],
+): Promise<void> {
+  for (const name of names)
+    if (built.has(name) && (await clusterImages(api).inspect(name))?.Id !== built.get(name))
+      throw new StatusError(
+        'Aborted',
+        `image ${name} was replaced while this deploy was using it; deploy again, and give each stack its own image names`,
+      )
+}
+
+/**
+ * @returns the image's ID on the builder
+ * @throws StatusError if the build fails
+ */
 export async function buildImage(
   context: CommandContext,
   api: Api,
   build: ComposeBuild,
-): Promise<void> {
+): Promise<string> {
   context.stdout.write(`Building ${build.image} from ${build.context}\n`)
-  await docker(context, api, buildArguments(context, build), build)
+  const directory = mkdtempSync(join(tmpdir(), 'skein-build-'))
+  try {
+    // With the containerd image store, `--iidfile` can report a digest that is not an image ID.
+    const metadataFile = join(directory, 'metadata.json')
+    await docker(context, api, buildArguments(context, build, metadataFile), build)
+    const id = asObject(tryParseJson(readFileSync(metadataFile, 'utf8')))[IMAGE_ID_KEY]
+    if (typeof id === 'string') return id
+    throw new StatusError('Unknown', `docker buildx did not report the ID of image ${build.image}`)
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
 }
 
 /**
@@ -119,12 +158,17 @@ async function keepsImage(api: Api, stack: Stack, { image }: ComposeBuild): Prom
   return response === undefined
 }
 
-function buildArguments(context: CommandContext, build: ComposeBuild): readonly string[] {
+function buildArguments(
+  context: CommandContext,
+  build: ComposeBuild,
+  metadataFile: string,
+): readonly string[] {
   const { progress } = context
   return [
     'buildx',
     'build',
     '--load',
+    `--metadata-file=${metadataFile}`,
     '--tag',
     build.image,
     ...(progress === 'auto' ? [] : ['--progress', progress]),
@@ -149,6 +193,7 @@ async function docker(
       ...build?.env,
       DOCKER_HOST: host,
       BUILDX_BUILDER: 'default',
+      BUILDX_METADATA_PROVENANCE: 'disabled',
       DOCKER_CONTEXT: '',
       DOCKER_TLS: '',
       DOCKER_TLS_VERIFY: '',

@@ -11,11 +11,19 @@ import {
   type Stack,
   withContainer,
 } from '../../services/compose/stack.ts'
+import { stacksOfImage } from '../../services/docker/images/stack-names.ts'
 import { isLinkRole } from '../../services/git/role.ts'
 import { builtImagesOf } from '../../services/model/built-images.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
 import type { Api } from '../connection.ts'
-import { dockerfileImagesOf, IMAGE_CONTEXT, valuesOf } from './build-order.ts'
+import { Failure } from '../failure.ts'
+import {
+  baseNamesOf,
+  dockerfileImagesOf,
+  IMAGE_CONTEXT,
+  imageNamesOf,
+  valuesOf,
+} from './build-order.ts'
 
 type Rename = (image: string) => string
 type ReadFile = (path: string) => Uint8Array
@@ -41,6 +49,41 @@ export async function withStackImages(
     builds: stack.builds.map(build => renamedBuild(build, rename, readFile)),
     services: new Map([...stack.services].map(([key, spec]) => [key, renamedSpec(spec, rename)])),
   }
+}
+
+/**
+ * A file can refer to the build of its service `web` as `shop-web`, which is correct only while the
+ * stack is named `shop`. Under another name, the stack would run the build of `shop`.
+ * @throws Failure if the file has such a reference
+ */
+export function requireOwnBuildNames(stack: Stack, readFile: ReadFile): void {
+  const own = stack.builds.flatMap(imageNamesOf)
+  const run = [...stack.services.values()].flatMap(imagesOfSpec).map(shortName)
+  const bases = stack.builds.map(build => ({
+    user: build.service,
+    names: baseNamesOf(build, readFile),
+  }))
+  for (const { service, image, place } of stack.builds.filter(({ isNamed }) => !isNamed))
+    for (const name of [
+      ...run,
+      ...bases.flatMap(({ user, names }) => (user === service ? [] : names)),
+    ]) {
+      const isGenerated = (other: string): boolean =>
+        ['-', '_'].some(separator => name === `${other}${separator}${service}:latest`.toLowerCase())
+      if (own.includes(name) || !stacksOfImage(name).some(isGenerated)) continue
+      const written = repositoryOf(name)
+      const remedy = run.includes(name)
+        ? `replace ${written} with \${COMPOSE_PROJECT_NAME}-${service.toLowerCase()}`
+        : `add "additional_contexts: { ${written}: 'service:${service}' }" to the build that uses it`
+      throw new Failure(
+        `${place}: the file uses image ${written}, but stack ${stack.name} builds service ${service} as ${image}; to use this build, ${remedy}; if it is a different image, add "image: ${image}" to service ${service}`,
+      )
+    }
+}
+
+function imagesOfSpec(spec: ServiceSpecInit): readonly string[] {
+  const mounts = mountsOf(spec).filter(({ type }) => type === MountType.IMAGE)
+  return [spec.task?.container?.image ?? '', ...mounts.map(({ source }) => source ?? '')]
 }
 
 /** A generated name already contains the stack's name. */

@@ -10,7 +10,7 @@ import type { CommandContext } from '../context.ts'
 import { type BuildFlags, planBuilds, runBuilds } from './builds.ts'
 import { packBundle } from './bundle/pack.ts'
 import { uploadBundle } from './bundle/upload.ts'
-import { withStackImages } from './image-names.ts'
+import { requireOwnBuildNames, withStackImages } from './image-names.ts'
 import { compareSeed } from './seed/compare.ts'
 import { directoryWarnings, seedWarnings, withSeeded } from './seed/report.ts'
 import { seedVolumes } from './seed/seed-volumes.ts'
@@ -39,9 +39,12 @@ export function localProject(
       // A volume without a node never receives the client's files.
       return seed === undefined || (await compareSeed(context, api, seed)) === 'changed'
     },
-    // A pushed image must have the name of its repository in the registry.
-    nameImages: async stack =>
-      flags.push ? stack : withStackImages(api, stack, projectContext(context).readFileSync),
+    async nameImages(stack) {
+      const { readFileSync } = projectContext(context)
+      requireOwnBuildNames(stack, readFileSync)
+      // A pushed image must have the name of its repository in the registry.
+      return flags.push ? stack : withStackImages(api, stack, readFileSync)
+    },
     async planWork(located) {
       if (context.attempt)
         await requireMountedPaths(context, located, context.attempt.files.root, directory)

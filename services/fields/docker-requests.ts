@@ -234,7 +234,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
     response: each(struct({ CreatedBy: BUILD_STEP })),
   },
   'GET /images/{id+}/json': {
-    query: { manifests: flag, platform: plain, builder: flag },
+    query: { manifests: flag, platform: plain },
     response: struct({
       Config: CONTAINER_CONFIG,
       // Before API 1.45, this is the config of the container used for the last build step or
@@ -260,7 +260,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
   'POST /images/prune': FILTERED,
   'GET /_skein/images/unused': NOTHING,
   'POST /images/{id+}/push': { query: { tag: plain, platform: plain } },
-  'POST /images/{id+}/tag': { query: { repo: plain, tag: plain, force: flag, builder: flag } },
+  'POST /images/{id+}/tag': { query: { repo: plain, tag: plain, force: flag } },
   'POST /_skein/images/{id+}/push': { query: { node: list } },
   'DELETE /images/{id+}': { query: { force: flag, noprune: flag, platforms: list } },
   'GET /distribution/{id+}/json': NOTHING,

@@ -1,6 +1,8 @@
 // Goal: each linked stack builds and runs its own images, and no upgrade or unlink renames one.
 // Method: deploy against the real control API, and record the builds instead of running them.
 import t, { type Test } from 'tap'
+import { make } from '../../proto/codec.ts'
+import { v1 } from '../../proto/index.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { realControl } from './real-control.ts'
 
@@ -8,7 +10,7 @@ const APP = 'web: { build: ., image: shop-app }, worker: { image: "shop-app:late
 
 async function start(t: Test) {
   const { skein, store, files, shown, serveBuilder } = await realControl(t)
-  await serveBuilder()
+  const images = await serveBuilder()
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   const run = async (...words: string[]): Promise<void> => {
     const { code, stderr } = await skein(...words)
@@ -16,6 +18,7 @@ async function start(t: Test) {
   }
   return {
     run,
+    images,
     link: (stack: string, role = '') =>
       run('git', 'link', stack, 'https://git.test/shop.git', '-d', '--role', role),
     container: (name: string) =>
@@ -89,4 +92,55 @@ t.test('a link keeps neither the name of a manual build nor that of a pulled ima
   t.strictSame(await s.deploy('shop', APP), ['shop_shop-app'])
   await s.succeed('sha256:2')
   t.strictSame(await s.deploy('shop', 'db: { image: postgres, build: . }'), ['shop_postgres'])
+})
+
+t.test('rejects the name that a build has in another stack, and each remedy works', async t => {
+  const s = await start(t)
+  const from = 'dockerfile_inline: "FROM shop-web"'
+  const deploy = (stack: string, worker: string, web = 'build: .') =>
+    s.deploy(stack, `web: { ${web} }, worker: { ${worker} }`)
+  for (const worker of [
+    'image: shop-web',
+    'image: a, volumes: [{ type: image, source: "shop-web:latest", target: /a }]',
+    `build: { ${from} }`,
+  ]) {
+    await deploy('shop', worker)
+    await t.rejects(deploy('staging', worker), /uses image shop-web, but .* as staging-web/)
+  }
+  await deploy('staging', `image: "\${COMPOSE_PROJECT_NAME}-web"`)
+  t.equal(s.container('staging_worker')?.image, 'staging-web')
+  await deploy('staging', `build: { ${from}, additional_contexts: { shop-web: 'service:web' } }`)
+  await deploy('staging', 'image: shop-web', 'build: ., image: staging-web')
+  await deploy('staging', 'image: acme/shop-web', `build: { ${from} }`)
+})
+
+t.test('stops if another build takes the name of a base or of a pushed image', async t => {
+  const s = await start(t)
+  s.images.get = () => 'sha256:other'
+  const base = 'a: { build: ., image: r.test/a }'
+  const child = 'b: { build: { dockerfile_inline: "FROM r.test/a" } }'
+  await t.rejects(s.deploy('shop', `${base}, ${child}`), /r.test\/a:latest was replaced/)
+  await t.rejects(s.deploy('shop', base, '--push'), /was replaced/)
+})
+
+t.test('sends the ID of its build to the leader', async t => {
+  const paths: string[] = []
+  const { skein, store, files } = await realControl(
+    t,
+    {},
+    {
+      async openStream(_nodeId, request) {
+        if (request.kind === 'engine') paths.push(request.engine.path)
+        throw new Error('the builder is down')
+      },
+    },
+  )
+  const description = make(v1.NodeDescription, { engine: { storageDriver: 'overlay2' } })
+  await store.update(tx => tx.update('node', { ...tx.resolve('node', 'm1'), description }))
+  files.set('/p/compose.yml', 'services: { web: { build: . } }')
+  t.match(
+    (await skein('deploy', '-d', '--build', '/p/compose.yml')).stderr,
+    /p-web is not available/,
+  )
+  t.ok(paths.includes(`/images/sha256:${'1'.padStart(64, '0')}/json`))
 })

@@ -1,7 +1,7 @@
 // Runs the CLI against the real control API with an in-memory store, so that requests and their
 // effects are tested together. Tests must create tasks themselves.
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -16,6 +16,7 @@ import type { Caller, HandlersOf } from '../../proto/service.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
+import { shortName } from '../../services/spec/image.ts'
 import { bench, type Bench } from '../manager/api/fixture.ts'
 import type { FoundPath } from '../../services/compose/stack.ts'
 import { captured } from './captured.ts'
@@ -31,8 +32,8 @@ export interface RealControl extends Bench {
   readonly files: Map<string, string>
   /** External commands that the CLI ran in the foreground. */
   readonly shown: string[]
-  /** Serves a Docker API whose builder has every image. Returns the changes that it receives. */
-  readonly serveBuilder: () => Promise<readonly string[]>
+  /** Serves a Docker API that has the built images. Returns their IDs by name, for changing. */
+  readonly serveBuilder: () => Promise<Map<string, string>>
   /** Standard input of the next command. */
   readonly stdin: { text: string }
   /** Aborting this controller simulates Ctrl-C for the current command and all later commands. */
@@ -93,6 +94,7 @@ export async function realControl(
   const files = new Map<string, string>()
   const stdin = { text: '' }
   const shown: string[] = []
+  const images = new Map<string, string>()
   const read = (file: string) => Buffer.from(file === '-' ? stdin.text : (files.get(file) ?? ''))
   const interrupt = new AbortController()
   const skein = async (...argv: string[]): Promise<Result> => {
@@ -112,7 +114,15 @@ export async function realControl(
       stdio: process,
       writePrivateFile: async () => undefined,
       runProgram: async () => '',
-      showProgram: async (name, args) => void shown.push([name, ...args].join(' ')),
+      showProgram: async (name, args) => {
+        const flag = args.find(each => each.startsWith('--metadata-file='))
+        shown.push([name, ...args.filter(each => each !== flag)].join(' '))
+        if (!flag) return
+        const id = `sha256:${String(shown.length).padStart(64, '0')}`
+        for (const tag of args.filter((_, i) => args[i - 1] === '--tag'))
+          images.set(shortName(tag), id)
+        writeFileSync(flag.replace(/^.*?=/, ''), JSON.stringify({ 'containerimage.digest': id }))
+      },
       ask: async () => undefined,
       connect: host => connect(host, { clock: systemClock, random, interrupt: interrupt.signal }),
       ...cli,
@@ -127,15 +137,14 @@ export async function realControl(
     registry: new Registry(),
     isReachable: async () => false,
   }
-  const serveBuilder = async (): Promise<readonly string[]> => {
-    const changes: string[] = []
-    const server = createServer(({ method, url = '' }, response) => {
-      if (method === 'POST') changes.push(url)
-      response.writeHead(url.includes('builder=1') ? 200 : 404).end('{"Id":"sha256:1"}')
+  const serveBuilder = async (): Promise<Map<string, string>> => {
+    const server = createServer(({ url = '' }, response) => {
+      const Id = images.get(shortName(/images\/(.*)\/json/.exec(url)?.[1] ?? ''))
+      response.writeHead(Id ? 200 : 404).end(JSON.stringify({ Id }))
     })
     await once(server.listen(join(dirname(path), 'skein.sock')), 'listening')
     t.teardown(() => server.close().closeAllConnections())
-    return changes
+    return images
   }
   return { ...made, serveBuilder, skein, files, shown, stdin, interrupt, deps }
 }

@@ -326,7 +326,7 @@ t.test('config prints the resolved file and rejects the same errors as deploy', 
 
 t.test('builds missing images automatically and other images on request', async t => {
   const { skein, files, shown, serveBuilder } = await realControl(t)
-  const tags = await serveBuilder()
+  await serveBuilder()
   files.set(
     '/p/compose.yml',
     'services: { web: { build: ./web }, api: { image: r.example/api:1, build: . } }',
@@ -342,7 +342,6 @@ t.test('builds missing images automatically and other images on request', async 
     'docker buildx build --load --tag p-web /p/web',
     'docker buildx build --load --tag r.example/api:1 /p',
   ])
-  t.match(tags, ['/sha256:1/tag?repo=p-web&tag=latest&builder=1', 'repo=r.example%2Fapi&tag=1'])
   t.match(await skein('deploy', '-d', '--build', '--push', '/p/compose.yml'), {
     code: 125,
     stderr: /--push: image name p-web does not include a registry/,

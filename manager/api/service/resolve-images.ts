@@ -1,11 +1,15 @@
 // Collects the information that determines which image a new revision runs.
 // @see docs/design/images.md
 import type { ImageVersion, Service, ServiceSpec } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 import { isKnownVersion, versionOf } from '../../../services/docker/images/version.ts'
-import type { FoundImage } from '../../../services/docker/images/holders.ts'
+import { type FoundImage, newestImage } from '../../../services/docker/images/holders.ts'
 import {
   type InspectedImage,
+  contentOf,
+  exactContentOf,
   inspectedPlatform,
+  mayMatchContent,
   volumeTargetsOf,
 } from '../../../services/docker/images/content.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
@@ -17,8 +21,9 @@ import {
   parsePlatform,
   runsNatively,
 } from '../../../services/model/platform.ts'
+import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { credentialsOf } from '../../../services/spec/credentials.ts'
-import { isImageReference, repositoryOf, withTag } from '../../../services/spec/image.ts'
+import { isImageReference, repositoryOf, shortName, withTag } from '../../../services/spec/image.ts'
 import {
   NO_PIN,
   type ResolvedImage,
@@ -26,7 +31,7 @@ import {
   imageOf,
 } from '../../nodes/engines/image-id.ts'
 import { keepCredentials } from '../../workloads/admission/service.ts'
-import { chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
+import { type NodeImage, chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
 import { inspectImageOnAllNodes, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import {
   NOT_IN_REGISTRY,
@@ -45,6 +50,8 @@ import { objectionTo, pinnedAtMs } from './image-history.ts'
  * request by this long.
  */
 const NODE_LIMIT_MS = 1_000
+/** Timeout for the second search for a deploy's own build, without which the deploy fails. */
+const BUILD_LIMIT_MS = 5_000
 /** Overall timeout for the queries of one request, measured from the start of the request. */
 const REGISTRY_LIMIT_MS = 7_000
 
@@ -59,7 +66,7 @@ export interface ImageResolution {
   readonly images: ResolvedImages
   /** Warnings by service name. */
   readonly warnings: ReadonlyMap<string, string>
-  /** The new image names that were found nowhere, each with the registry's error, if any. */
+  /** The new or built images that were found nowhere, by name, each with the reason, if any. */
   readonly missing: ReadonlyMap<string, string>
 }
 
@@ -73,12 +80,14 @@ export const UNRESOLVED: ImageResolution = {
  * Resolves the image names in the given specs. Errors from nodes or registries never cause this
  * function to fail.
  * @param isNamed whether the user specified the images, as opposed to changing something else
+ * @param built the IDs of the images that were built for this request, by short name
  */
 export async function resolveImages(
   deps: ControlDeps,
   specs: readonly ServiceSpec[],
   scope: ImageScope,
   isNamed = true,
+  built: ReadonlyMap<string, string> = new Map(),
 ): Promise<ImageResolution> {
   const { openStream, store } = deps
   // A node reports a storage driver only if its engine stores images.
@@ -86,11 +95,24 @@ export async function resolveImages(
     .view(tx => tx.list('node'))
     .some(({ description }) => description?.engine?.storageDriver)
   if (!openStream || !hasEngines) return UNRESOLVED
-  const resolver = new ImageResolver({ ...deps, openStream }, scope, isNamed)
+  const resolver = new ImageResolver({ ...deps, openStream }, scope, isNamed, built)
   const images = await Promise.all(
     specs.map(async spec => [specName(spec), await resolver.resolve(spec)] as const),
   )
   return { images: new Map(images), warnings: resolver.warnings, missing: resolver.missing }
+}
+
+/** @throws StatusError FailedPrecondition if an image that was built for the request is missing */
+export function requireBuiltImages(
+  { missing }: ImageResolution,
+  built: ReadonlyMap<string, string>,
+): void {
+  for (const [name, reason] of missing)
+    if (built.has(shortName(name)))
+      throw new StatusError(
+        'FailedPrecondition',
+        `image ${name} is not available: ${reason}; deploy again with --build`,
+      )
 }
 
 /**
@@ -103,11 +125,18 @@ class ImageResolver {
   readonly #deps: ControlDeps & AgentStreamDeps
   readonly #scope: ImageScope
   readonly #isNamed: boolean
+  readonly #built: ReadonlyMap<string, string>
   readonly #deadlineMs: number
   readonly #onNodes = new Map<string, Promise<readonly FoundImage[]>>()
   readonly #inRegistry = new Map<string, Promise<RegistryResult>>()
 
-  constructor(deps: ControlDeps & AgentStreamDeps, scope: ImageScope, isNamed: boolean) {
+  constructor(
+    deps: ControlDeps & AgentStreamDeps,
+    scope: ImageScope,
+    isNamed: boolean,
+    built: ReadonlyMap<string, string>,
+  ) {
+    this.#built = built
     this.#isNamed = isNamed
     this.#deps = deps
     this.#scope = scope
@@ -147,6 +176,11 @@ class ImageResolver {
     const hostOf = (id: string): ImagePlatform =>
       store.view(tx => nodePlatform(tx.get('node', id)?.description))
     let local = nodeImageOf(name, found, hostOf, current)
+    const isBuilt = this.#built.has(shortName(name))
+    if (isBuilt && !local) {
+      this.missing.set(name, 'it was replaced after its build, or the builder is not responding')
+      return undefined
+    }
     let tag = NOT_IN_REGISTRY
     if (isQueried && (prefersRegistry || local?.origin !== 'built'))
       tag = await this.#askRegistry(withTag(name), spec, service)
@@ -174,14 +208,37 @@ class ImageResolver {
     const sinceMs =
       service && scope !== 'builds' ? store.view(tx => pinnedAtMs(tx, service)) : Infinity
     const { digest, platforms } = tag
-    const pin = chooseImage({ local, digest, platforms, prefersRegistry, current, sinceMs })
+    if (local && current) local = await this.#distinguished(local, current)
+    const pin = chooseImage({
+      local,
+      digest,
+      platforms,
+      prefersRegistry,
+      current,
+      sinceMs,
+      isBuilt,
+    })
     if (!pin && !current) this.missing.set(name, tag.error)
-    if (!pin || !service || !current) return pin
+    if (!pin || !service || !current || isBuilt) return pin
     const candidate = { pin, taggedAtMs: local?.namedAtMs ?? 0, isNamed: this.#isNamed }
     const objection = store.view(tx => objectionTo(tx, service, candidate))
     if (objection === undefined) return pin
     this.warnings.set(specName(spec), objection)
     return undefined
+  }
+
+  /** A build's usual fingerprint omits the health check, which may be all that has changed. */
+  async #distinguished(local: NodeImage, current: ImageVersion): Promise<NodeImage> {
+    const { pin, exactContent: content } = local
+    const exact = { ...local, pin: { ...pin, content, buildContent: content } }
+    if (content === '' || current.id === pin.id) return local
+    if (current.content === content) return exact
+    if (!mayMatchContent(Number.parseInt(content, 10), current.content)) return local
+    const found = await this.#askNodes(current.id)
+    const copies = found.flatMap(({ json }) => (json as InspectedImage | undefined) ?? [])
+    const isTwin = (copy: InspectedImage): boolean =>
+      contentOf(copy) === pin.buildContent && exactContentOf(copy) !== content
+    return copies.length > 0 && copies.every(isTwin) ? exact : local
   }
 
   /** A digest identifies the image, so the registry is queried only for unknown platforms. */
@@ -199,9 +256,21 @@ class ImageResolver {
   }
 
   #askNodes(name: string): Promise<readonly FoundImage[]> {
-    return shared(this.#onNodes, name, () =>
-      inspectImageOnAllNodes(this.#deps, name, { limitMs: NODE_LIMIT_MS }),
-    )
+    return shared(this.#onNodes, name, async () => {
+      const found = await inspectImageOnAllNodes(this.#deps, name, { limitMs: NODE_LIMIT_MS })
+      const id = this.#built.get(shortName(name))
+      if (id === undefined) return found
+      const { holders } = newestImage(name, found)
+      return holders[0]?.id === id ? found : this.#findBuild(name, id)
+    })
+  }
+
+  /** Only a user who may give any name to any image can deploy one that does not have the name. */
+  async #findBuild(name: string, id: string): Promise<readonly FoundImage[]> {
+    const mayRename = this.#deps.permits?.('images', ALL_STACKS) ?? true
+    const reference = mayRename && /^sha256:[0-9a-f]{64}$/.test(id) ? id : name
+    const found = await inspectImageOnAllNodes(this.#deps, reference, { limitMs: BUILD_LIMIT_MS })
+    return found.filter(({ json }) => (json as InspectedImage | undefined)?.Id === id)
   }
 
   #askRegistry(

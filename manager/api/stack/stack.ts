@@ -33,7 +33,7 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { backupSecrets } from '../../data/volumes/backup/secrets.ts'
 import { deleteService } from '../../workloads/revisions/history.ts'
 import { failedPrecondition } from '../sequence.ts'
-import { resolveImages } from '../service/resolve-images.ts'
+import { requireBuiltImages, resolveImages } from '../service/resolve-images.ts'
 import { requireImages } from '../git/images.ts'
 import {
   callingLink,
@@ -73,8 +73,10 @@ export async function deployStack(
   const link = deps.store.view(tx => callingLink(tx, caller, declared.name) ?? null)
   // A commit changes only what it says: not even an image that another stack has pulled.
   const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
-  const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages)
+  const built = new Map(Object.entries(request.builtImages))
+  const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages, built)
   if (link) requireImages(deps, link, resolution)
+  requireBuiltImages(resolution, built)
   // If a relative path moves, a rollback returns to its earlier directory only if that has files.
   const earlier = deps.store.view(tx => earlierPaths(tx, declared.name, []))
   await discoverMountedData(deps, specs, null, request.locations.length > 0 ? earlier : [])

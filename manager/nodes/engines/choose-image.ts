@@ -63,12 +63,15 @@ export interface ImageFacts {
    * time.
    */
   readonly sinceMs: number
+  /** Whether `local` was built for this request. */
+  readonly isBuilt?: boolean
 }
 
 /** @returns undefined if the service keeps its current image or no image is found */
 export function chooseImage(facts: ImageFacts): ImagePin | undefined {
-  const { local, digest, platforms, prefersRegistry, current, sinceMs } = facts
-  if (local?.origin === 'built' && !prefersRegistry) return local.pin
+  const { local, digest, platforms, prefersRegistry, current, sinceMs, isBuilt } = facts
+  const isUnpushed = local?.origin === 'built' || (isBuilt && !local?.digests.includes(digest))
+  if (isUnpushed && !prefersRegistry) return local?.pin
   if (digest !== '') {
     const known = local?.digests.includes(digest)
       ? { ...local.pin, content: local.exactContent }
@@ -76,7 +79,7 @@ export function chooseImage(facts: ImageFacts): ImagePin | undefined {
     return { ...known, digest, platforms }
   }
   const runsBuild = current?.id !== '' && current?.digest === ''
-  const followsNodes = !current || (runsBuild && local?.origin !== 'registry')
+  const followsNodes = isBuilt || !current || (runsBuild && local?.origin !== 'registry')
   // Nodes may still have an older image that was pulled under the same tag. That image must not
   // downgrade the service.
   return local && (followsNodes || local.namedAtMs > sinceMs) ? local.pin : undefined

@@ -7,6 +7,7 @@ import type {
   StackStep,
 } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../model/object-names.ts'
+import { shortName } from '../../spec/image.ts'
 import { withSourcePositions } from '../request/error-positions.ts'
 import { withPinnedImage } from '../request/pinned.ts'
 import { withinRequestLimit } from '../request/request.ts'
@@ -24,8 +25,9 @@ export async function applyPlan(
   { dryRun }: { readonly dryRun: boolean },
 ): Promise<DeployStackResponse> {
   const { work, bundles } = plan
-  await work?.build(dryRun)
-  const request = await withResolvedImages(plan, control)
+  const builtImages = Object.fromEntries((await work?.build(dryRun)) ?? [])
+  const resolved = await withResolvedImages(plan, control, Object.keys(builtImages))
+  const request = withinRequestLimit({ ...resolved, builtImages })
   const send = (isDryRun: boolean): Promise<DeployStackResponse> =>
     control.deployStack({ ...request, dryRun: isDryRun }).catch((error: unknown) => {
       throw withSourcePositions(error, plan.places)
@@ -61,16 +63,19 @@ const isPath = ({ kind }: StackStep): boolean => kind === 'path'
 async function withResolvedImages(
   { request, resolveImage = 'never', work }: DeployPlan,
   control: Pick<CallsOf<'Control'>, 'listServices'>,
+  builtNames: readonly string[],
 ): Promise<DeployStackRequest> {
   const present = new Map(
     (await control.listServices({})).services.map(each => [nameOf(each), each]),
   )
+  const built = new Set([...(work?.images ?? []), ...builtNames].map(shortName))
   const services: ServiceSpec[] = []
   for (const declared of request.services) {
     const spec = (await work?.withCredentials(declared)) ?? declared
-    const isNew = resolveImage === 'always' || work?.images.has(spec.task?.container?.image ?? '')
+    const isNew =
+      resolveImage === 'always' || built.has(shortName(spec.task?.container?.image ?? ''))
     const kept = isNew ? undefined : withPinnedImage(spec, present.get(specName(spec)))
     services.push(kept ?? (work && resolveImage !== 'never' ? await work.withDigest(spec) : spec))
   }
-  return withinRequestLimit({ ...request, services })
+  return { ...request, services }
 }

@@ -12,11 +12,14 @@ export interface LocalProject extends Pick<DeployClient, 'isOutdated' | 'nodeId'
   planWork(located: ClassifiedStack): Promise<LocalWork>
 }
 
+/** Image IDs by shortName(). */
+export type BuiltImageIds = ReadonlyMap<string, string>
+
 export interface LocalWork {
   /** The images that build() builds. */
   readonly images: ReadonlySet<string>
   readonly hasSeeds: boolean
-  build(dryRun: boolean): Promise<void>
+  build(dryRun: boolean): Promise<BuiltImageIds>
   /** Adds the credentials with which nodes pull the service's image, if the user allows it. */
   withCredentials(spec: ServiceSpec): Promise<ServiceSpec>
   /** Appends the registry's current digest to the service's image name. */

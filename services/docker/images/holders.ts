@@ -1,5 +1,6 @@
 // Finds the nodes that have an image, based on each engine's inspect response for the image name.
 // This module performs no I/O.
+import { withTag } from '../../spec/image.ts'
 import { type InspectedImage, contentOf, isImage } from './content.ts'
 import { inspectedVersion } from './version.ts'
 
@@ -64,4 +65,12 @@ export function newestImage(name: string, found: readonly FoundImage[]): ImageLo
  */
 export function namedAtMs({ Metadata: metadata, Created: created }: InspectedImage): number {
   return Math.max(0, Date.parse(metadata?.LastTagTime ?? '') || 0, Date.parse(created ?? '') || 0)
+}
+
+/** Returns the path of the request that gives a name to an image, and so records its tag time. */
+export function tagPath(image: string, name: string): string {
+  const full = withTag(name)
+  const at = full.lastIndexOf(':')
+  const query = new URLSearchParams({ repo: full.slice(0, at), tag: full.slice(at + 1) })
+  return `/images/${image}/tag?${query.toString()}`
 }

@@ -106,8 +106,11 @@ export async function findVersion(
   const byDigest = digest === '' ? '' : `${name.split('@')[0]}@${digest}`
   for (const reference of new Set([name, byDigest, digest, id])) {
     const image = reference === '' ? undefined : await engine.inspect(reference)
-    if (image && (reference === byDigest || hasVersion(name, image, version)))
-      return { reference, image }
+    if (!image || (reference !== byDigest && !hasVersion(name, image, version))) continue
+    // Two builds that differ only in their health check can match the same fingerprint.
+    const own = digest === '' && id !== '' && image.Id !== id ? await engine.inspect(id) : undefined
+    const isOther = own && exactContentOf(own) !== exactContentOf(image)
+    return isOther ? { reference: id, image: own } : { reference, image }
   }
   for (const { Id, Created } of content === '' ? [] : await listImages(engine)) {
     const image = mayMatchContent(Created, content) ? await engine.inspect(Id) : undefined

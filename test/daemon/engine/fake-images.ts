@@ -267,5 +267,5 @@ export async function imageCluster<Id extends string>(kinds: Readonly<Record<Id,
     if (image.check) return image.check
     return image.architecture === 'arm64' ? `${image.label}/arm` : image.label
   }
-  return { agentOf, control, store, clock, registry, engines, service, start, open: openFrom }
+  return { deps, agentOf, control, store, clock, registry, engines, service, start, open: openFrom }
 }

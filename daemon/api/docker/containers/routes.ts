@@ -1,5 +1,6 @@
 import type { Backend } from '../backend.ts'
 import { copyToBuilder } from '../images/build.ts'
+import { publishNames, requestedName } from '../images/tags.ts'
 import { forward } from '../engines/forward.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { attachRoutes } from './attach.ts'
@@ -27,10 +28,10 @@ export function containerRoutes(backend: Backend): readonly DockerRoute[] {
       const query = new URLSearchParams(call.query)
       query.set('container', id)
       const response = await forward(backend, call, node, '/commit', query)
-      const [repository, tag] = [call.text('repo'), call.text('tag')]
-      if (response.status !== 201 || repository === '') return response
-      const image = tag === '' ? repository : `${repository}:${tag}`
+      const image = requestedName(call)
+      if (response.status !== 201 || image === '') return response
       const warning = await copyToBuilder(backend, call, image, node)
+      await publishNames(backend, call, node, [image])
       return { ...response, headers: { ...response.headers, ...warning } }
     }),
     ...attachRoutes(backend),

@@ -141,8 +141,9 @@ export async function findOnNodes(
   backend: Backend,
   sender: EngineRequestContext,
   path: string,
+  options?: EngineRequestOptions,
 ): Promise<readonly NodeResponse[]> {
-  const { responses } = await requestAllNodes(backend, sender, path)
+  const { responses } = await requestAllNodes(backend, sender, path, options)
   return responses.filter(({ status }) => status === 200)
 }
 

@@ -4,6 +4,11 @@ import type { Node } from '../../../../proto/index.ts'
 import { onAbort } from '../../../../runtime/abort.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../../runtime/errors.ts'
+import {
+  SOLVE_PATH,
+  exportedId,
+  exportedNames,
+} from '../../../../services/docker/buildkit/exported.ts'
 import { builderNode, isBuilderInDoubt } from '../../../../services/docker/images/builder.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import { unresponsiveHeader } from '../engines/request.ts'
@@ -11,6 +16,8 @@ import type { Backend } from '../backend.ts'
 import { buildNetwork, releasing } from './build-network.ts'
 import type { DockerApiCall } from '../call.ts'
 import { copyImage } from './copy.ts'
+import { checkedGrpc } from './grpc-proxy.ts'
+import { publishNames, publishingNames } from './tags.ts'
 import { forward } from '../engines/forward.ts'
 import { pruneRoute } from '../engines/prune.ts'
 import { type DockerRouter, type DockerRoute, route } from '../router.ts'
@@ -52,11 +59,42 @@ export class Builder {
   }
 
   /** Forwards a request to the builder node. */
-  async forward(call: DockerApiCall, path: string, query = call.query): Promise<HttpResponse> {
+  async forward(call: DockerApiCall, path: string): Promise<HttpResponse> {
+    return forward(this.#backend, call, await this.#hold(call), path)
+  }
+
+  /** Forwards a request that names images. See publishingNames(). */
+  async addImages(
+    call: DockerApiCall,
+    path: string,
+    names?: readonly string[],
+    query = call.query,
+  ): Promise<HttpResponse> {
+    const node = await this.#hold(call)
+    const response = await forward(this.#backend, call, node, path, query)
+    return publishingNames(this.#backend, call, node, response, names)
+  }
+
+  /** Forwards a BuildKit connection, and publishes each build's names before the build ends. */
+  async connectBuildKit(call: DockerApiCall): Promise<HttpResponse> {
+    const backend = this.#backend
+    const node = await this.#hold(call)
+    return checkedGrpc(
+      await forward(backend, call, node, '/grpc'),
+      path => (path === SOLVE_PATH ? request => request : undefined),
+      backend.clock,
+      call.signal,
+      async (request, response) =>
+        publishNames(backend, call, node, exportedNames(request), exportedId(response)),
+    )
+  }
+
+  /** Returns the builder, which remains selected until the call ends. */
+  async #hold(call: DockerApiCall): Promise<Node> {
     const node = await this.node()
     this.#count(node.id, 1)
     onAbort(call.signal, () => this.#count(node.id, -1))
-    return forward(this.#backend, call, node, path, query)
+    return node
   }
 
   #count(nodeId: string, change: 1 | -1): void {
@@ -101,17 +139,25 @@ export function buildRoutes(
   return [
     route('POST', '/build', async call => {
       const network = await buildNetwork(backend, call, await builder.node(), containers)
-      if (!network) return builder.forward(call, '/build')
+      // These outputs go to the client, and leave the names unchanged.
+      const isStored = !/"(?:local|tar|oci|cacheonly)"/.test(call.text('outputs'))
+      const names = isStored ? call.query.getAll('t') : []
+      if (!network) return builder.addImages(call, '/build', names)
       const query = new URLSearchParams(call.query)
       query.set('networkmode', network.mode)
       try {
-        return releasing(await builder.forward(call, '/build', query), network, call.signal)
+        return releasing(
+          await builder.addImages(call, '/build', names, query),
+          network,
+          call.signal,
+        )
       } catch (error) {
         await network.release()
         throw error
       }
     }),
-    ...['/build/cancel', '/session', '/grpc'].map(path =>
+    route('POST', '/grpc', call => builder.connectBuildKit(call)),
+    ...['/build/cancel', '/session'].map(path =>
       route('POST', path, call => builder.forward(call, path)),
     ),
     pruneRoute(backend, '/build/prune', 'CachesDeleted'),

@@ -1,5 +1,5 @@
 // Terminates the HTTP/2 connection of `POST /grpc` in this proxy, so that each BuildKit call can be
-// checked before the engine receives it.
+// checked before the engine receives it, and its result used before the client receives it.
 import {
   type ClientHttp2Session,
   type IncomingHttpHeaders,
@@ -19,6 +19,11 @@ import type { HttpResponse } from '../../http/response.ts'
  * Maximum number of bytes of partially received request messages that one connection may buffer.
  */
 const BUFFERED_BYTES = 8 * 1024 * 1024
+/**
+ * A Node.js session does not read while it is writing, so two proxies in series would deadlock
+ * unless the pipe between them holds more than a flow control window.
+ */
+const PIPE = { highWaterMark: 512 * 1024 }
 const REQUEST_LIMIT_MS = 60_000
 const MAX_CALLS = 256
 /** Size of the gRPC message prefix, which holds a compression flag and the message length. */
@@ -31,7 +36,11 @@ const PREFIX_BYTES = 5
  */
 export type CheckCall = (path: string) => ((request: Buffer) => Buffer) | undefined
 
+/** Runs before a successful call with a validator ends. If it rejects, the call fails. */
+type FinishCall = (request: Buffer, response: Buffer) => Promise<void>
+
 interface Connection {
+  readonly finish: FinishCall | undefined
   readonly engine: ClientHttp2Session
   readonly check: CheckCall
   readonly clock: Clock
@@ -47,6 +56,7 @@ export function checkedGrpc(
   check: CheckCall,
   clock: Clock,
   signal: AbortSignal,
+  finish?: FinishCall,
 ): HttpResponse {
   if (!('stream' in upgradeResponse) || !upgradeResponse.input) return upgradeResponse
   const toEngine = joined(
@@ -54,7 +64,7 @@ export function checkedGrpc(
     upgradeResponse.input,
   )
   const engine = connect('http://buildkit', { createConnection: () => toEngine })
-  const [input, output] = [new PassThrough(), new PassThrough()]
+  const [input, output] = [new PassThrough(PIPE), new PassThrough(PIPE)]
   const toClient = joined(input, output)
   const close = (): void => {
     engine.destroy()
@@ -62,7 +72,7 @@ export function checkedGrpc(
     output.end()
     input.destroy()
   }
-  const connection = { engine, check, clock, bufferedBytes: 0 }
+  const connection = { engine, check, finish, clock, bufferedBytes: 0 }
   const server = createServer({ settings: { maxConcurrentStreams: MAX_CALLS } })
   server.on('session', session => {
     session.on('error', close).once('close', close)
@@ -73,6 +83,8 @@ export function checkedGrpc(
     relay(connection, stream, headers).catch((error: unknown) => reject(stream, error))
   })
   engine.on('error', close)
+  // A session on a stream that is not a socket does not notice when its peer disconnects.
+  for (const peer of [toEngine, toClient]) peer.once('end', close).once('close', close)
   onAbort(signal, close)
   server.emit('connection', toClient as Socket)
   return { ...upgradeResponse, stream: output, input }
@@ -107,7 +119,18 @@ async function relay(
       return
     }
     client.respond(response, { waitForTrailers: true })
-    client.once('wantTrailers', () => client.sendTrailers(trailers ?? statusOf(lost())))
+    const { finish } = connection
+    const chunks: Buffer[] = []
+    if (request && finish) engine.on('data', (chunk: Buffer) => chunks.push(chunk))
+    const sendTrailers = async (): Promise<void> => {
+      if (request && finish && trailers?.['grpc-status'] === '0')
+        await finish(
+          request.subarray(PREFIX_BYTES),
+          Buffer.concat(chunks).subarray(PREFIX_BYTES),
+        ).catch((error: unknown) => (trailers = statusOf(error)))
+      client.sendTrailers(trailers ?? statusOf(lost()))
+    }
+    client.once('wantTrailers', () => void sendTrailers().catch(() => client.destroy()))
     engine.pipe(client)
   })
   engine.on('error', () => undefined)

@@ -4,7 +4,7 @@ import { StatusError } from '../../../../runtime/errors.ts'
 import type { InspectedImage } from '../../../../services/docker/images/content.ts'
 import { newestImage, type FoundImage } from '../../../../services/docker/images/holders.ts'
 import { withTag } from '../../../../services/spec/image.ts'
-import { requestNode, type NodeResponse, findOnNodes } from '../engines/request.ts'
+import { NODE_LIMIT_MS, requestNode, type NodeResponse, findOnNodes } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { isImageId } from './ids.ts'
@@ -25,8 +25,9 @@ export async function imageOnNodes(
   backend: Backend,
   call: DockerApiCall,
   image: string,
+  limitMs = NODE_LIMIT_MS,
 ): Promise<readonly ImageOnNode[]> {
-  const found = await findOnNodes(backend, call, `/images/${image}/json`)
+  const found = await findOnNodes(backend, call, `/images/${image}/json`, { limitMs })
   return found.map(response => ({ ...response, nodeId: response.node.id }))
 }
 

@@ -23,10 +23,11 @@ import { imageOnNodes } from './name.ts'
 import { pullEverywhere } from './pull.ts'
 import { pushImage } from './push.ts'
 import { listUnusedImages, pruneImages } from './prune.ts'
+import { requestedName, tagImage } from './tags.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { disabledInDrill } from '../../../../services/model/drill.ts'
 
-/** Timeout for a node to tag or remove an image. */
+/** Timeout for a node to remove an image. */
 const LIMIT_MS = 60_000
 
 export function imageRoutes(
@@ -48,38 +49,23 @@ export function imageRoutes(
     if (!newest) throw missing(name)
     return forward(backend, call, newest.node, `/images/${call.id}/${action}`)
   }
-  /** With `?builder=1`, a request goes only to the builder, if that node has the image. */
-  const onBuilder = async (
-    call: DockerApiCall,
-    action: string,
-  ): Promise<HttpResponse | undefined> => {
-    if (!call.flag('builder')) return undefined
-    const node = await builder.node()
-    const { status } = await requestNode(backend, call, node, `/images/${call.id}/json`, {
-      limitMs: LIMIT_MS,
-    })
-    return status === 404 ? undefined : forward(backend, call, node, `/images/${call.id}/${action}`)
-  }
   return [
     route('GET', '/images/json', call => listImages(backend, call)),
     route('POST', '/images/create', call => {
       // For `docker import`, create the image on the builder node, where builds look for their base
       // images.
-      if (call.text('fromSrc') !== '') return builder.forward(call, '/images/create')
+      if (call.text('fromSrc') !== '')
+        return builder.addImages(call, '/images/create', [requestedName(call)])
       return pullEverywhere(backend, call)
     }),
-    route('POST', '/images/load', call => builder.forward(call, '/images/load')),
+    route('POST', '/images/load', call => builder.addImages(call, '/images/load')),
     route('GET', '/images/search', call => here(call, '/images/search')),
     route('POST', '/auth', call => here(call, '/auth')),
     route('POST', '/images/prune', call => pruneImages(backend, call)),
     route('GET', '/_skein/images/unused', call => listUnusedImages(backend, call)),
     ...buildRoutes(backend, builder, new Router(containers)),
     route('GET', '/images/get', call => save(backend, call, builder)),
-    route(
-      'GET',
-      '/images/{id+}/json',
-      async call => (await onBuilder(call, 'json')) ?? inspect(backend, call, builder),
-    ),
+    route('GET', '/images/{id+}/json', call => inspect(backend, call, builder)),
     route('GET', '/images/{id+}/history', call => onOne(call, 'history')),
     route('GET', '/images/{id+}/get', call => onOne(call, 'get')),
     route('POST', '/images/{id+}/push', async call => {
@@ -89,11 +75,7 @@ export function imageRoutes(
       const tag = call.text('tag')
       return onOne(call, 'push', tag === '' ? call.id : `${call.id}:${tag}`)
     }),
-    route(
-      'POST',
-      '/images/{id+}/tag',
-      async call => (await onBuilder(call, 'tag')) ?? tag(backend, call),
-    ),
+    route('POST', '/images/{id+}/tag', call => tagImage(backend, call)),
     route('POST', '/_skein/images/{id+}/push', call => pushImage(backend, call)),
     route('DELETE', '/images/{id+}', call => remove(backend, call)),
   ]
@@ -154,17 +136,6 @@ async function save(
       await copyImage(backend, call, name, source, node)
   }
   return forward(backend, call, node, '/images/get')
-}
-
-async function tag(backend: Backend, call: DockerApiCall): Promise<HttpResponse> {
-  const path = withQuery(`/images/${call.id}/tag`, call.query)
-  const { responses: answers } = await requestAllNodes(backend, call, path, {
-    method: 'POST',
-    limitMs: LIMIT_MS,
-  })
-  if (answers.some(({ status }) => status === 201)) return { status: 201 }
-  const failed = answers.find(({ status }) => status !== 404)
-  throw failed ? errorOfResponse(failed) : missing(call.id)
 }
 
 /** Removes an image from every node that has it. */

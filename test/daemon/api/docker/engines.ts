@@ -67,7 +67,7 @@ export async function rig(
     for (const change of changes)
       if (change.kind === 'task' && !change.before && change.after) void runs(api, change.after.id)
   })
-  return { ...api, asked }
+  return { ...api, asked, calls }
 }
 
 async function runs({ store }: Pick<DockerApi, 'store'>, id: string): Promise<void> {

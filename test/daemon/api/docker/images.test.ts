@@ -109,7 +109,7 @@ t.test('forwards build calls to the build node over HTTP/2', async t => {
     let heard = ''
     for await (const chunk of socket) {
       heard += String(chunk)
-      if (heard.endsWith('HELLO')) break
+      if (path === '/grpc' || heard.endsWith('HELLO')) break
     }
     t.match(heard, /^HTTP\/1\.1 101 [^]*Upgrade: h2c\r\n/)
   }

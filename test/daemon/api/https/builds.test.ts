@@ -192,7 +192,13 @@ t.test('BuildKit calls are authorized', async t => {
   const own = Buffer.concat([field(1, 'ref'), output('moby', 'name', 'shop-web,shop/web:1')])
   t.strictSame(await call(SOLVE, own), { error: '', echo: own })
   const large = Buffer.alloc(300_000, 1)
-  t.ok((await call(`${GATEWAY}ReadFile`, large)).echo.equals(large), 'other calls are streamed')
+  const reads = await Promise.all(
+    Array.from({ length: 10 }, () => call(`${GATEWAY}ReadFile`, large)),
+  )
+  t.ok(
+    reads.every(({ echo }) => echo.equals(large)),
+    'other calls are streamed',
+  )
   const dockerfile = field(2, 'dockerfile.v0')
   t.strictSame(
     (await call(`${GATEWAY}Solve`, dockerfile)).echo,
