@@ -15,7 +15,7 @@ async function deployWithout(t: Test, missing: string, ignored = '') {
   execFileSync('git', ['init', '-q', root])
   writeFileSync(`${root}/.gitignore`, ignored)
   const local = { info: async () => make(v1.LocalInfoResponse, {}) }
-  const builds = { run: async () => undefined }
+  const builds = { run: async () => new Map<string, string>() }
   const attempt = { variables: {}, files: new CheckoutFiles(root, []), builds }
   const runProgram = async (name: string, args: readonly string[]) =>
     execFileSync(name, args, { encoding: 'utf8' })

@@ -12,7 +12,7 @@ const FILES = { 'compose.yml': db(''), 'compose.override.yml': db('ports: ["5432
 
 async function start(t: Test, isLink = true) {
   const local = { info: async () => make(v1.LocalInfoResponse, {}) }
-  const builds = { run: async () => undefined }
+  const builds = { run: async () => new Map<string, string>() }
   const attempt = { variables: {}, files: new CheckoutFiles(process.cwd(), []), builds }
   const { skein, files, store } = await realControl(t, local, {}, isLink ? { attempt } : {})
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))

@@ -12,7 +12,7 @@ const service = (line: string) => `name: shop\nservices:\n  web:\n    image: web
 
 async function deploy(t: Test, given: Record<string, string>, variables = {}, root = '/checkout') {
   const local = { info: async () => make(v1.LocalInfoResponse, {}) }
-  const builds = { run: async () => undefined }
+  const builds = { run: async () => new Map<string, string>() }
   const unset: string[] = []
   const onUnset = (names: readonly string[]) => void unset.push(...names)
   const attempt = { variables, onUnset, files: new CheckoutFiles(root, []), builds }
