@@ -24,6 +24,7 @@ import { filesToCopy, withCopiedFiles, provideWritableCopy, writtenPaths } from 
 import { recordDisks, removeDiskRecord } from './disks.ts'
 import { PortWatch } from '../executor/port-watch.ts'
 import { withOomCause } from '../executor/docker/inspector.ts'
+import { observedVolumes } from '../executor/docker/anonymous-volumes.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -84,6 +85,7 @@ export class ContainerController implements Controller {
         exposedPorts: routablePorts(this.#task, inspect),
         warnings: [...this.#warnings],
       },
+      ...observedVolumes({ spec: null }, inspect),
       recheckInMs,
       isSetAside: inspect.Name.endsWith(setAsideSuffix(inspect.Id)),
       isMisconnected: networks.missing.length + networks.strays.length > 0,
@@ -185,7 +187,8 @@ export class ContainerController implements Controller {
         isGraceShortened ? maxGraceMs : graceMs,
         isGraceShortened,
       )
-    await this.#deps.adapter.remove(inspect.Id)
+    // As with `docker rm`, anonymous volumes stay until they are pruned.
+    await this.#deps.adapter.remove(inspect.Id, !inspect.HostConfig.AutoRemove)
   }
 
   async release(): Promise<void> {

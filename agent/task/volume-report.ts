@@ -6,10 +6,11 @@ import type { Observation } from '../executor/types.ts'
  * volumes, or if its container has never started and therefore has no data.
  */
 export function volumeReport(
-  { status, storage }: Task,
+  { status, storage, engine }: Task,
   seen: Observation,
 ): AnonymousVolumes | null {
   if (status?.anonymousVolumes) return status.anonymousVolumes
+  if (engine) return seen.anonymousVolumes ? { names: seen.anonymousVolumes } : null
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
   return storage?.keepsVolumes && hasStarted ? { names: seen.anonymousVolumes ?? {} } : null
 }

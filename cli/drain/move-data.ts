@@ -42,11 +42,17 @@ export async function waitForVolumes(
   const stayed: string[] = []
   const follow = ({ volumeId, name }: DrainVolume): Promise<string> =>
     wait<string>(name, async () => {
+      const { drain } = (await api.control.getNode({ id: node.id })).node ?? {}
       const { volumes } = await api.control.listVolumes({})
       const volume = volumes.find(({ id }) => id === volumeId)
-      if (volume?.move) return moveProgress(volume.move, names)
-      if (volume?.lastMove?.error === '') return { result: moveResult(volume, names) }
-      if (volume?.lastMove) stayed.push(`${name}: ${volume.lastMove.error}`)
+      if (!volume) return { result: '' }
+      // Another drain may be moving its own copy of the volume.
+      if (volume.move?.fromNodeId === node.id) return moveProgress(volume.move, names)
+      const last = volume.lastMove?.fromNodeId === node.id ? volume.lastMove : undefined
+      if (!volume.copies.some(({ nodeId, unclaimed }) => nodeId === node.id && !unclaimed))
+        return { result: last?.error === '' ? moveResult(volume, names) : `${name} moved` }
+      if (drain?.failed === false) return { note: 'waiting for other moves' }
+      stayed.push(`${name}: ${last?.error || 'it was not moved; repeat the command to see why'}`)
       return { result: '' }
     })
   for (const volume of plan.volumes) {

@@ -108,6 +108,7 @@ export const NODE = message<P.Node>({
   drain: message<P.NodeDrain>({
     ...status('startedAtMs failed'),
     volumeIds: secret<readonly string[]>([]),
+    queuedIds: secret<readonly string[]>([]),
   }),
   spec: message<P.NodeSpec>({
     annotations: ANNOTATIONS,

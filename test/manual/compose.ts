@@ -159,8 +159,7 @@ Unlike in \`docker compose\`, a service without \`restart:\` is restarted whenev
 | has \`restart: on-failure\`, or other services wait for it with \`condition: service_completed_successfully\` | stays stopped until its definition changes, but is restarted after a failure | succeeds once the service has exited with code 0 |
 | any other service | is restarted | fails if the service exits twice in a row within 10 s of starting, and suggests \`restart: "no"\` |
 
-\`skein why SERVICE\` gives the same explanation. A deploy stops watching a task once it has passed its health check or has been running
-for one second (during an update, for the monitoring period), so a later exit is not reported.
+\`skein why SERVICE\` gives the same explanation.
 
 ## Commands in running containers
 \`post_start\` commands run after each task starts, and the task is considered running once they have all succeeded. If a command fails, the

@@ -36,6 +36,7 @@ import { untilTrue } from '../watch/until.ts'
 import { recordAnonymousVolumes } from './anonymous-volumes.ts'
 import { checkContainerRoutes } from '../../workloads/admission/route-checks.ts'
 import { resolveContainerRoutes } from '../../workloads/admission/routes.ts'
+import { checkContainerWriters } from '../../data/volumes/exclusive-writers.ts'
 
 /**
  * Maximum long-poll duration. A much longer poll would exceed the timeout that followers apply to
@@ -85,6 +86,7 @@ export async function createContainer(
     const stored = tx.get('container', id) ?? container
     checkContainerRoutes(tx, stored, deps.clock.now())
     tx.create('task', taskOf(stored, taskId, createdOrder(tx)))
+    checkContainerWriters(tx, stored)
   })
   return { container: redact('container', readCommitted(deps.store, 'container', id, name)) }
 }

@@ -14,7 +14,7 @@ import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
 import { type DrainPlan, planNodeDrain } from '../../workloads/drain/plan.ts'
-import { permissionObstacle } from '../../workloads/drain/volumes.ts'
+import { permissionObstacle, isMovingElsewhere } from '../../workloads/drain/volumes.ts'
 import type { ControlDeps } from '../deps.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
@@ -46,8 +46,14 @@ export async function drainNode(
     const { response: plan, groups, drainedNode } = planFor(deps, tx, node, request)
     beginMoves(tx, groups, { id, fromNodeId: node.id, startedAtMs })
     const volumeIds = groups.flatMap(({ volumes }) => volumes.map(volume => volume.id))
+    const queuedIds = groups
+      .filter(
+        ({ toNodeId, volumes }) =>
+          toNodeId !== '' && volumes.some(each => isMovingElsewhere(each, node.id)),
+      )
+      .flatMap(({ volumes }) => volumes.map(volume => volume.id))
     if (groups.length === 0) tx.update('node', drainedNode, { spec: true })
-    else tx.update('node', { ...node, drain: { startedAtMs, volumeIds, failed: false } })
+    else tx.update('node', { ...node, drain: { startedAtMs, volumeIds, queuedIds, failed: false } })
     redirectOtherDrains(deps, tx, node, id)
     return { plan }
   })

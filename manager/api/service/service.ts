@@ -41,6 +41,10 @@ import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
+import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
+import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
+import { checkNewPaths } from '../../data/paths/unchecked.ts'
+import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -71,8 +75,11 @@ export async function createService(
     // These errors describe other services, so the write must be authorized first.
     if (service.spec) checkJoined(tx, service.spec)
     if (service.spec) checkOrder(tx, service.spec)
-    checkBackedUpVolumes(tx, new Map([[id, undefined]]))
-    checkServiceRoutes(tx, new Map([[id, undefined]]), nowMs)
+    const changed = new Map([[id, undefined]])
+    checkNewPaths(tx, changed)
+    checkServiceWriters(tx, changed)
+    checkBackedUpVolumes(tx, changed)
+    checkServiceRoutes(tx, changed, nowMs)
   })
   return serviceResponse(deps, id, [...warnings.values()])
 }
@@ -107,6 +114,7 @@ export async function updateService(
     const service = tx.resolve('service', request.id)
     checkSequence('service', service, request.specVersion)
     const nowMs = deps.clock.now()
+    const peers = mayBeInGroup(service) ? groupOf(tx.list('service'), service.id)?.services : []
     const next = requested
       ? admitServiceUpdate(tx, service, requested, { nowMs, images, message })
       : rolledBack(tx, service, request, { nowMs, message })
@@ -115,8 +123,11 @@ export async function updateService(
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (requested) checkChangedSources(tx, service)
-    checkBackedUpVolumes(tx, new Map([[service.id, service]]))
-    checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
+    const changed = new Map([[service.id, service]])
+    if (requested) checkNewPaths(tx, changed)
+    checkServiceWriters(tx, changed)
+    checkBackedUpVolumes(tx, changed)
+    checkServiceRoutes(tx, changed, nowMs)
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
       ...autoscaleWarnings(service, next),
@@ -124,7 +135,8 @@ export async function updateService(
         ? pauseLink(tx, stackOf(service), reason, nowMs)
         : renewPause(tx, stackOf(service), nowMs)),
     ]
-    return { id: service.id, dataWarnings: mountChangeWarnings(tx, service), notices }
+    const dataWarnings = [...mountChangeWarnings(tx, service), ...quorumWarnings(tx, peers ?? [])]
+    return { id: service.id, dataWarnings, notices }
   })
   const response = await serviceResponse(deps, id, [
     ...warnings.values(),

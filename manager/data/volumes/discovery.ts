@@ -41,6 +41,8 @@ export interface ListedEngineVolume {
 export interface FoundVolume {
   readonly nodeId: string
   readonly volume: ListedEngineVolume
+  /** Set if a service mounts the volume by name. Only then is an anonymous volume recorded. */
+  readonly isForService?: boolean
 }
 
 export interface VolumeDiscoveryDeps extends NodeQueryDeps {
@@ -55,6 +57,7 @@ export interface VolumeDiscoveryDeps extends NodeQueryDeps {
 export async function discoverVolumes(
   { store, clock, random, openStream }: VolumeDiscoveryDeps,
   names: Iterable<string>,
+  { isForService = false } = {},
 ): Promise<void> {
   const [unknown, nodes] = store.view(tx => [
     [...new Set(names)].filter(name => tx.byName('volume', name).every(hasUnlistedCopies)),
@@ -65,7 +68,7 @@ export async function discoverVolumes(
     const path = `/volumes/${encodeURIComponent(name)}`
     const deps = { clock, random, openStream }
     const json = await queryEngine(deps, nodeId, path, RESPONSE_TIMEOUT_MS).catch(() => undefined)
-    return isVolume(json) ? [{ nodeId, volume: json }] : []
+    return isVolume(json) ? [{ nodeId, volume: json, isForService }] : []
   }
   const responses = await Promise.all(
     unknown.flatMap(name => nodes.map(({ id }) => queryNode(name, id))),
@@ -145,8 +148,11 @@ function isVolume(json: unknown): json is ListedEngineVolume {
  * Whether this volume or copy is missing from the store. A recorded copy that the engine does not
  * list stays recorded, because its disk may only be unmounted.
  */
-export function isUnrecorded(tx: Pick<Tx, 'byName'>, { nodeId, volume }: FoundVolume): boolean {
-  if (ANONYMOUS.test(volume.Name) || isWorkspace(volume.Name)) return false
+export function isUnrecorded(
+  tx: Pick<Tx, 'byName'>,
+  { nodeId, volume, isForService }: FoundVolume,
+): boolean {
+  if ((ANONYMOUS.test(volume.Name) && !isForService) || isWorkspace(volume.Name)) return false
   const [known] = tx.byName('volume', volume.Name)
   if (!known) return true
   if (boundDirectory(known)) return false

@@ -39,7 +39,8 @@ export class RouteTables {
 
   #shiftsTraffic({ kind, before, after }: StoreChange): boolean {
     if (kind !== 'task' || !this.#changing.has((after ?? before)?.serviceId ?? '')) return false
-    return (!!before && takesRequests(before)) !== (!!after && takesRequests(after))
+    // The proxies must have a new task's protocol before it is ready.
+    return !before || takesRequests(before) !== (!!after && takesRequests(after))
   }
 
   /** Rebuilds the tables if necessary. Returns whether any node's table may have changed. */

@@ -12,6 +12,7 @@ import { trafficHandovers } from './retiring.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { withBackendOf } from '../../../services/routes/working.ts'
+import { otherProtocolOf } from './in-force.ts'
 
 /** A route as one workload declares it. */
 interface Declaration {
@@ -42,12 +43,14 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       .map(other => other.workload)
       .filter(other => other.id !== workload.id && !areRivals(workload, other))
     const { route, authStack } = withMiddlewares(first.route, workload.owner)
+    const otherProtocol = otherProtocolOf(tx, workload.id, route)
     const entry = {
       id,
       ownerId: workload.id,
       ownerName: workload.name,
       stack: workload.owner,
       peerIds: peers.map(peer => peer.id).sort(),
+      ...(otherProtocol && { otherProtocol }),
       ...withAuthOwner({ ...route, certificate: [] }, workload, authStack),
     }
     const handover = handovers.find(

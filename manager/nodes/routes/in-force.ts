@@ -1,6 +1,12 @@
 // Decides which routes a service has while two of its revisions may serve.
 // @see docs/design/handover.md
-import { RouteTls, type Service, type Task, type WebRoute } from '../../../proto/index.ts'
+import {
+  RouteTls,
+  type Service,
+  type Task,
+  type WebRoute,
+  type TaskProtocol,
+} from '../../../proto/index.ts'
 import { isDesired, isServing } from '../../../services/model/task.ts'
 import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
 import { routeId } from '../../../services/routes/identity.ts'
@@ -26,7 +32,7 @@ export function routesInForce(
   const working = outgoingSpec(service)?.routes ?? []
   if (working.length === 0) return newest
   const ready = tx.tasksOfService(service.id).filter(takesRequests)
-  const updated = ready.filter(task => task.specVersion > (service.watch?.workingVersion ?? 0))
+  const updated = ready.filter(task => isUpdated(service, task))
   const prefersWorking =
     ready.length > 0 ? 2 * updated.length < ready.length : hasFallenBack(service)
   // A task with one port serves every route on it, which would bypass the rules of its own route.
@@ -40,6 +46,30 @@ export function routesInForce(
       .filter(route => !isMisdirected(route))
       .flatMap(route => unclaimed(tx, service, route, claims()) ?? []),
   ]
+}
+
+/** Returns the tasks whose revision uses another protocol than the route in force. */
+export function otherProtocolOf(
+  tx: ReadTx,
+  serviceId: string,
+  route: WebRoute,
+): TaskProtocol | undefined {
+  const service = tx.get('service', serviceId)
+  const working = service && outgoingSpec(service)
+  if (!service || !working) return undefined
+  for (const spec of [working, trafficSpec(service)]) {
+    const { h2c, backendTls } = withBackendOf(route, spec?.routes ?? [])
+    if (h2c === route.h2c && backendTls === route.backendTls) continue
+    const tasks = tx
+      .tasksOfService(serviceId)
+      .filter(task => isUpdated(service, task) === (spec !== working))
+    return { taskIds: tasks.map(({ id }) => id).sort(), h2c, backendTls }
+  }
+  return undefined
+}
+
+function isUpdated({ watch }: Service, { specVersion }: Task): boolean {
+  return specVersion > (watch?.workingVersion ?? 0)
 }
 
 /** An outgoing route is not reserved, so it yields to whatever a workload has claimed since. */

@@ -29,7 +29,10 @@ export async function discoverMountedData(
   // A template can expand to any engine volume, including one that exposes a host path.
   if (isConfined && added(templatesOf).length > 0) await discoverAllVolumes(deps)
   const paths = [...otherPaths, ...(isConfined ? [] : added(pathsOf))]
-  await Promise.all([discoverVolumes(deps, added(serviceVolumes)), discoverPaths(deps, paths)])
+  await Promise.all([
+    discoverVolumes(deps, added(serviceVolumes), { isForService: true }),
+    discoverPaths(deps, paths),
+  ])
 }
 
 const templatesOf = ({ task }: ServiceSpec): readonly string[] =>

@@ -4,6 +4,10 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import type { Node } from '../../../proto/index.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { drained } from './plan.ts'
+import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
+import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
+import { moveObstacle, beginMove } from '../../data/volumes/move/request.ts'
+import { newId } from '../../../runtime/random.ts'
 
 /**
  * Completes the drains that are waiting for volume moves (`Node.drain`). A node is drained once its
@@ -18,7 +22,10 @@ export function drainFinisher(deps: LoopDeps): LeaderLoop {
         : change.kind === 'node' && isWaiting(change.after),
     pass: async (writer): Promise<undefined> => {
       for (const { id } of deps.store.view(tx => tx.list('node').filter(isWaiting)))
-        await writer.one({ kind: 'node', id }, tx => finish(tx, id))
+        await writer.one({ kind: 'node', id }, tx => {
+          startQueued(tx, id, deps)
+          finish(tx, id)
+        })
     },
   })
 }
@@ -27,9 +34,35 @@ function isWaiting(node: Node | undefined): boolean {
   return node?.drain?.failed === false
 }
 
+/** Starts the moves that have waited for another node's copy of their volumes. */
+function startQueued(tx: Tx, nodeId: string, { clock, random }: LoopDeps): void {
+  const node = tx.get('node', nodeId)
+  if (!node?.drain) return
+  const { drain } = node
+  const queuedIds = drain.queuedIds.filter(id => {
+    const volume = tx.get('volume', id)
+    if (!volume || !isOn(volume, nodeId) || volume.move?.fromNodeId === nodeId) return false
+    // The user's permissions were checked only for the drain's own volumes.
+    const volumes = storedVolumesToMove(tx, volume, nodeId).filter(each =>
+      drain.queuedIds.includes(each.id),
+    )
+    if (volumes.some(({ move }) => move)) return true
+    const { nodeId: toNodeId } = new DestinationPlanner(tx, clock.now()).choose({
+      volumes,
+      fromNodeId: nodeId,
+      obstacleOn: to => moveObstacle(tx, volumes, node, to),
+    })
+    const order = { fromNodeId: nodeId, toNodeId, startedAtMs: clock.now(), keepSource: false }
+    if (toNodeId !== '') beginMove(tx, volumes, { ...order, id: newId(random) })
+    return false
+  })
+  if (queuedIds.length < drain.queuedIds.length)
+    tx.update('node', { ...node, drain: { ...drain, queuedIds } })
+}
+
 function finish(tx: Tx, nodeId: string): void {
   const node = tx.get('node', nodeId)
-  if (!node?.drain || node.drain.failed) return
+  if (!node?.drain || node.drain.failed || node.drain.queuedIds.length > 0) return
   const left = node.drain.volumeIds
     .flatMap(id => tx.get('volume', id) ?? [])
     .filter(volume => isOn(volume, nodeId))

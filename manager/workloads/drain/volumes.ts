@@ -115,6 +115,11 @@ export function permissionObstacle(access: DrainAccess, volumes: readonly Volume
   return ''
 }
 
+/** The copies of a volume move one at a time, so the node's own copy has to wait. */
+export function isMovingElsewhere({ move }: Volume, nodeId: string): boolean {
+  return move !== null && move.fromNodeId !== nodeId
+}
+
 function destinationOf(
   { tx, node, access }: DrainDryRun,
   planner: DestinationPlanner,
@@ -125,10 +130,15 @@ function destinationOf(
   const target = tx.get('node', volumes[0]?.move?.toNodeId ?? '')
   if (target && volumes.every(({ move }) => move?.fromNodeId === node.id))
     return { nodeId: target.id, problem: '' }
+  const expected = volumes.map(volume =>
+    volume.move && isMovingElsewhere(volume, node.id)
+      ? { ...volume, move: null, copies: movedCopies(volume, volume.move, 0) }
+      : volume,
+  )
   const chosen = planner.choose({
     volumes,
     fromNodeId: node.id,
-    obstacleOn: to => moveObstacle(tx, volumes, node, to),
+    obstacleOn: to => moveObstacle(tx, expected, node, to),
   })
   return chosen.nodeId !== '' || access.viewsAll
     ? chosen

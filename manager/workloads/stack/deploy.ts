@@ -58,9 +58,11 @@ import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
-import { checkLeavingMembers } from './group-checks.ts'
+import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
 import { deployRenames } from './renames.ts'
 import { holderWarnings } from '../../data/volumes/holders/placement.ts'
+import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
+import { checkNewPaths } from '../../data/paths/unchecked.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -138,11 +140,13 @@ class Deploy {
     errors.run(() => services.forEach(({ spec }) => checkOrder(this.#tx, spec)))
     for (const part of this.#declared.volumes) errors.run(() => this.#volume(part, applySettings))
     errors.throwAny()
+    checkServiceWriters(this.#tx, this.#before)
     checkBackedUpVolumes(this.#tx, this.#before)
     if (!this.#declared.isRollback) for (const old of earlier) checkChangedSources(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
       ...(this.#declared.isRollback ? [] : checkLeavingMembers(this.#tx, name, earlier)),
+      ...quorumWarnings(this.#tx, earlier),
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
@@ -155,6 +159,7 @@ class Deploy {
     const changed = changes.filter(({ kind }) => kind === 'service').map(step => step.name)
     const specs = this.#services.flatMap(id => this.#tx.get('service', id)?.spec ?? [])
     const paths = deployPaths(this.#tx, { stack: name, specs, locations, nowMs })
+    if (!this.#declared.isRollback) checkNewPaths(this.#tx, this.#before)
     const files = deploySeededFiles(this.#tx, this.#declared, specs)
     const isChanged = changes.length + files.services.length > 0
     const started = startServices(this.#tx, name, nowMs)

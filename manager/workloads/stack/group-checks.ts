@@ -12,6 +12,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { sharedData } from './data-checks.ts'
 import { partsOf } from './labels.ts'
 import { hasServingTask } from './takeover.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 
 interface MemberChange {
   readonly before: Service
@@ -56,6 +57,25 @@ export function checkLeavingMembers(
       `group ${group.name}`,
       `${text}, so several members would stop together. ${advice}`,
     )
+  })
+}
+
+/**
+ * Returns a warning for each group that keeps running with at most half of its members.
+ * @param earlier the services of the groups' owner, as they were before the change
+ */
+export function quorumWarnings(tx: ReadTx, earlier: readonly Service[]): readonly string[] {
+  const countOf = (service: Service | undefined): number =>
+    (service?.spec && desiredReplicas(service.spec, service.scaling)) ?? 0
+  const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b, 0)
+  return groupsOf(earlier).flatMap(({ name, services, maxUnavailable }) => {
+    const had = services.map(countOf)
+    const left = sum(services.map(({ id }) => countOf(tx.get('service', id))))
+    // The peers of a service that is scaled to zero still count on it.
+    const members = sum(had.map(count => Math.max(1, count)))
+    const isDeclared = maxUnavailable > 1 && members - left <= maxUnavailable
+    if (left === 0 || left >= sum(had) || 2 * left > members || isDeclared) return []
+    return `group ${name} keeps ${left} of its ${members} members, which is not a majority. If the application needs a quorum, restore the count, and remove members from its own configuration before you stop them`
   })
 }
 

@@ -13,6 +13,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { firstUnplaceable } from '../scheduler/room.ts'
 import { isServer } from './data-checks.ts'
 import { servicesOf } from './history.ts'
+import { quorumWarnings } from './group-checks.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`.
@@ -41,6 +42,7 @@ export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Ser
           ]
     return texts.map(text => `service ${nameOf(old)}: ${text}`)
   })
+  risks.push(...quorumWarnings(tx, earlier))
   if (risks.length === 0) return
   const advice = `if you intend this, run: skein git sync ${stack} --force`
   throw new StatusError('FailedPrecondition', `${risks.join('\n')}; ${advice}`)

@@ -32,7 +32,7 @@ export function planProxy(
     const { id: routeId, ownerId } = entry
     const owners = action === 'forward' ? [ownerId, ...entry.peerIds] : []
     const tasks = owners.flatMap(id => endpoints.get(id) ?? [])
-    wanted.set(routeId, { routeId, ownerId, servers: serversOf(route, tasks) })
+    wanted.set(routeId, { routeId, ownerId, servers: serversOf(route, tasks, entry.otherProtocol) })
   }
   const backends = assignBackends(wanted, previous?.backends)
   const backendOf = new Map<string, string>()

@@ -1,6 +1,12 @@
 // Turns the endpoints of the ingress network into the servers of a route.
 import { isIPv4 } from 'node:net'
-import { type EndpointEntry, EndpointState, type WebRoute } from '../../../../proto/index.ts'
+import {
+  type EndpointEntry,
+  EndpointState,
+  type WebRoute,
+  type TaskProtocol,
+  type RouteEntry,
+} from '../../../../proto/index.ts'
 import { memoized, groupBy } from '../../../../runtime/collections.ts'
 import { isPort } from '../../../../services/model/port.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
@@ -40,10 +46,11 @@ export function endpointsByOwner(
 export function serversOf(
   route: WebRoute,
   endpoints: readonly EndpointEntry[],
+  other: RouteEntry['otherProtocol'],
 ): ReadonlyMap<string, HaproxyServer> {
   const servers = new Map<string, HaproxyServer>()
-  const protocol = protocolOptions(route)
   for (const endpoint of endpoints) {
+    const protocol = protocolOptions(other?.taskIds.includes(endpoint.taskId) ? other : route)
     const port = serverPort(route, endpoint) ?? 0
     if (!isPort(port)) continue
     const known = knownServers(endpoint)
@@ -56,7 +63,7 @@ export function serversOf(
 }
 
 /** Few servers accept WebSockets over HTTP/2, so those use HTTP/1.1. */
-function protocolOptions({ h2c, backendTls }: WebRoute): string {
+function protocolOptions({ h2c, backendTls }: WebRoute | TaskProtocol): string {
   if (backendTls) return h2c ? `${TLS_OPTIONS} alpn h2,http/1.1 ws h1` : TLS_OPTIONS
   return h2c ? ' proto h2 ws h1' : ''
 }

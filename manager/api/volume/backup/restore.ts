@@ -27,6 +27,9 @@ import { defaultBackups, isLatest, type ListedBackup, restoredData } from './cho
 import { mayWrite } from '../../../state/store/log-format.ts'
 import { sourceVolume } from './source.ts'
 import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
+import { requireNoAnonymousData } from '../../../data/volumes/container-data.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
+import { volumesTogether } from '../../../data/volumes/together.ts'
 
 /** The volume names that Docker Engine accepts. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/
@@ -60,6 +63,10 @@ export async function restoreVolume(
     checkOtherDestinations(deps, request, caller),
   ])
   notes.push(...destinationNotes)
+  await checkContainers(
+    deps,
+    request.name === '' ? (before.source ?? before.existing) : before.target,
+  )
   return deps.store.update(tx => {
     const { source, existing, target, user, restore } = authorizedSource(
       tx,
@@ -91,6 +98,19 @@ export async function restoreVolume(
     })
     return { volume, warnings: [...notes, ...warnings, ...copyWarnings(tx, source, volume)] }
   })
+}
+
+/** A restore in place recreates the containers of the volume and of those mounted with it. */
+async function checkContainers(deps: ControlDeps, volume: Volume | undefined): Promise<void> {
+  const { store, openStream } = deps
+  const home = volume && store.view(tx => tx.get('node', homeNodeIds(volume)[0] ?? ''))
+  if (!volume || !openStream || !home || !isEngineUp(home)) return
+  const volumes = store.view(tx => volumesTogether(tx, volume, home.id))
+  await requireNoAnonymousData(
+    { ...deps, openStream },
+    volumes.map(each => nameOf('volume', each)),
+    home.id,
+  )
 }
 
 /** @param name the volume to create or replace, unless that is the source of the backups */

@@ -124,15 +124,29 @@ t.test(
   },
 )
 
-t.test('a deploy warns about multiple copies and about nodes that it could not check', async t => {
+t.test('a deploy warns about multiple copies', async t => {
   const p = await aPathWorld(t, { 'n1 /opt/db': 'directory', 'n2 /opt/db': 'directory' })
+  t.match((await p.deploy(DB)).warnings[0], 'path /opt/db has content on n1, n2')
+})
+
+t.test('no directory is created while a node that may have the data is down', async t => {
+  const p = await aPathWorld(t, { 'n3 /opt/db': 'directory' })
   await p.lose('n3')
-  const { warnings } = await p.deploy(service('db', ['/opt/db:/data', '/opt/new:/new']))
-  t.match(warnings[0], 'path /opt/db has content on n1, n2')
-  t.match(
-    warnings[1],
-    'path /opt/new will be created because no available node has it; n3 could not',
+  await t.rejects(p.deploy(DB), /path \/opt\/db, and n3 could not be checked/)
+  await p.deploy(service('web', ['./a:/a', './a/b:/b']), { on: 'n1' })
+  await p.deploy(service('api', ['/opt/api:/a'], constrained('n2')))
+  p.disk.set('n2 /opt/db', 'empty')
+  await p.deploy(DB)
+  t.same(p.where('db'), ['n2'])
+})
+
+t.test('a service that mounts an old anonymous volume by name runs on its node', async t => {
+  const [p, name] = [await aPathWorld(t), 'a'.repeat(64)]
+  p.volumes.add(`n3 ${name}`)
+  await p.deploy(
+    `${service('db', ['old:/data'], THREE)}volumes: { old: { name: ${name}, external: true } }`,
   )
+  t.same(p.where('db'), ['n3', 'n3', 'n3'])
 })
 
 t.test('replicas spread over prepared directories, and share one that has data', async t => {

@@ -7,6 +7,7 @@ import { make } from '../../../../proto/codec.ts'
 import { MountType, type StandaloneContainerSpec, TaskState, v1 } from '../../../../proto/index.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
+import { aPathWorld, service } from '../paths/path-world.ts'
 
 /** Builds the spec that `docker run --name … --label io.skein.exclusive=… -v db:/data` produces. */
 function container(name: string, exclusive: string): StandaloneContainerSpec {
@@ -94,3 +95,18 @@ t.test(
     )
   },
 )
+
+t.test('an exclusive volume and an ordinary writer exclude each other', async t => {
+  const p = await aPathWorld(t)
+  const holder = service('a', ['db:/data'], 'x-skein: { volumes: { db: { exclusive: true } } }')
+  const deploy = (text: string) => p.deploy(`${text}volumes: { db: { name: db } }`)
+  const writer = service('b', ['db:/data'])
+  await deploy(service('a', ['db:/data']) + writer)
+  await t.rejects(deploy(holder + writer), /shop_a declares volume db as exclusive, but shop_b/)
+  await deploy(holder + service('b', ['db:/data:ro']))
+  await t.rejects(deploy(holder + writer), /but shop_b could write/)
+  await t.rejects(
+    p.during(createContainer(p.deps, { spec: container('box', '') })),
+    /another service or container declares volume db as exclusive, but box/,
+  )
+})

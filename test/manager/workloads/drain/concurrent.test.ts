@@ -43,3 +43,25 @@ t.test('without a third node, both drains fail and the databases keep running', 
   t.strictSame(homes(), ['n1', 'n2'])
   t.strictSame([node('n1').drain?.failed, node('n2').drain?.failed], [true, true])
 })
+
+for (const [one, two] of [
+  ['n1', 'n2'],
+  ['n2', 'n1'],
+] as const)
+  t.test(`the copy on ${two} waits while ${one} moves its copy of the same volume`, async t => {
+    const world = await aWorld(t, ['n1', 'n2', 'n3', 'n4'])
+    const { add, drain, node } = drainCluster(world)
+    const { id } = await add('db', mounting('data'), { replicated: { replicas: 2 } })
+    await world.run(10 * SECOND)
+    const homes = () =>
+      world
+        .running(id)
+        .map(task => task.nodeId)
+        .sort()
+    t.strictSame(homes(), ['n1', 'n2'])
+    await drain(one, true)
+    t.equal((await drain(two, true)).plan?.volumes?.[0]?.obstacle, '')
+    await world.run(30 * SECOND)
+    t.strictSame(homes(), ['n3', 'n4'])
+    for (const id of [one, two]) t.equal(node(id).spec?.availability, NodeAvailability.DRAIN)
+  })

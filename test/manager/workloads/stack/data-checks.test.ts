@@ -98,3 +98,23 @@ t.test('a rename is rejected if it would mix up the copies of the replicas', asy
     message: /its own copy of volume pg/,
   })
 })
+
+t.test('a group that loses its majority causes a warning', async t => {
+  const { control, deploy } = await deployed('pg')
+  const scale = async (name: string, replicas: number) => {
+    const spec = writer(name, `${name}-data`, { replicas })
+    const request = { id: name, specVersion: 0, rollback: false, spec }
+    return (await control.updateService(request, caller)).dataWarnings?.join()
+  }
+  await scale('db', 5)
+  t.equal(await scale('db', 3), '')
+  t.match(await scale('db', 1), 'group db keeps 1 of its 3 members')
+  const members = (...counts: number[]) =>
+    counts.map((replicas, at) => writer(`m${at}`, `m${at}-data`, { replicas, image: 'etcd:3' }))
+  const warnings = async (...counts: number[]) =>
+    (await deploy(members(...counts))).warnings?.join()
+  await warnings(1, 1, 1)
+  t.equal(await warnings(1, 1, 0), '')
+  t.match(await warnings(1, 0, 0), 'group etcd keeps 1 of its 3 members')
+  t.equal(await warnings(0, 0, 0), '')
+})

@@ -57,5 +57,5 @@ export async function aSite(t: Test) {
     ])
     return Object.fromEntries([...routes, ...ports])
   }
-  return { ...cluster, agent, run, deploy, entries, served }
+  return { ...cluster, agent, run, deploy, entries, served, members }
 }

@@ -5,6 +5,7 @@ import { make } from '../../../../proto/codec.ts'
 import { EndpointMode, PublishMode, UpdateOrder, v1 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
 import { aSite, spec } from './site.ts'
+import { serversOf } from '../../../../agent/proxy/haproxy/plan/servers.ts'
 
 const BESIDE = { update: { order: UpdateOrder.START_FIRST, parallelism: 1 } }
 const route = (host: string, port: number, more = {}) => ({ host, port, ...more })
@@ -83,4 +84,30 @@ t.test('the virtual IP stays until the update has completed', async t => {
   t.same(addresses(), [address])
   await deploy(spec('web', 'v2', { task, endpoint: { mode: EndpointMode.DNSRR } }))
   t.same(addresses(), [])
+})
+
+t.test('each task is reached with the protocol of its own revision', async t => {
+  const { deploy, run, entries, members, agent } = await aSite(t)
+  const web = (image: string, h2c: boolean) =>
+    spec('web', image, {
+      replicated: { replicas: 3 },
+      update: { parallelism: 1, delayMs: 20_000 },
+      routes: [{ host: 'a.test', port: 80, h2c }],
+    })
+  const protocols = () =>
+    entries()
+      .flatMap(({ route, otherProtocol }) =>
+        route ? [...serversOf(route, members().endpoints, otherProtocol).values()] : [],
+      )
+      .filter(({ isReady }) => isReady)
+      .map(
+        ({ taskId, options }) =>
+          `${agent.tasks.get(taskId)?.spec?.container?.image} ${options.includes('proto h2') ? 'h2' : 'h1'}`,
+      )
+      .sort()
+  await deploy(web('v1', false))
+  await deploy(web('v2', true))
+  t.same(protocols(), ['v1 h1', 'v1 h1', 'v2 h2'])
+  await run(20_000)
+  t.same(protocols(), ['v1 h1', 'v2 h2', 'v2 h2'])
 })

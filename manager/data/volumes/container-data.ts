@@ -1,0 +1,32 @@
+// A move or restore recreates standalone containers, and the new ones get new anonymous volumes.
+import { StatusError } from '../../../runtime/errors.ts'
+import { isStandalone, taskName } from '../../../services/model/task.ts'
+import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
+import type { Store } from '../../state/store/types.ts'
+import { containerVolumes } from './mounted.ts'
+import { probeStorage } from './backup/probe.ts'
+import { tasksUsingAny } from './users.ts'
+
+/**
+ * Checks the standalone containers that mount the volumes on the node.
+ * @throws StatusError FailedPrecondition if one has files in an anonymous volume, or Unavailable
+ */
+export async function requireNoAnonymousData(
+  deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
+  volumes: readonly string[],
+  nodeId: string,
+): Promise<void> {
+  const users = deps.store.view(tx => tasksUsingAny(tx, volumes, nodeId))
+  for (const task of users.filter(isStandalone))
+    for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
+      if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
+      const probed = await probeStorage(deps, nodeId, { volume, directory: '' })
+      const what = `the anonymous volume of container ${taskName(task)} at ${target}`
+      if (!probed) throw new StatusError('Unavailable', `failed to check whether ${what} is empty`)
+      if (!probed.empty)
+        throw new StatusError(
+          'FailedPrecondition',
+          `${what} has files, which would be lost when the container is recreated; recreate it with -v ${volume}:${target}, or remove it`,
+        )
+    }
+}

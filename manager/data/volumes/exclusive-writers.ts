@@ -1,0 +1,101 @@
+// The scheduler and the fence cover only mounts that declare a volume exclusive, so any other
+// writer is rejected.
+import { MountType, type Service, type StandaloneContainer } from '../../../proto/index.ts'
+import { groupBy } from '../../../runtime/collections.ts'
+import { labelledExclusive } from '../../../services/model/fencing.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { dataMounts } from '../mount-changes.ts'
+import { containerVolumes, mayWriteTo } from './mounted.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+
+interface VolumeWriter {
+  readonly workload: Service | StandaloneContainer
+  /** In lower case, with `{{slot}}` for the slot's number. */
+  readonly volume: string
+  readonly isExclusive: boolean
+}
+
+/**
+ * Checks services that have just been written. Mounts that a service already had are accepted.
+ * @param changed each service's earlier version, by ID
+ * @throws StatusError FailedPrecondition
+ */
+export function checkServiceWriters(
+  tx: ReadTx,
+  changed: ReadonlyMap<string, Service | undefined>,
+): void {
+  const added = [...changed].flatMap(([id, before]) =>
+    serviceWriters(tx.get('service', id)).filter(
+      ({ volume, isExclusive }) =>
+        !serviceWriters(before).some(
+          old => old.volume === volume && old.isExclusive === isExclusive,
+        ),
+    ),
+  )
+  checkWriters(tx, added)
+}
+
+/** @throws StatusError FailedPrecondition */
+export function checkContainerWriters(tx: ReadTx, container: StandaloneContainer): void {
+  checkWriters(tx, containerWriters(tx, container))
+}
+
+function checkWriters(tx: ReadTx, added: readonly VolumeWriter[]): void {
+  if (added.length === 0) return
+  const all = [
+    ...tx
+      .list('service')
+      .filter(({ oneOff, rollout, retiring }) => !oneOff && !rollout?.hookOf && !retiring)
+      .flatMap(serviceWriters),
+    ...tx.list('container').flatMap(container => containerWriters(tx, container)),
+  ]
+  const byExclusivity = groupBy(all, ({ isExclusive }) => isExclusive)
+  for (const { workload, volume, isExclusive } of added) {
+    const other = byExclusivity
+      .get(!isExclusive)
+      ?.find(
+        each =>
+          each.workload.id !== workload.id &&
+          (covers(volume, each.volume) || covers(each.volume, volume)),
+      )?.workload
+    if (!other) continue
+    // The caller may not be allowed to view the other workload.
+    const name = other.owner === workload.owner ? nameOf(other) : 'another service or container'
+    const [holder, writer] = isExclusive ? [nameOf(workload), name] : [name, nameOf(workload)]
+    throw new StatusError(
+      'FailedPrecondition',
+      `${holder} declares volume ${volume} as exclusive, but ${writer} could write to it at the same time; make that mount read-only or exclusive, or remove it`,
+    )
+  }
+}
+
+function covers(template: string, name: string): boolean {
+  if (!template.includes('{{slot}}') || template === name) return template === name
+  const slot = /^\d+/.exec(name.slice(template.indexOf('{{slot}}')))?.[0]
+  return slot !== undefined && template.replaceAll('{{slot}}', slot) === name
+}
+
+function serviceWriters(workload: Service | undefined): readonly VolumeWriter[] {
+  if (!workload) return []
+  return dataMounts(workload.spec).flatMap(({ mount, location }) => {
+    const { type, readOnly, volumeExclusive: isExclusive } = mount
+    if (type !== MountType.VOLUME || (readOnly && !isExclusive)) return []
+    const [volume = ''] = location
+      .replace(/\{\{\s*\.Task\.Slot\s*\}\}/g, '{{slot}}')
+      .toLowerCase()
+      .split('/')
+    return { workload, volume, isExclusive }
+  })
+}
+
+function containerWriters(tx: ReadTx, workload: StandaloneContainer): readonly VolumeWriter[] {
+  const task = tx.get('task', workload.taskId)
+  if (!task) return []
+  return containerVolumes(task.engine?.config).flatMap(({ name }) => {
+    const isExclusive = labelledExclusive(task).includes(name)
+    return isExclusive || mayWriteTo(task, name)
+      ? { workload, volume: name.toLowerCase(), isExclusive }
+      : []
+  })
+}
