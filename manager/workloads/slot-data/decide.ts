@@ -73,7 +73,9 @@ export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDe
     isStandby(task) || view.slots.others(task).length === 0 ? maxReplicas(task) : undefined
   const all = slotDataOf(task, view, limit).filter(({ home }) => !isDataGivenUp(home.node, task))
   if (all.length === 0) return {}
-  if (all.every(({ home }) => hasFailed(home.node, task, context.nowMs)))
+  // A container can outlive its engine, and then its data is not lost.
+  const isInUse = view.slots.others(task).some(other => isServing(other.task))
+  if (!isInUse && all.every(({ home }) => hasFailed(home.node, task, context.nowMs)))
     return { leavesData: true }
   const anchors = anchorFilters(task, view)
   const anchored = [...view.nodes.values()].filter(info => passesAll(anchors, info))

@@ -15,7 +15,7 @@ import { isDesired, isServing, taskName } from '../../../../services/model/task.
 import { isDataGivenUp } from '../../../../manager/data/slot-data.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
-import { SECOND } from '../../world.ts'
+import { SECOND, aDescription } from '../../world.ts'
 import { LOCAL } from './cluster.ts'
 
 const { ACTIVE, DRAIN, PAUSE } = NodeAvailability
@@ -314,4 +314,14 @@ t.test("a replica whose node is lost does not start on another replica's copy", 
   await r.w.run(50 * SECOND)
   t.equal(r.running().filter(({ nodeId }) => nodeId !== 'n1').length, 2)
   t.match(r.reason(), /another replica's copy of volume shop_data/)
+})
+
+t.test('an update leaves no data behind that is in use on a node without an engine', async t => {
+  const r = await rig(t, 'preferred')
+  const problems = [{ part: 'engine', reason: 'timeout' }]
+  r.w.agent(r.home).send({ description: { ...aDescription(r.home), problems } })
+  await r.w.run(SECOND)
+  await r.deploy({ image: 'db:2' })
+  await r.w.run(130 * SECOND)
+  t.same([r.running().map(({ id }) => id), r.rows()], [[r.first.id], [ROWS]])
 })
