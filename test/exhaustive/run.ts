@@ -182,7 +182,9 @@ class CaseRun {
         wasLostInDrain || (isLost && isDrained(this.#cluster.node(id))),
     )
     const isBound = shape.isTight || (shape.hasLocalData && (!shape.movesData || awaitsNode))
-    const lacksRoom = isBound && (hasLostNode || (cause.needsRoom && event !== 'undo'))
+    const lacksRoom =
+      (shape.isUnfenced && hasLostNode) ||
+      (isBound && (hasLostNode || (cause.needsRoom && event !== 'undo')))
     // The crash of a new task may pause an update.
     const converges = isSound && !lacksRoom && event !== 'crash-new'
     // The watch may be over before a lost node's task has been replaced, and has crashed twice.

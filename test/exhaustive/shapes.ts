@@ -6,6 +6,8 @@ import type { ServiceSketch } from './sketch.ts'
 export interface ServiceShape extends ServiceSketch {
   /** Two tasks of a slot must never run at the same time. */
   readonly isExclusive?: boolean
+  /** A task on a lost node can still write to the data, and nothing stops it. */
+  readonly isUnfenced?: boolean
   /** A slot's data is on its node. */
   readonly hasLocalData?: boolean
   /** The data follows its slot, and is given up if its node is lost. */
@@ -39,7 +41,13 @@ export const SHAPES: Readonly<Record<string, ServiceShape>> = {
   'auto-rollback': { replicas: 2, rollsBack: true },
   volume: LOCAL,
   'volume-start-first': { ...LOCAL, startsFirst: true },
-  nfs: { mounts: [NFS], stopGraceMs: 180_000, startsFirst: true, isExclusive: true },
+  nfs: {
+    mounts: [NFS],
+    stopGraceMs: 180_000,
+    startsFirst: true,
+    isExclusive: true,
+    isUnfenced: true,
+  },
   'exclusive-volume': { mounts: [{ ...NFS, volumeExclusive: true }], isExclusive: true },
   'anonymous-volume': { ...LOCAL, ...ANONYMOUS },
   group: { ...GROUP, replicas: 3 },

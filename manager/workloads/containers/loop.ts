@@ -15,6 +15,7 @@ import { capacityOutlook } from '../scheduler/room.ts'
 import { decideContainer, type ContainerReconcileInput } from './reconcile.ts'
 import { prepare, recreateContainer, removeTasks, stay, successorOf } from './recreate.ts'
 import { isOutOfService } from '../../data/volumes/restore/state.ts'
+import { isUnfencedWriter } from '../../data/unfenced.ts'
 
 const DEBOUNCE_MS = 5
 
@@ -34,7 +35,9 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     const hasData =
       isOutOfService(nodes.get(task?.nodeId ?? '')) &&
       !!task &&
-      (hasDataOn(tx, task, task.nodeId) || hasPathOn(tx, task, task.nodeId))
+      (hasDataOn(tx, task, task.nodeId) ||
+        hasPathOn(tx, task, task.nodeId) ||
+        isUnfencedWriter(tx, task))
     const isRestorable =
       hasData && !hasPathOn(tx, task, task.nodeId) && hasBackupsOfDataOn(tx, task, task.nodeId)
     const successor = task && successorOf(tx, task)

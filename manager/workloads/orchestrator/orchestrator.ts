@@ -50,6 +50,7 @@ import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 import { failedPeer } from '../rollout/peers.ts'
 import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
+import { isUnfencedWriter } from '../../data/unfenced.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -239,6 +240,7 @@ export function orchestrator(
           groupObstacle: (task, options) => groupObstacle(tx, [task], options),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),
+          isUnfencedWriter: task => isUnfencedWriter(tx, task),
           hasStaleSender: task => findStaleSender?.(task) !== undefined,
           portConflict: spec =>
             findPortConflict(tx, spec, id) ?? findRollbackConflict(tx, service, spec),

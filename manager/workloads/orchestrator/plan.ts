@@ -42,6 +42,8 @@ export interface ReconcileInput {
   isDataMissing?(task: Task): boolean
   /** Whether the task's node is recorded as the home of its slot's data. Defaults to true. */
   isDataHome?(task: Task): boolean
+  /** Whether the task is on a DOWN node, and may still be writing to network storage. */
+  isUnfencedWriter?(task: Task): boolean
   /** Whether a host without a running daemon may send requests to the task. */
   hasStaleSender?(task: Task): boolean
   /** Whether a stopped service must wait for the tasks of the services that depend on it. */

@@ -27,6 +27,7 @@ import { SlotLedger } from './slot-ledger.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { TrialLimits } from './priority/trial-limits.ts'
 import { isDrill } from '../../../services/model/drill.ts'
+import { hasReplicas } from '../../data/unfenced.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -48,6 +49,8 @@ export class ClusterView {
   readonly priorities = new Map<string, number>()
   /** The services that have kept anonymous volumes, by ID. */
   readonly volumeKeepers = new Map<string, Service>()
+  /** The IDs of the services that have several replicas. */
+  readonly replicated = new Set<string>()
   readonly #log = new NodeLog(this.nodes)
   readonly usage = new UsageLedger(this.nodes, info => this.#touched(info))
   readonly rankings = new Rankings(this.nodes, this.#log, () => this.usage.refresh())
@@ -88,6 +91,7 @@ export class ClusterView {
     this.exclusiveVolumes.clear()
     this.links.clear()
     this.volumeKeepers.clear()
+    this.replicated.clear()
     this.claims.clear()
     this.trials.clear()
     this.priorities.clear()
@@ -136,6 +140,8 @@ export class ClusterView {
     this.#index.putService(id, before, after)
     if (after?.keptVolumes?.slots.length) this.volumeKeepers.set(id, after)
     else this.volumeKeepers.delete(id)
+    if (hasReplicas(after)) this.replicated.add(id)
+    else this.replicated.delete(id)
     if (after?.spec?.priority) this.priorities.set(id, after.spec.priority)
     else this.priorities.delete(id)
     if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)

@@ -1,6 +1,6 @@
 // Checks each starting process against the processes that really exist.
 import type { Task } from '../../../proto/index.ts'
-import type { ModelContainer } from '../agent.ts'
+import { type ModelContainer, hasProcess } from '../agent.ts'
 import type { SmallCluster } from '../cluster.ts'
 import type { ServiceShape } from '../shapes.ts'
 import { type ReportViolation, cpusOf, isApp, isWanted, labelOf, slotOf } from './facts.ts'
@@ -34,7 +34,10 @@ export function startCheck(
     // As in Swarm, a task that was told to stop does not count towards the limit.
     if (shape.maxPerNode) forbid('per-node-limit', replicas.filter(isWanted)[shape.maxPerNode - 1])
     // Tasks with different anonymous volumes share nothing.
-    const rivals = cluster.processes().flatMap(each => (each.volume === volume ? each.task : []))
+    // Several replicas on one volume declare several writers.
+    const isSoleWriter = shape.isUnfenced && cluster.tasks('app').every(({ slot }) => slot === 1)
+    const writers = isSoleWriter ? cluster.containers().filter(hasProcess) : cluster.processes()
+    const rivals = writers.flatMap(each => (each.volume === volume ? each.task : []))
     if (shape.isExclusive)
       forbid(
         'overlap',

@@ -10,6 +10,7 @@ import { CLOCK_TOLERANCE_MS } from '../../../loops/past-times.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, mayBeRunning, type TaskSlot } from '../slots.ts'
 import { hasTakenData } from './local-data.ts'
+import { hasWritableMount } from '../../../data/unfenced.ts'
 
 /** How long a node that has returned is given to report that a task stopped meanwhile. */
 export const CONFIRMATION_MS = 10_000
@@ -46,6 +47,13 @@ export function awaitsReturn(draft: PlanDraft, slot: TaskSlot, task: Task): bool
     keptVolumesOf(draft.service, slot)?.nodeId === task.nodeId &&
     !hasKeptStateFor(draft, task, ANONYMOUS_VOLUME_WAIT_MS)
   )
+}
+
+/** Whether another task of the slot may still be writing to network storage from a DOWN node. */
+export function awaitsUnfencedWriter(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
+  const isWriter = (other: Task) =>
+    other.id !== task.id && draft.situation.isUnfencedWriter?.(other)
+  return hasWritableMount(task) && [...slot.tasks, ...slot.leaving].some(isWriter)
 }
 
 /** Whether the task may have started or stopped without its node having reported that yet. */

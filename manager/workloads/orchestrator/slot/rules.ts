@@ -14,7 +14,7 @@ import { isRunning, mayBeRunning } from '../slots.ts'
 import { awaitsDaemon, WAITING } from '../update/wait.ts'
 import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
-import { isUnconfirmed } from './lost-node.ts'
+import { isUnconfirmed, awaitsUnfencedWriter } from './lost-node.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
@@ -132,6 +132,8 @@ function noRoom({ task }: SlotMember, state: SlotState): Verdict | undefined {
 function noData(member: SlotMember, state: SlotState): Verdict | undefined {
   const { task } = member
   if (task.desiredState !== TaskState.READY || !holdsResources(task)) return undefined
+  // The next successor stays pending instead, and reports why.
+  if (awaitsUnfencedWriter(state.draft, state.slot, task)) return discard(member, state)
   const kept = keptVolumesOf(state.draft.service, task, task.spec)
   const lacksData =
     kept?.nodeId === task.nodeId && !equal(kept.volumes, task.storage?.inheritedVolumes)

@@ -8,6 +8,7 @@ import { isWrittenOff, orderOf } from '../../../gate/handover.ts'
 import { isFromFuture } from '../draft.ts'
 import { isStopped } from '../slots.ts'
 import type { SlotMember, SlotState } from './state.ts'
+import { awaitsUnfencedWriter } from './lost-node.ts'
 
 /** How long a task waits for a stopping task with which it may overlap. */
 const OVERLAP_AFTER_MS = 60_000
@@ -21,6 +22,7 @@ export function mayStart(state: SlotState, kept: readonly SlotMember[], task: Ta
     draft.due(task.startAfterMs)
     return false
   }
+  if (awaitsUnfencedWriter(draft, state.slot, task)) return false
   const holders = kept.filter(
     other => other.task !== task && other.task !== state.successor && other.cause !== 'exit',
   )

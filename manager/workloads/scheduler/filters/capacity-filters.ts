@@ -14,7 +14,7 @@ import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { boundPorts } from '../host-ports.ts'
 import { databaseReplicaFilter } from './database-replicas.ts'
-import { exclusiveVolumeFilter } from './exclusive-volumes.ts'
+import { exclusiveVolumeFilter, unfencedWriterFilter } from './exclusive-volumes.ts'
 import { type Filter, rejecting } from './filter.ts'
 import { hasHostPaths, hostPathFilter } from './host-paths.ts'
 import { joinedServiceFilter, joinsService } from './joined-service.ts'
@@ -26,6 +26,7 @@ import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { localDataFilter } from './local-data.ts'
 import { drillFilter, drillInputs } from './drill.ts'
+import { mountsRemoteVolume } from '../../../data/unfenced.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -66,6 +67,7 @@ const KINDS: readonly Kind[] = [
   { create: databaseReplicaFilter, isAlone: task => commonDatabaseMount(task) !== undefined },
   { create: missingDataFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
+  { create: unfencedWriterFilter, isAlone: mountsRemoteVolume },
   {
     create: (task, view) => localDataFilter(task, view, maxReplicas(task)),
     // The rows above cover tasks with named volumes or host paths.

@@ -10,6 +10,7 @@ import {
 } from '../../../data/volumes/exclusive.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { type Filter, rejecting } from './filter.ts'
+import { unfencedStorage, hasWritableMount } from '../../../data/unfenced.ts'
 
 /** Keeps a task pending while a task that it does not replace uses one of its exclusive volumes. */
 export function exclusiveVolumeFilter(task: Task, view: ClusterView): Filter | undefined {
@@ -24,6 +25,25 @@ export function exclusiveVolumeFilter(task: Task, view: ClusterView): Filter | u
       sameNode = rejecting('exclusive-volume', reason, [rival.nodeId])
   }
   return sameNode
+}
+
+/** Keeps a task pending while its predecessor on a DOWN node may write to network storage. */
+export function unfencedWriterFilter(task: Task, view: ClusterView): Filter | undefined {
+  if (!hasWritableMount(task)) return undefined
+  for (const { task: other } of view.slots.others(task)) {
+    const storage = unfencedStorage(other, view.nodes.get(other.nodeId)?.node, {
+      hasReplicas: view.replicated.has(task.serviceId),
+      volume: name => view.volumes.volume(name),
+      copies: path => view.paths.copies(path),
+    })
+    if (storage === undefined) continue
+    const host = view.referenceTo(other.nodeId)
+    return rejecting(
+      'exclusive-volume',
+      `${taskName(other)} may still be writing to ${storage} on ${host}, which is down; make sure that the host is off, and remove the node: skein node rm ${host}`,
+    )
+  }
+  return undefined
 }
 
 function useOf(task: string, node: ReturnType<ClusterView['nodeOf']>, view: ClusterView): string {

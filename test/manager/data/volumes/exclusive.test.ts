@@ -110,3 +110,23 @@ t.test('an exclusive volume and an ordinary writer exclude each other', async t 
     /another service or container declares volume db as exclusive, but box/,
   )
 })
+
+for (const source of ['db', '/mnt/db'])
+  t.test(
+    `the sole writer of ${source} on NFS is replaced only once its node is removed`,
+    async t => {
+      const p = await aPathWorld(t, { 'n1 /mnt/db': 'network', 'n2 /mnt/db': 'network' })
+      await p.deploy(
+        `${service('db', [`${source}:/data`])}volumes: { db: { driver_opts: { type: nfs, device: ":/db" } } }`,
+      )
+      const [home = ''] = p.where('db')
+      await p.lose(home)
+      t.match(p.where('db'), [/may still be writing to .*db on n\d, which is down/, home])
+      await p.world.store.update(tx => tx.delete('node', home))
+      await p.world.run(5 * SECOND)
+      t.same(
+        p.tasks('db').map(task => [task.nodeId === home, observedState(task)]),
+        [[false, TaskState.RUNNING]],
+      )
+    },
+  )

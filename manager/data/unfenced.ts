@@ -1,0 +1,102 @@
+// A node that is DOWN may still reach network storage, and no fence stops an ordinary task there.
+// @see docs/design/volumes.md#location
+import {
+  type Node,
+  NodeState,
+  type PathCopy,
+  type Service,
+  type Task,
+  TaskState,
+  v1,
+  type Volume,
+  VolumeLocality,
+} from '../../proto/index.ts'
+import type { RunVolume } from '../../services/docker/containers/run-volumes.ts'
+import { volumeOfMount } from '../../services/model/bound-volume.ts'
+import { hasExclusiveVolume } from '../../services/model/fencing.ts'
+import { normalPath } from '../../services/model/host-path.ts'
+import { maxReplicas } from '../../services/model/service.ts'
+import { holdsResources, observedState } from '../../services/model/task.ts'
+import { isRemote } from '../../services/model/volume-driver.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { isPerNode, pathsOfTask } from './paths/task-paths.ts'
+import { containerVolumes, expandedMounts, mayWriteTo } from './volumes/mounted.ts'
+
+export interface StorageFacts {
+  /** Whether the task's service declares several replicas, and thereby several writers. */
+  readonly hasReplicas: boolean
+  volume(name: string): Volume | undefined
+  copies(path: string): readonly PathCopy[]
+}
+
+export function isUnfencedWriter(tx: ReadTx, task: Task): boolean {
+  const storage = unfencedStorage(task, tx.get('node', task.nodeId), {
+    hasReplicas: hasReplicas(tx.get('service', task.serviceId)),
+    volume: name => tx.byName('volume', name)[0],
+    copies: path => tx.get('path', path)?.copies ?? [],
+  })
+  return storage !== undefined
+}
+
+export function hasReplicas(service: Service | undefined): boolean {
+  return ((service?.spec && maxReplicas(service.spec)) ?? 1) > 1
+}
+
+export function hasWritableMount({ spec }: Task): boolean {
+  return spec?.container?.mounts.some(({ source, readOnly }) => source !== '' && !readOnly) ?? false
+}
+
+export function mountsRemoteVolume({ spec }: Task): boolean {
+  return (
+    spec?.container?.mounts.some(each => isRemote(each.volumeDriver, each.volumeOptions)) ?? false
+  )
+}
+
+/** Returns the network storage that a replacement would share with this task on a DOWN node. */
+export function unfencedStorage(
+  task: Task,
+  node: Node | undefined,
+  facts: StorageFacts,
+): string | undefined {
+  if (node?.status?.state !== NodeState.DOWN || !mayHaveStarted(task)) return undefined
+  if (hasExclusiveVolume(task) || isPerNode(task)) return undefined
+  const volumes = requiredVolumes(task)
+  const remote = volumes.filter(({ name, driver, options }) => {
+    const spec = facts.volume(name)?.spec
+    return isRemote(driver, options) || isRemote(spec?.driver ?? '', spec?.options ?? {})
+  })
+  // A local volume leaves the node only after a fence, or a confirmation that the host is off.
+  if (remote.length < volumes.length) return undefined
+  // A copy with an identity is a directory that several nodes on one machine share.
+  const isShare = ({ nodeId, state, identity }: PathCopy): boolean =>
+    nodeId === node.id && state === v1.PathCopy.State.NETWORK && identity === ''
+  const written = [
+    ...remote.map(({ name }) => name).filter(name => mayWriteTo(task, name)),
+    ...pathsOfTask(task)
+      .filter(
+        ({ path, writes, isOptional }) => writes && !isOptional && facts.copies(path).some(isShare),
+      )
+      .map(({ path }) => path),
+  ]
+  const perSlot = expandedMounts(task).filter((_, at) =>
+    task.spec?.container?.mounts[at]?.source.includes('.Task.Slot'),
+  )
+  return written.find(
+    name =>
+      !facts.hasReplicas || perSlot.some(({ source }) => normalPath(source) === normalPath(name)),
+  )
+}
+
+function mayHaveStarted(task: Task): boolean {
+  const isUntried = task.desiredState === TaskState.READY || task.desiredState === TaskState.REMOVE
+  return holdsResources(task) && !(isUntried && observedState(task) <= TaskState.READY)
+}
+
+function requiredVolumes(task: Task): readonly Omit<RunVolume, 'labels'>[] {
+  if (task.engine) return containerVolumes(task.engine.config)
+  return expandedMounts(task).flatMap(mount => {
+    const name = volumeOfMount(mount)?.name
+    if (!name || mount.volumeLocality !== VolumeLocality.REQUIRED) return []
+    return { name, driver: mount.volumeDriver, options: mount.volumeOptions }
+  })
+}
