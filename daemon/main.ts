@@ -30,6 +30,7 @@ import { entryChecks } from './doctor/entry-checks.ts'
 import { isHostShuttingDown } from './host/shutdown.ts'
 import { SkeinNode } from './node/node.ts'
 import { serveHttpsApi } from './api/https/listen.ts'
+import { watchAbandonedEdits } from './api/abandoned-edits.ts'
 import { ShutdownGuard } from './api/shutdown-guard.ts'
 import { BAD_USAGE, exitWithError } from './process/exit.ts'
 import { raisePriority } from './process/priority.ts'
@@ -134,6 +135,20 @@ async function main(): Promise<void> {
   })
   await listen(http, splitAddress(config.metricsListen))
   await node.start()
+  let recoverEdit: ((id: string) => Promise<void>) | undefined
+  watchAbandonedEdits({
+    ...effects,
+    containers: () => {
+      const { manager } = node.membership?.managing ?? {}
+      return manager?.isLeader() ? manager.store.view(tx => tx.list('container')) : []
+    },
+    recover: id =>
+      shutdown.run(async () => {
+        const { editRecoverer } = await import('./api/console/containers/recover.ts')
+        recoverEdit ??= editRecoverer(node, listeners)
+        await recoverEdit(id)
+      }),
+  })
 
   const stop = (signal: string): void => {
     log.info('stopping', { signal })

@@ -1,4 +1,4 @@
-// Delays the daemon's shutdown for changes whose steps are not stored, and so cannot be resumed.
+// Delays the daemon's shutdown for changes that would leave a container stopped meanwhile.
 import type { Clock } from '../../runtime/clock.ts'
 import { waitUntil } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'

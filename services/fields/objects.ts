@@ -182,7 +182,7 @@ export const VOLUME = message<P.Volume>({
 })
 
 export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
-  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners'),
+  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners edit'),
   spec: STANDALONE_CONTAINER_SPEC,
 })
 

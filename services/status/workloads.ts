@@ -297,6 +297,13 @@ export function containerFinding(
     remedy: `skein why ${shellQuote(displayName(container))}`,
     output: errorExcerpt(status.lastLogLines, 3),
   }
+  if (container.edit?.error)
+    return {
+      code: 'blocked',
+      message: 'is stuck: its interrupted edit cannot be finished or undone',
+      remedy: 'fix the cause, or remove the container',
+      output: [container.edit.error],
+    }
   const { restarts: failures = 0, exitCode, oomKilled } = status.crashLoop ?? {}
   if (failures > 0) {
     const loop =

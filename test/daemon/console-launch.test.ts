@@ -3,19 +3,21 @@
 // Method: replace a container in a fake Docker API that fails at each request in turn, and call the
 // console's route as users.
 import { request } from 'node:http'
-import { Readable } from 'node:stream'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
+import { InternalDockerClient } from '../../daemon/api/console/containers/client.ts'
+import type { ContainerEditDeps } from '../../daemon/api/console/containers/lease.ts'
+import { launchContainer } from '../../daemon/api/console/containers/launch.ts'
+import { recoverEdit } from '../../daemon/api/console/containers/settle.ts'
 import { consoleSite } from '../../daemon/api/console/site.ts'
-import type { DockerApiCall } from '../../daemon/api/docker/call.ts'
-import { done, type HttpResponse, ok } from '../../daemon/api/http/response.ts'
 import { ShutdownGuard } from '../../daemon/api/shutdown-guard.ts'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
-import { systemClock } from '../../runtime/clock.ts'
+import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { documents } from '../support/documents.ts'
+import { FakeDocker } from './fake-containers.ts'
 import { ROOT, startHttpsApi } from './api/https/fixture.ts'
 
 const FIXED = { IPAMConfig: { IPv4Address: '10.0.1.9' } }
@@ -23,80 +25,10 @@ const BODY = { Image: 'app:2', NetworkingConfig: { EndpointsConfig: { back: FIXE
 const OLD = 'old app running always 10.0.1.9'
 const NEW = 'new app running always 10.0.1.9'
 
-interface FakeContainer {
-  name: string
-  state: string
-  policy: string
-  address: string
-}
-
-/** One container with a static address and `--restart always`. Its new image is missing. */
-class FakeDocker {
-  readonly containers = new Map<string, FakeContainer>([
-    ['old', { name: 'app', state: 'running', policy: 'always', address: '10.0.1.9' }],
-  ])
-  readonly requests: string[] = []
-  /** Runs before each request, and may throw. */
-  before: (line: string) => void | Promise<void> = () => undefined
-  hasImage = false
-  newState = {}
-  mostRunning = 1
-
-  get state(): string {
-    return [...this.containers]
-      .map(([id, each]) => [id, ...Object.values(each)].join(' ').trim())
-      .join(', ')
-  }
-
-  async respond(call: DockerApiCall): Promise<HttpResponse> {
-    const line = `${call.method} ${call.path} ${call.text('name')}`.trim()
-    this.requests.push(line)
-    await this.before(line)
-    call.signal.throwIfAborted()
-    if (call.flag('v')) throw new Error('volumes must be kept')
-    const response = this.#apply(call, await call.bodyText())
-    const running = [...this.containers.values()].filter(({ state }) => state === 'running')
-    this.mostRunning = Math.max(this.mostRunning, running.length)
-    return response
-  }
-
-  #apply(call: DockerApiCall, text: string): HttpResponse {
-    const [, kind, id = '', action = call.method] = call.path.split('/')
-    const [name, address] = [call.text('name'), /10\.0\.1\.9/.exec(text)?.[0] ?? '']
-    const all = [...this.containers.values()]
-    if (kind === 'images') {
-      this.hasImage = call.text('fromImage') === 'app:2'
-      const line = JSON.stringify(this.hasImage ? { status: 'done' } : { error: 'no such tag' })
-      return { status: 200, stream: Readable.from([Buffer.from(line)]) }
-    }
-    if (
-      all.some(
-        each => each.name === name || (address && each.address === address && id === 'create'),
-      )
-    )
-      throw new StatusError('AlreadyExists', 'in use')
-    if (id === 'create') {
-      if (!this.hasImage) throw new StatusError('NotFound', 'No such image')
-      const Id = name === 'app' ? 'new' : 'trial'
-      this.containers.set(Id, { name, state: 'created', policy: 'always', address })
-      return ok({ Id })
-    }
-    const container = this.containers.get(kind === 'networks' ? 'old' : id)
-    if (!container) throw new StatusError('NotFound', 'No such container')
-    if (action === 'json')
-      return ok({
-        State: { Running: container.state === 'running', ...(id === 'new' && this.newState) },
-        HostConfig: { RestartPolicy: { Name: container.policy } },
-        NetworkSettings: { Networks: { back: FIXED } },
-      })
-    if (kind === 'networks') container.address = address
-    if (action === 'rename') container.name = name
-    if (action === 'update') container.policy = JSON.parse(text).RestartPolicy.Name
-    if (action === 'start') container.state = 'running'
-    if (action === 'stop') container.state = 'exited'
-    if (action === 'DELETE') this.containers.delete(id)
-    return done(204)
-  }
+/** Skips the time for which a new container is monitored. */
+const clock: Clock = {
+  ...systemClock,
+  after: (delayMs, run) => systemClock.after(delayMs === 3_000 ? 0 : delayMs, run),
 }
 
 /** @param docker replaces the Docker API, including its authorization */
@@ -107,10 +39,10 @@ async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
     () => ({}),
     calls => {
       const site = consoleSite({
-        calls: docker ? { ...calls, docker: call => docker.respond(call) } : calls,
+        calls: docker ? { ...calls, docker: (call, caller) => docker.respond(call, caller) } : calls,
         documents,
         shutdown,
-        clock: systemClock,
+        clock,
         log: silentLog,
         registry: new Registry(),
       })
@@ -118,22 +50,22 @@ async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
       return site
     },
   )
-  const spec = make(v1.StandaloneContainerSpec, {
-    annotations: { name: 'app' },
-    task: { container: { image: 'app:1' } },
-    engineConfig: Buffer.from('{"Image":"app:1"}'),
-    autoRemove,
-  })
-  await at.control.createContainer(make(v1.CreateContainerRequest, { spec }), ROOT)
-  await at.store.update(tx => {
-    const status = make(v1.TaskStatus, { container: { containerId: 'old' } })
-    for (const task of tx.list('task')) tx.update('task', { ...task, status, nodeId: 'm1' })
-  })
+  const engine = Object.assign(docker ?? new FakeDocker(), { cluster: at, autoRemove })
+  await engine.store()
+  const control: ContainerEditDeps['control'] = {
+    getContainer: async given => make(v1.GetContainerResponse, await at.control.getContainer(make(v1.GetContainerRequest, given), ROOT)),
+    updateContainer: async given => make(v1.UpdateContainerResponse, await at.control.updateContainer(make(v1.UpdateContainerRequest, given), ROOT)),
+    removeContainer: async given => at.control.removeContainer(make(v1.RemoveContainerRequest, given), ROOT),
+  }
+  const client = new InternalDockerClient(call => engine.respond(call), clock)
+  const deps = { docker: client, control, clock, shutdown }
+  const recover = (): Promise<void> => recoverEdit(deps, engine.ids.get('old') ?? '')
+  const edits = () => at.store.view(tx => tx.list('container').flatMap(({ edit }) => edit ?? []))
   const admin = await at.tokenOf('a', 'admin')
   const body = { name: 'app', replaces: 'app', body: BODY }
   const launch = async (fields = {}, token = admin): Promise<string> =>
     (await at.ask('POST /api/containers', { token, body: { ...body, ...fields } })).text
-  return { ...at, admin, body, launch, shutdown }
+  return { ...at, admin, body, launch, shutdown, deps, recover, edits }
 }
 
 const failing =
@@ -148,7 +80,7 @@ t.test(
     const docker = new FakeDocker()
     t.match(await (await rig(t, docker)).launch(), '{"warning":""}')
     t.equal(docker.state, NEW)
-    t.same(docker.requests.slice(1, 6), [
+    t.same(docker.requests.slice(0, 5), [
       'POST /containers/create app-new-old',
       'POST /images/create',
       'POST /containers/create app-new-old',
@@ -192,8 +124,14 @@ t.test('the old container is restored if the new one crashes after its start', a
 t.test('the old container stays stopped while the new one may be running', async t => {
   const docker = new FakeDocker()
   docker.before = failing('POST /containers/new/start', 'DELETE /containers/new')
-  t.match(await (await rig(t, docker)).launch(), 'app-old-old was not restored')
+  const { launch, recover, edits } = await rig(t, docker)
+  t.match(await launch(), 'Undoing the change also failed')
+  await t.rejects(recover())
+  t.match(edits(), [{ error: 'failed' }])
   t.match(docker.state, 'old app-old-old exited unless-stopped,')
+  docker.before = failing()
+  await recover()
+  t.same([docker.state, edits()], [OLD, []])
 })
 
 t.test('an old container that cannot be removed does not start with its engine', async t => {
@@ -255,7 +193,7 @@ t.test('a new container that cannot start is removed', async t => {
 t.test('a container that has been renamed, or was started with --rm, is rejected', async t => {
   const docker = new FakeDocker()
   t.match(await (await rig(t, docker)).launch({ name: 'web' }), 'no longer named web')
-  t.match(await (await rig(t, docker, true)).launch(), 'it was started with --rm')
+  t.match(await (await rig(t, new FakeDocker(), true)).launch(), 'it was started with --rm')
   t.same(docker.requests, [])
 })
 
@@ -269,4 +207,49 @@ t.test("each request is authorized and audited as the user's own", async t => {
     asked.filter(line => !line.startsWith('GET')),
     [],
   )
+})
+
+t.test('the leader finishes or undoes an edit that is abandoned at any step', async t => {
+  for (const ExitCode of [0, 1]) {
+    const steps = Object.assign(new FakeDocker(), { newState: { ExitCode } })
+    await (await rig(t, steps)).launch()
+    const startedAt = steps.requests.indexOf('POST /containers/new/start')
+    for (const [index, line] of steps.requests.entries()) {
+      const docker = Object.assign(new FakeDocker(), { newState: { ExitCode } })
+      const { launch, recover, edits } = await rig(t, docker)
+      let recovered: unknown
+      docker.before = async () => {
+        if (docker.requests.length !== index + 1) return
+        await recover()
+        recovered = [docker.state, docker.mostRunning, edits()]
+        failing(line)(line)
+      }
+      await launch()
+      const expected = index > startedAt && ExitCode === 0 ? NEW : OLD
+      t.same(recovered, [expected, 1, []], line)
+      t.equal(docker.state, expected, 'the former holder changes nothing when it continues')
+    }
+  }
+})
+
+t.test('an edit works, and is undone, under a leader that stores no record', async t => {
+  for (const [ExitCode, expected] of [NEW, OLD].entries()) {
+    const docker = Object.assign(new FakeDocker(), { newState: { ExitCode } })
+    const { deps, body } = await rig(t, docker)
+    const control = { ...deps.control, updateContainer: async () => ({ container: null }) }
+    await launchContainer({ ...deps, control }, body).catch(() => '')
+    t.equal(docker.state, expected)
+  }
+})
+
+t.test('nobody else can take the name during an edit', async t => {
+  const docker = new FakeDocker()
+  const { launch, control } = await rig(t, docker)
+  const spec = { annotations: { name: 'app' }, task: { container: { image: 'app:1' } }, engineConfig: Buffer.from('{}') }
+  t.plan(2)
+  docker.before = async line => {
+    if (line !== 'POST /containers/old/stop') return
+    await t.rejects(control.createContainer(make(v1.CreateContainerRequest, { spec }), ROOT), /being edited/)
+  }
+  t.match(await launch(), '{"warning":""}')
 })

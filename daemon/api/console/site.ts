@@ -26,7 +26,7 @@ import type { UserCalls, ConsoleSite } from '../https/site.ts'
 import { ShutdownGuard } from '../shutdown-guard.ts'
 import { bytesFromJson, bytesToJson, callMethod, controlOf } from './bridge.ts'
 import { streamChanges } from './changes.ts'
-import { UserDockerClient } from './containers/client.ts'
+import { InternalDockerClient } from './containers/client.ts'
 import { launchContainer } from './containers/launch.ts'
 import { ServiceActivityReader } from './day-reader.ts'
 import { DocumentProcess } from './documents/process.ts'
@@ -170,7 +170,7 @@ export function routesOf({
     'POST /api/containers': json(async (call, caller) => {
       calls.precheck('/skein.v1.Control/CreateContainer', caller)
       const body = asObject(await jsonOf(call))
-      const docker = new UserDockerClient(calls, caller, clock)
+      const docker = new InternalDockerClient(each => calls.docker(each, caller), clock)
       const release = launches.acquire()
       const launched = launchContainer({ docker, control: control(caller), clock, shutdown }, body)
       return { warning: await launched.finally(release) }

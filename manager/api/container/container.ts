@@ -10,6 +10,7 @@ import {
   type UpdateContainerRequest,
   v1,
 } from '../../../proto/index.ts'
+import type { Caller } from '../../../proto/service.ts'
 import { newId } from '../../../runtime/random.ts'
 import { canonicalConfig } from '../../../services/fields/docker-create.ts'
 import { redact } from '../../../services/kinds/redact.ts'
@@ -34,6 +35,7 @@ import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
 import { recordAnonymousVolumes } from './anonymous-volumes.ts'
+import { recordReplacement, requireUnreservedName, storeEditStep } from './edit.ts'
 import { checkContainerRoutes } from '../../workloads/admission/route-checks.ts'
 import { resolveContainerRoutes } from '../../workloads/admission/routes.ts'
 import { checkContainerWriters } from '../../data/volumes/exclusive-writers.ts'
@@ -57,6 +59,7 @@ export async function createContainer(
     readonly spec: StandaloneContainerSpec | null
     readonly portRanges?: readonly PortRange[]
   },
+  caller: Caller,
 ): Promise<{ container: StandaloneContainer }> {
   const given = requireSpec(request.spec, 'container create')
   checkContainer(given)
@@ -71,6 +74,7 @@ export async function createContainer(
   if (deps.permits?.('host') ?? true) await discoverPaths(deps, paths)
   await deps.store.update(tx => {
     checkName(tx, name)
+    recordReplacement(tx, name, id, caller)
     checkExclusiveLabel(requested)
     for (const volume of volumes) requireEngineVolume(tx, volume)
     const what = `container ${name}`
@@ -130,14 +134,19 @@ function stateOf(
 export async function updateContainer(
   deps: ControlDeps,
   request: UpdateContainerRequest,
+  caller: Caller,
 ): Promise<{ container: StandaloneContainer }> {
   const id = await deps.store.update(tx => {
     const container = requireStandaloneContainer(tx, request.id)
     const task = tx.get('task', container.taskId)
     const { spec } = container
-    if (!spec) return container.id
+    if (request.edit) storeEditStep(tx, container, request.edit, caller)
+    if (!spec || request.edit) return container.id
     const name = request.name || specName(spec)
-    if (name !== spec.annotations?.name) checkName(tx, name, container.id)
+    if (name !== spec.annotations?.name) {
+checkName(tx, name, container.id)
+requireUnreservedName(tx, name, container.id)
+}
     const pinTo = request.pinToNode ? (task?.nodeId ?? '') : ''
     const changed = {
       ...spec,

@@ -1,7 +1,6 @@
-// Calls the Docker API on behalf of a user, so each request is authorized and audited. The requests
-// are independent of the browser's connection, and continue if it closes.
+// Calls the Docker API from within the daemon. The requests are independent of the browser's
+// connection, and continue if it closes.
 import type { ContainerLaunch } from '../../../../proto/console.ts'
-import type { Caller } from '../../../../proto/service.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { StatusError, hasCode, ignoreCodes } from '../../../../runtime/errors.ts'
 import type { JsonObject } from '../../../../runtime/json.ts'
@@ -14,20 +13,18 @@ import {
 import { internalCall } from '../../docker/call.ts'
 import { MAX_VERSION } from '../../docker/wire/versions.ts'
 import type { HttpResponse } from '../../http/response.ts'
-import type { UserCalls } from '../../https/site.ts'
+import type { DockerHandler } from '../../docker/router.ts'
 import { dockerResult } from '../docker-result.ts'
 
 /** Long enough for a slow pull, or for a container with a long stop timeout. */
 const REQUEST_TIMEOUT_MS = 1_800_000
 
-export class UserDockerClient {
-  readonly #calls: Pick<UserCalls, 'docker'>
-  readonly #caller: Caller
+export class InternalDockerClient {
+  readonly #handle: DockerHandler
   readonly #clock: Clock
 
-  constructor(calls: Pick<UserCalls, 'docker'>, caller: Caller, clock: Clock) {
-    this.#calls = calls
-    this.#caller = caller
+  constructor(handle: DockerHandler, clock: Clock) {
+    this.#handle = handle
     this.#clock = clock
   }
 
@@ -62,7 +59,7 @@ export class UserDockerClient {
     const cancel = this.#clock.after(REQUEST_TIMEOUT_MS, disconnect)
     const sender = { method, version: MAX_VERSION, signal: closed.signal, disconnect }
     try {
-      return await read(await this.#calls.docker(internalCall(sender, path, body), this.#caller))
+      return await read(await this.#handle(internalCall(sender, path, body)))
     } catch (cause) {
       if (!closed.signal.aborted) throw cause
       throw new StatusError('DeadlineExceeded', `${method} ${path} did not finish`, { cause })

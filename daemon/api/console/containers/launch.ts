@@ -1,19 +1,20 @@
 // Creates and replaces the containers of the console's form.
 // @see docs/design/console.md
 import type { ContainerLaunch } from '../../../../proto/console.ts'
+import { EditAction, type Task } from '../../../../proto/index.ts'
 import { type Clock, sleep } from '../../../../runtime/clock.ts'
 import { StatusError, hasCode, messageOf, toStatusError } from '../../../../runtime/errors.ts'
 import { asObject, type JsonObject } from '../../../../runtime/json.ts'
 import {
-  currentEndpoints,
   endpointsOf,
   requireReplaceable,
 } from '../../../../services/docker/containers/replacement.ts'
 import { STACK_LABEL, stacksOfLabels } from '../../../../services/model/compose-project.ts'
 import { specName } from '../../../../services/model/object-names.ts'
-import type { Control } from '../../docker/backend.ts'
+import { spareName } from '../../../../services/model/container-edit.ts'
 import type { ShutdownGuard } from '../../shutdown-guard.ts'
-import type { UserDockerClient } from './client.ts'
+import { type ContainerEditDeps, EditLease } from './lease.ts'
+import { crashOf, settleEdit } from './settle.ts'
 
 /** Enough for a leader election, or for a node's daemon to restart. */
 const UNDO_ATTEMPTS = 10
@@ -21,10 +22,7 @@ const UNDO_RETRY_MS = 2_000
 /** A new container that crashes within this time is replaced by the old one again. */
 const MONITOR_MS = 3_000
 
-export interface LaunchDeps {
-  readonly docker: UserDockerClient
-  readonly control: Pick<Control, 'getContainer'>
-  readonly clock: Clock
+export interface LaunchDeps extends ContainerEditDeps {
   readonly shutdown: ShutdownGuard
 }
 
@@ -51,22 +49,31 @@ async function replace(
   reference: string,
   launch: ContainerLaunch,
 ): Promise<string> {
-  const { docker, control } = deps
+  const { docker, control, clock } = deps
   const { container, task } = await control.getContainer({ id: reference })
   const { name } = launch
   if (specName(requireReplaceable(container)) !== name)
     throw new StatusError('Aborted', `the container is no longer named ${name}; reload the page`)
-  const id = task?.status?.container?.containerId || reference
-  const inspected = await docker.request('GET', `/containers/${encodeURIComponent(id)}/json`)
-  const spareName = (role: string): string => `${name.slice(0, 46)}-${role}-${id.slice(0, 12)}`
-  const body = trialBody(launch.body, container?.owner || name)
-  await docker.remove(await docker.create({ ...launch, name: spareName('new'), body }))
-  return deps.shutdown.run(async () => {
-    await swap(deps, { id, inspected, spareName: spareName('old') }, launch)
-    return docker.remove(id).then(
-      () => '',
-      (error: unknown) => `${spareName('old')} could not be removed: ${messageOf(error)}`,
-    )
+  if (!container || !task?.status?.container?.containerId)
+    throw new StatusError('Aborted', `container ${name} is still being created; try again`)
+  const lease = new EditLease(deps, container, task)
+  const revert = async (error: unknown): Promise<never> => {
+    const failure = await undo(clock, () => settleEdit(deps, lease, EditAction.EDIT_UNDO))
+    throw withOutcome(error, failure || 'The previous container was restored.')
+  }
+  return lease.hold(EditAction.EDIT_BEGIN, async () => {
+    const body = trialBody(launch.body, container.owner || name)
+    await docker
+      .create({ ...launch, name: lease.edit.trialName, body })
+      .then(id => docker.remove(id))
+      .catch(revert)
+    return deps.shutdown.run(async () => {
+      await swap(deps, lease, task, launch).catch(revert)
+      return settleEdit(deps, lease, EditAction.EDIT_KEEP).then(
+        () => '',
+        (error: unknown) => `${spareName(name, 'old', task)} could not be removed: ${messageOf(error)}`,
+      )
+    })
   })
 }
 
@@ -86,82 +93,35 @@ function trialBody(body: JsonObject, owner: string): JsonObject {
   }
 }
 
-interface OldContainer {
-  readonly id: string
-  readonly inspected: JsonObject
-  /** Its name while the new container is being started. */
-  readonly spareName: string
-}
-
-/** Starts the new container only after the old one has stopped, and the reverse after a failure. */
+/** Starts the new container only after the old one has stopped. */
 async function swap(
   { docker, clock }: LaunchDeps,
-  old: OldContainer,
+  lease: EditLease,
+  old: Task,
   launch: ContainerLaunch,
 ): Promise<void> {
-  const post = (action: string, body?: object): Promise<unknown> =>
-    docker.request('POST', `/containers/${old.id}/${action}`, body)
-  const rename = (name: string): Promise<unknown> => post(`rename?name=${encodeURIComponent(name)}`)
-  const { RestartPolicy } = asObject(old.inspected['HostConfig'])
-  const wasRunning = asObject(old.inspected['State'])['Running'] === true
-  // This fails if another request is already replacing the container.
-  await rename(old.spareName)
-  const restore = [() => rename(launch.name)]
-  let [newId, isStopped] = ['', false]
-  const stop = async (): Promise<void> => {
-    if (isStopped) return
-    isStopped = true
-    await post('stop')
+  const Container = old.status?.container?.containerId
+  const path = `/containers/${Container}`
+  const post = async (target: string, body?: object, action: EditAction = EditAction.EDIT_RENEW): Promise<void> => {
+    await lease.record(action)
+    await docker.request('POST', target, body)
   }
-  try {
-    // If the old container cannot be removed, a restart of its engine must not start it again.
-    if (asObject(RestartPolicy)['Name'] === 'always') {
-      restore.push(() => post('update', { RestartPolicy }))
-      await post('update', { RestartPolicy: { Name: 'unless-stopped' } })
-    }
-    // Even a stopped container holds its static addresses, until it leaves their networks.
-    for (const [network, EndpointConfig] of staticEndpoints(old.inspected)) {
-      const path = `/networks/${encodeURIComponent(network)}`
-      await stop()
-      restore.push(() =>
-        docker.request('POST', `${path}/connect`, { Container: old.id, EndpointConfig }),
-      )
-      await docker.request('POST', `${path}/disconnect`, { Container: old.id })
-    }
-    newId = await docker.create(launch)
-    await stop()
-    await docker.request('POST', `/containers/${newId}/start`)
-    if (wasRunning) await requireNoCrash({ docker, clock }, newId)
-  } catch (error) {
-    const failure = newId && (await undo(clock, () => docker.remove(newId)))
-    if (failure)
-      throw withOutcome(
-        error,
-        `${failure} The new container may be running, so ${old.spareName} was not restored.`,
-      )
-    if (isStopped && wasRunning) restore.push(() => post('start'))
-    const failures: string[] = []
-    for (const step of restore) failures.push(await undo(clock, step))
-    throw withOutcome(error, failures.find(Boolean) ?? 'The previous container was restored.')
-  }
-}
-
-async function requireNoCrash(
-  { docker, clock }: Pick<LaunchDeps, 'docker' | 'clock'>,
-  id: string,
-): Promise<void> {
+  const stop = (): Promise<void> => post(`${path}/stop`, undefined, EditAction.EDIT_STOP)
+  const { name, networks, restartsAlways } = lease.edit
+  await post(`${path}/rename?name=${encodeURIComponent(spareName(name, 'old', old))}`)
+  // Until the old container is removed, a restart of its engine must not start it again.
+  if (restartsAlways) await post(`${path}/update`, { RestartPolicy: { Name: 'unless-stopped' } })
+  // Even a stopped container holds its static addresses, until it leaves their networks.
+  if (networks.length > 0) await stop()
+  for (const { target } of networks) await post(`/networks/${target}/disconnect`, { Container })
+  const newId = await docker.create(launch)
+  lease.created(newId)
+  if (networks.length === 0) await stop()
+  await post(`/containers/${newId}/start`)
+  if (!lease.edit.needsStart) return
   await sleep(clock, MONITOR_MS)
-  const { State, RestartCount } = await docker.request('GET', `/containers/${id}/json`)
-  const { ExitCode, Restarting } = asObject(State)
-  if (!ExitCode && !Restarting && !RestartCount) return
-  const how = typeof ExitCode === 'number' && ExitCode ? `with code ${ExitCode}` : 'and restarted'
-  throw new StatusError('FailedPrecondition', `the new container exited ${how} after its start`)
-}
-
-function staticEndpoints(inspected: JsonObject): readonly (readonly [string, unknown])[] {
-  return Object.entries(currentEndpoints({}, inspected)).filter(
-    ([, endpoint]) => 'IPAMConfig' in asObject(endpoint),
-  )
+  const crash = crashOf(await docker.request('GET', `/containers/${newId}/json`))
+  if (crash) throw new StatusError('FailedPrecondition', `the new container ${crash} after its start`)
 }
 
 /** Runs a step that undoes a change. Returns a description of its failure, or ''. */

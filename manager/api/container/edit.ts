@@ -1,0 +1,45 @@
+// Stores the steps of a console edit on the container that it replaces.
+import type { ContainerEditStep, StandaloneContainer } from '../../../proto/index.ts'
+import type { Caller } from '../../../proto/service.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { editAfter } from '../../../services/model/container-edit.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+
+const HOLDER_MAX = 64
+
+export function storeEditStep(
+  tx: Tx,
+  container: StandaloneContainer,
+  step: ContainerEditStep,
+  caller: Caller,
+): void {
+  const task = tx.get('task', container.taskId)
+  if (!task) throw new StatusError('NotFound', `No such container: ${container.id}`)
+  const edit = editAfter(container, task, { ...step, holder: step.holder.slice(0, HOLDER_MAX) }, caller.person?.credentialId)
+  const { edit: _, ...rest } = container
+  tx.update('container', edit ? { ...rest, edit } : rest)
+}
+
+/**
+ * Records a new container in the edit that reserves its name. Undoing the edit removes that
+ * container, so only the user who is editing can take the name.
+ */
+export function recordReplacement(tx: Tx, name: string, newId: string, caller: Caller): void {
+  const old = editedAs(tx, name)
+  if (!old?.edit) return
+  if (old.edit.outcome || old.edit.credentialId !== (caller.person?.credentialId ?? '')) throw reserved(name)
+  tx.update('container', { ...old, edit: { ...old.edit, newId } })
+}
+
+/** @throws StatusError FailedPrecondition if another container may need its name back */
+export function requireUnreservedName(tx: ReadTx, name: string, ownId: string): void {
+  if ((editedAs(tx, name)?.id ?? ownId) !== ownId) throw reserved(name)
+}
+
+function editedAs(tx: ReadTx, name: string): StandaloneContainer | undefined {
+  const isSame = (other: string): boolean => other.toLowerCase() === name.toLowerCase()
+  return tx.list('container').find(({ edit }) => edit && [edit.name, edit.trialName].some(isSame))
+}
+
+const reserved = (name: string): StatusError =>
+  new StatusError('FailedPrecondition', `container ${name} is being edited; try again later`)
