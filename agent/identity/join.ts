@@ -36,6 +36,8 @@ export interface JoinOptions {
   readonly addresses: readonly string[]
   readonly token: string
   readonly availability: NodeAvailability
+  /** See JoinRequest.activates. */
+  readonly activates?: boolean
   readonly log: Log
   /** The host's network, which the managers check for conflicts with the cluster. */
   readonly network?: JoiningNetwork | undefined
@@ -172,6 +174,7 @@ async function joinOver(
     former: former ? proveFormerNode(former, csrPem) : null,
     tokenSecret: token.secret,
     availability: options.availability,
+    ...(options.activates && { activates: true }),
     logFormat: LOG_FORMAT,
     keepsRestores: true,
     network: options.network ?? null,

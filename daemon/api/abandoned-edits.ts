@@ -32,7 +32,10 @@ export function watchAbandonedEdits(deps: AbandonedEditDeps): Loop {
         .recover(id)
         .finally(() => recovering.delete(id))
         .catch((error: unknown) =>
-          log.warn('failed to recover a container edit', { name: edit.name, error: messageOf(error) }),
+          log.warn('failed to recover a container edit', {
+            name: edit.name,
+            error: messageOf(error),
+          }),
         )
     }
   }

@@ -1,9 +1,11 @@
-import { constants } from 'node:fs'
+import { constants, type StatsFs } from 'node:fs'
 import { access, statfs } from 'node:fs/promises'
 import type { NodeProblem } from '../../agent/readiness.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Interfaces } from './choose-addresses.ts'
 import { deviceOf } from './follow-addresses.ts'
+
+const MIN_FREE_INODES = 100
 
 export interface HostParts {
   readonly dataPathAddress: string
@@ -32,10 +34,21 @@ async function diskProblem(path: string, minFreeMib: number): Promise<string | u
     // This check fails, even for root, if the kernel has remounted the file system read-only after
     // an error.
     await access(path, constants.W_OK)
-    const { bavail, bsize } = await statfs(path)
-    const isFull = bavail * bsize < minFreeMib * 1024 * 1024
-    return isFull ? `less than ${minFreeMib} MiB of free space in ${path}` : undefined
+    return shortageOf(await statfs(path), path, minFreeMib)
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ENOENT' ? undefined : messageOf(error)
   }
+}
+
+export function shortageOf(
+  { bavail, bsize, files, ffree }: Pick<StatsFs, 'bavail' | 'bsize' | 'files' | 'ffree'>,
+  path: string,
+  minFreeMib: number,
+): string | undefined {
+  if (bavail * bsize < minFreeMib * 1024 * 1024)
+    return `less than ${minFreeMib} MiB of free space in ${path}`
+  // File systems without a fixed number of inodes, such as Btrfs, report 0 for both counts.
+  return files > 0 && ffree >= 0 && ffree < MIN_FREE_INODES
+    ? `fewer than ${MIN_FREE_INODES} free inodes in ${path}`
+    : undefined
 }

@@ -55,6 +55,7 @@ export async function join(
     addresses,
     token,
     availability,
+    activates: request.activates === true,
     log,
     network: await preflight.network(place),
     onReached: (manager, seenAs) => {

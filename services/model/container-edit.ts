@@ -25,7 +25,8 @@ export function editAfter(
   credentialId = '',
 ): ContainerEdit | undefined {
   const { edit } = container
-  if (!edit && action === EditAction.EDIT_BEGIN) return { ...newEdit(container, task), holder, credentialId }
+  if (!edit && action === EditAction.EDIT_BEGIN)
+    return { ...newEdit(container, task), holder, credentialId }
   if (!edit || (edit.holder !== holder && action !== EditAction.EDIT_TAKE_OVER))
     throw new StatusError(
       'FailedPrecondition',
@@ -54,7 +55,10 @@ export function spareName(name: string, role: 'old' | 'new', task: Task): string
   return `${name.slice(0, 46)}-${role}-${task.status?.container?.containerId.slice(0, 12)}`
 }
 
-function newEdit(container: StandaloneContainer, task: Task): Omit<ContainerEdit, 'holder' | 'credentialId'> {
+function newEdit(
+  container: StandaloneContainer,
+  task: Task,
+): Omit<ContainerEdit, 'holder' | 'credentialId'> {
   const name = nameOf(container)
   const networks = (task.spec?.networks ?? []).filter(
     ({ target, addresses, ipv6Addresses }) =>

@@ -25,12 +25,18 @@ export function isSlowToStart(task: Task, nowMs: number): boolean {
   return nowMs - appliedAtMs(task) >= Math.max(REPORT_AFTER_MS, startPeriodMs)
 }
 
+/** Whether the agent keeps retrying, as it does for a rate-limited pull. */
+function failsToPrepare(task: Task, nowMs: number): boolean {
+  const isRetrying = observedState(task) === TaskState.PREPARING && Boolean(task.status?.error)
+  return isRetrying && isDesired(task) && nowMs - createdAtMs(task) >= REPORT_AFTER_MS
+}
+
 export function unreadyCause(task: Task): string {
   const { error, container } = task.status ?? {}
-  if (awaitsPorts(task) && error) return error
+  const isPreparing = observedState(task) === TaskState.PREPARING
+  if ((isPreparing || awaitsPorts(task)) && error) return error
   if (container?.health === 'starting') return 'its health check has not passed yet'
   if (container?.health === 'unhealthy') return 'its health check is failing'
-  const isPreparing = observedState(task) === TaskState.PREPARING
   return `its new task is ${isPreparing ? 'still being prepared' : 'not ready yet'}`
 }
 
@@ -41,7 +47,7 @@ export function slowStartFinding(
   remedy: string,
   nowMs: number,
 ): Finding | undefined {
-  const slow = tasks.filter(task => isSlowToStart(task, nowMs))
+  const slow = tasks.filter(task => isSlowToStart(task, nowMs) || failsToPrepare(task, nowMs))
   if (!slow[0]) return undefined
   const serving = service.watch ? `; ${servingRevisions(service, tasks)}` : ''
   const message = `has ${pluralize(slow.length, 'task')} still starting: ${unreadyCause(slow[0])}${serving}`

@@ -150,6 +150,7 @@ const REFUSALS: readonly Refusal[] = [
     },
     run: ['volume', 'ls'],
     advice: 'volume settle data --node host-h1',
+    values: { NODE: 'host-h1' },
   },
   {
     what: 'a network that is nearly full',

@@ -39,7 +39,9 @@ async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
     () => ({}),
     calls => {
       const site = consoleSite({
-        calls: docker ? { ...calls, docker: (call, caller) => docker.respond(call, caller) } : calls,
+        calls: docker
+          ? { ...calls, docker: (call, caller) => docker.respond(call, caller) }
+          : calls,
         documents,
         shutdown,
         clock,
@@ -53,9 +55,18 @@ async function rig(t: Test, docker?: FakeDocker, autoRemove = false) {
   const engine = Object.assign(docker ?? new FakeDocker(), { cluster: at, autoRemove })
   await engine.store()
   const control: ContainerEditDeps['control'] = {
-    getContainer: async given => make(v1.GetContainerResponse, await at.control.getContainer(make(v1.GetContainerRequest, given), ROOT)),
-    updateContainer: async given => make(v1.UpdateContainerResponse, await at.control.updateContainer(make(v1.UpdateContainerRequest, given), ROOT)),
-    removeContainer: async given => at.control.removeContainer(make(v1.RemoveContainerRequest, given), ROOT),
+    getContainer: async given =>
+      make(
+        v1.GetContainerResponse,
+        await at.control.getContainer(make(v1.GetContainerRequest, given), ROOT),
+      ),
+    updateContainer: async given =>
+      make(
+        v1.UpdateContainerResponse,
+        await at.control.updateContainer(make(v1.UpdateContainerRequest, given), ROOT),
+      ),
+    removeContainer: async given =>
+      at.control.removeContainer(make(v1.RemoveContainerRequest, given), ROOT),
   }
   const client = new InternalDockerClient(call => engine.respond(call), clock)
   const deps = { docker: client, control, clock, shutdown }
@@ -245,11 +256,18 @@ t.test('an edit works, and is undone, under a leader that stores no record', asy
 t.test('nobody else can take the name during an edit', async t => {
   const docker = new FakeDocker()
   const { launch, control } = await rig(t, docker)
-  const spec = { annotations: { name: 'app' }, task: { container: { image: 'app:1' } }, engineConfig: Buffer.from('{}') }
+  const spec = {
+    annotations: { name: 'app' },
+    task: { container: { image: 'app:1' } },
+    engineConfig: Buffer.from('{}'),
+  }
   t.plan(2)
   docker.before = async line => {
     if (line !== 'POST /containers/old/stop') return
-    await t.rejects(control.createContainer(make(v1.CreateContainerRequest, { spec }), ROOT), /being edited/)
+    await t.rejects(
+      control.createContainer(make(v1.CreateContainerRequest, { spec }), ROOT),
+      /being edited/,
+    )
   }
   t.match(await launch(), '{"warning":""}')
 })

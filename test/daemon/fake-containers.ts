@@ -71,7 +71,11 @@ export class FakeDocker {
         ? await control.updateContainer({ id, name, restartPolicy: policy, pinToNode: false }, ROOT)
         : await control.createContainer(make(v1.CreateContainerRequest, { spec }), creator)
       this.ids.set(containerId, container?.id ?? '')
-      const { status, networks, spec: taskSpec } = make(v1.Task, {
+      const {
+        status,
+        networks,
+        spec: taskSpec,
+      } = make(v1.Task, {
         status: { container: { containerId, state } },
         networks: address ? [{ networkId: 'back', address }] : [],
         spec: { networks: address ? [{ target: 'back', addresses: [address] }] : [] },
@@ -120,4 +124,3 @@ export class FakeDocker {
     return done(204)
   }
 }
-

@@ -4,7 +4,7 @@ import t from 'tap'
 import type { NetworkInterfaceInfo } from 'node:os'
 import type { Interfaces } from '../../daemon/host/choose-addresses.ts'
 import { updatedAddresses } from '../../daemon/host/follow-addresses.ts'
-import { hostProblems } from '../../daemon/host/problems.ts'
+import { hostProblems, shortageOf } from '../../daemon/host/problems.ts'
 
 const on = (addresses: Readonly<Record<string, readonly string[]>>): Interfaces =>
   Object.fromEntries(
@@ -83,4 +83,10 @@ t.test('behind NAT, the local address follows its interface and the outer one st
     dataPathAddress: '10.0.0.2',
     device: 'eth0',
   })
+})
+
+t.test('a disk without free inodes is full', async t => {
+  const stats = { bavail: 1e6, bsize: 4_096, ffree: 0 }
+  t.match(shortageOf({ ...stats, files: 1e6 }, '/data', 64), 'free inodes in /data')
+  t.equal(shortageOf({ ...stats, files: 0 }, '/data', 64), undefined)
 })

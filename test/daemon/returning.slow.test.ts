@@ -13,7 +13,7 @@ import type { DaemonConfig } from '../../daemon/options.ts'
 import type { Manager } from '../../manager/manager.ts'
 import { make } from '../../proto/codec.ts'
 import { nodeTokenSecret } from '../../proto/former-node.ts'
-import { type Node, NodeRole, NodeState, v1 } from '../../proto/index.ts'
+import { type Node, NodeAvailability, NodeRole, NodeState, v1 } from '../../proto/index.ts'
 import { formatToken, parseToken } from '../../proto/join-token.ts'
 import { aConfig, aDaemon, clock, filesOf, startFirstManager, until } from './node-fixture.ts'
 
@@ -43,9 +43,9 @@ async function tokensOf(via: SkeinNode): Promise<{ worker: string; manager: stri
   return { worker: worker ?? '', manager: manager ?? '' }
 }
 
-function enter(node: SkeinNode, via: SkeinNode, token: string, rejoin = false) {
+function enter(node: SkeinNode, via: SkeinNode, token: string, rejoin = false, activates = false) {
   const addresses = [via.membership?.ownAddress ?? '']
-  return node.join(make(v1.JoinRequest, { ...HERE, addresses, token, rejoin }))
+  return node.join(make(v1.JoinRequest, { ...HERE, addresses, token, rejoin, activates }))
 }
 
 function label(via: SkeinNode, id: string): Promise<void> {
@@ -222,4 +222,21 @@ t.test('rejoining after a restore', async t => {
     returned: false,
     notice: /newer than the backup/,
   })
+})
+
+t.test('a drained node stays drained, unless the join activates it', async t => {
+  const { manager } = await startFirstManager(t)
+  const { worker } = await tokensOf(manager)
+  const { node } = await host(t, 'db')
+  const { nodeId } = await enter(node, manager, worker)
+  const spec = make(v1.NodeSpec, { annotations: {}, availability: NodeAvailability.DRAIN })
+  await managerOf(manager).store.update(tx =>
+    tx.update('node', { ...tx.resolve('node', nodeId), spec }),
+  )
+  await node.leave(false)
+  t.match((await enter(node, manager, worker)).warnings?.join(), 'is still drained')
+  t.equal(stored(manager, nodeId)?.spec?.availability, NodeAvailability.DRAIN)
+  await node.leave(false)
+  await enter(node, manager, worker, false, true)
+  t.equal(stored(manager, nodeId)?.spec?.availability, NodeAvailability.ACTIVE)
 })

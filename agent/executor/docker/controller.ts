@@ -35,6 +35,7 @@ import { missingObjects, payloadFiles } from './payloads.ts'
 import { boundPorts, hasVisibleSockets, routablePorts } from './ports.ts'
 import { markDeps } from './task-mounts.ts'
 import type { TaskDeps } from './controller-deps.ts'
+import { shutdownFailure } from './host-shutdown.ts'
 import { ContainerInspector } from './inspector.ts'
 import { markVolume } from '../../volumes/marks.ts'
 import { PortWatch } from '../port-watch.ts'
@@ -322,7 +323,10 @@ export class DockerController implements Controller {
   ): Promise<string> {
     if (phase === 'running') return health === 'unhealthy' ? healthFailure(inspect) : ''
     if (phase !== 'exited') return ''
-    const error = this.#hooks.error || exitFailure(inspect)
+    const error =
+      this.#hooks.error ||
+      exitFailure(inspect) ||
+      (await shutdownFailure(this.#deps.fs, this.#task, inspect.State.FinishedAt))
     // Also read the logs of jobs that succeeded, because a job's run history shows the output of
     // every run.
     if (error !== '' || isJobTask(this.#task))

@@ -10,9 +10,10 @@ const THIRD_RETRY = /(retrying after.*\n.*){3}/
 const SHARED = /^(nfs|cifs|smb|fuse|ceph|v9fs|gfs|ocfs|lustre|gpfs|afs)/
 /**
  * Prints the hostname, and the type of the filesystem that contains (or would contain) the
- * directory $1.
+ * directory $1. In Skein's image, also prints whether that is the container's own filesystem.
  */
-const DESCRIBE = 'uname -n; d=$1; until [ -e "$d" ]; do d=$(dirname "$d"); done; stat -f -c %T "$d"'
+const DESCRIBE = `uname -n; d=$1; until [ -e "$d" ]; do d=$(dirname "$d"); done; stat -f -c %T "$d" || exit
+if [ "\${SKEIN_HOST_ROOT:-/}" != / ] && [ "$(stat -L -c %d%m "$d")" = "$(stat -c %d%m /)" ]; then echo unmounted; fi`
 
 export type RepositoryHistory = Pick<VolumeBackup, 'knownRepositories' | 'newRepository'>
 
@@ -83,7 +84,12 @@ async function locate(
   if (!repository.startsWith('/')) return { location: shared, aliases: [shared] }
   const limit = { limitMs: REQUEST_MS }
   const facts = await restic.script(`access to ${name}`, DESCRIBE, [repository], limit)
-  const [host, type = ''] = facts.split('\n')
+  const [host, type = '', isUnmounted] = facts.split('\n')
+  if (isUnmounted)
+    throw new StatusError(
+      'FailedPrecondition',
+      `${name} is inside the daemon's container, so its backups would be lost with it; mount the directory from the host`,
+    )
   const local = digest(`${host}:${name}`)
   return { location: SHARED.test(type) ? shared : local, aliases: [shared, local] }
 }

@@ -47,6 +47,7 @@ export function command(context: CommandContext): Command {
         ...placeOf(flags),
         skipChecks: flags.skipChecks ?? false,
         availability: availabilityOf(flags.availability),
+        ...(flags.availability?.toLowerCase() === 'active' && { activates: true }),
       }
       const response = await api.local.join(request).catch((error: unknown) => {
         throw joinFailure(error)

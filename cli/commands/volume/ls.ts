@@ -2,7 +2,6 @@ import { Command } from 'commander'
 import type { Volume, VolumeBackup } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
 import { humanSize } from '../../../services/format/size.ts'
-import { isConnected, nodeReference } from '../../../services/model/node.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
 import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
@@ -41,11 +40,10 @@ export function command(context: CommandContext): Command {
         const problem = volume.failover && (volume.failoverObstacle || volume.failoverProblem)
         if (problem) context.stderr.write(`${describeFailoverProblem(name, problem)}\n`)
       }
-      const connected = new Set(nodes.filter(isConnected).map(node => nodeReference(node, nodes)))
       for (const row of shown)
         if (row.nodes.length === 0 && row.unusedNodes.length > 1)
           context.stderr.write(
-            `volume ${row.name} has data on ${row.unusedNodes.join(' and ')}; to choose which copy to use, run: skein volume settle ${row.name} --node ${row.unusedNodes.find(node => connected.has(node)) ?? row.unusedNodes[0]}\n`,
+            `volume ${row.name} has data on ${row.unusedNodes.join(' and ')}; to choose which copy to use, run: skein volume settle ${row.name} --node NODE\n`,
           )
     })
 }

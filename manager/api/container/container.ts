@@ -144,9 +144,9 @@ export async function updateContainer(
     if (!spec || request.edit) return container.id
     const name = request.name || specName(spec)
     if (name !== spec.annotations?.name) {
-checkName(tx, name, container.id)
-requireUnreservedName(tx, name, container.id)
-}
+      checkName(tx, name, container.id)
+      requireUnreservedName(tx, name, container.id)
+    }
     const pinTo = request.pinToNode ? (task?.nodeId ?? '') : ''
     const changed = {
       ...spec,

@@ -15,7 +15,12 @@ export function storeEditStep(
 ): void {
   const task = tx.get('task', container.taskId)
   if (!task) throw new StatusError('NotFound', `No such container: ${container.id}`)
-  const edit = editAfter(container, task, { ...step, holder: step.holder.slice(0, HOLDER_MAX) }, caller.person?.credentialId)
+  const edit = editAfter(
+    container,
+    task,
+    { ...step, holder: step.holder.slice(0, HOLDER_MAX) },
+    caller.person?.credentialId,
+  )
   const { edit: _, ...rest } = container
   tx.update('container', edit ? { ...rest, edit } : rest)
 }
@@ -27,7 +32,8 @@ export function storeEditStep(
 export function recordReplacement(tx: Tx, name: string, newId: string, caller: Caller): void {
   const old = editedAs(tx, name)
   if (!old?.edit) return
-  if (old.edit.outcome || old.edit.credentialId !== (caller.person?.credentialId ?? '')) throw reserved(name)
+  if (old.edit.outcome || old.edit.credentialId !== (caller.person?.credentialId ?? ''))
+    throw reserved(name)
   tx.update('container', { ...old, edit: { ...old.edit, newId } })
 }
 

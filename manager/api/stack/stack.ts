@@ -80,7 +80,12 @@ export async function deployStack(
   // If a relative path moves, a rollback returns to its earlier directory only if that has files.
   const earlier = deps.store.view(tx => earlierPaths(tx, declared.name, []))
   await discoverMountedData(deps, specs, null, request.locations.length > 0 ? earlier : [])
-  if (!request.dryRun) await requirePreviousDeploymentStopped(deps, declared.name, specs)
+  const leftData = await requirePreviousDeploymentStopped(
+    deps,
+    declared.name,
+    specs,
+    request.dryRun,
+  )
   await requireOriginalDirectories(deps, declared.name, specs, request.locations)
   const isAtomic = request.atomic ?? declared.declaresAtomic
   const credentialId = link?.credentialId ?? caller.person?.credentialId ?? ''
@@ -99,7 +104,7 @@ export async function deployStack(
   )
   return {
     ...response,
-    warnings: [...imageWarnings, ...response.warnings],
+    warnings: [...imageWarnings, ...leftData, ...response.warnings],
     atomic: isAtomic === true,
   }
 }

@@ -46,7 +46,7 @@ function adviceOn(
   if (isUnsettled) {
     const nodes = tx.list('node')
     const those = nodeIds.map(nodeId => referenceTo(nodeId, nodes)).toSorted()
-    return `volume ${source} has data on ${those.join(' and on ')}, so %s will stay pending until you choose which copy to use: skein volume settle ${source} --node ${those[0]}`
+    return `volume ${source} has data on ${those.join(' and on ')}, so %s will stay pending until you choose which copy to use: skein volume settle ${source} --node NODE`
   }
   if (slots < 2) return undefined
   if (home.owner === '' && hosts.length > 0)

@@ -96,7 +96,12 @@ async function join(
 ): Promise<IssueCertificateResponse> {
   const { store } = deps
   const { cluster, role, former, notice } = store.view(tx => admitJoin(deps, tx, request))
-  const warnings = store.view(tx => checkJoiningNetwork(tx, request.network, former?.id))
+  const warnings = [...store.view(tx => checkJoiningNetwork(tx, request.network, former?.id))]
+  const kept = keptAvailability(former, request)
+  if (kept)
+    warnings.push(
+      `this node is still ${kept === NodeAvailability.DRAIN ? 'drained' : 'paused'}; to start tasks on it, run on a manager: skein node update --availability active ${former?.id}`,
+    )
   if (former?.manager) return demoteFormerManager(store, former)
   const nodeId = former?.id ?? newId(deps.random)
   const issued = await issue(deps, metrics, cluster, { csrPem: request.csrPem, nodeId, role })
@@ -151,20 +156,27 @@ function leaderAddressOf(tx: ReadTx): string | undefined {
  */
 function returnedNode(former: Node, joined: Node, request: IssueCertificateRequest): Node {
   const { role, certificateExpiresAtMs } = joined
-  const keepsAvailability = request.rejoin && request.availability === NodeAvailability.ACTIVE
-  const availability = keepsAvailability ? former.spec?.availability : undefined
   return {
     ...former,
     spec: former.spec && {
       ...former.spec,
       role,
-      availability: availability ?? request.availability,
+      availability: keptAvailability(former, request) || request.availability,
     },
     description: former.description && { ...former.description, logFormat: request.logFormat },
     role,
     certificateExpiresAtMs,
     certificateRequest: requestDigest(request.csrPem),
   }
+}
+
+/** A rejoining node stays drained or paused, unless the join specifies an availability. */
+function keptAvailability(
+  former: Node | undefined,
+  request: IssueCertificateRequest,
+): NodeAvailability | undefined {
+  const isSpecified = request.activates || request.availability !== NodeAvailability.ACTIVE
+  return isSpecified ? undefined : former?.spec?.availability
 }
 
 /**

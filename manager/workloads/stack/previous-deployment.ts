@@ -2,9 +2,11 @@
 // name, so deploying it while that project runs would give a database two writers.
 import type { ServiceSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { asObject } from '../../../runtime/json.ts'
 import { TASK_ID_LABEL } from '../../../services/docker/containers/labels.ts'
 import { COMPOSE_LABEL, STACK_LABEL } from '../../../services/model/compose-project.ts'
-import { nodeNameOf } from '../../../services/model/object-names.ts'
+import { nodeNameOf, specName } from '../../../services/model/object-names.ts'
+import { repositoryOf } from '../../../services/spec/image.ts'
 import { pathsOfService } from '../../data/paths/task-paths.ts'
 import type { VolumeDiscoveryDeps } from '../../data/volumes/discovery.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
@@ -14,14 +16,23 @@ import { partsOf } from './labels.ts'
 
 /** Longer than for other queries, because a busy engine must not disable the check. */
 const RESPONSE_TIMEOUT_MS = 10_000
+const LINES_MAX = 10
 
 /** An entry of the engine's container list. */
 interface ListedContainer {
+  readonly Id?: string
+  readonly Image?: string
+  readonly State?: string
   readonly Names?: readonly string[] | null
   readonly Labels?: Readonly<Record<string, string>> | null
-  readonly Mounts?:
-    | readonly { readonly Name?: string; readonly Source?: string; readonly RW?: boolean }[]
-    | null
+  readonly Mounts?: readonly ListedMount[] | null
+}
+
+interface ListedMount {
+  readonly Name?: string
+  readonly Source?: string
+  readonly Destination?: string
+  readonly RW?: boolean
 }
 
 /** The label that each tool puts on a project's containers, and how to stop them. */
@@ -33,39 +44,78 @@ const TOOLS = [
 /**
  * Checks the first deploy of a stack, after its volumes and host paths have been discovered. Nodes
  * that do not respond are skipped.
- * @throws StatusError FailedPrecondition if a container outside the cluster belongs to a project
- * with the stack's name, and can write to data that the stack also writes to
+ * @returns warnings about data that the stack does not take over
+ * @throws StatusError FailedPrecondition, except in a dry run, if a container of the previous
+ * deployment can write to data that the stack also writes to, now or after a reboot
  */
 export async function requirePreviousDeploymentStopped(
   { store, clock, random, openStream }: VolumeDiscoveryDeps,
   stack: string,
   specs: readonly ServiceSpec[],
-): Promise<void> {
-  if (!openStream || store.view(tx => partsOf(tx, 'service', stack).length > 0)) return
+  isDryRun: boolean,
+): Promise<readonly string[]> {
+  if (!openStream || store.view(tx => partsOf(tx, 'service', stack).length > 0)) return []
   const volumes = specs.flatMap(writtenVolumes)
   const paths = specs.flatMap(pathsOfService).flatMap(({ path, writes }) => (writes ? [path] : []))
-  const written = new Set([...volumes, ...paths])
+  const written = new Set([...volumes, ...paths.filter(path => !path.endsWith('.sock'))])
+  const warnings: string[] = []
+  const conflicts: string[] = []
   const check = async (nodeId: string, tool: (typeof TOOLS)[number]): Promise<void> => {
-    const filters = encodeURIComponent(JSON.stringify({ label: [`${tool.label}=${stack}`] }))
-    const path = `/containers/json?filters=${filters}`
-    const deps = { clock, random, openStream }
-    const json = await queryEngine(deps, nodeId, path, RESPONSE_TIMEOUT_MS).catch(() => [])
+    const query = (path: string): Promise<unknown> =>
+      queryEngine({ clock, random, openStream }, nodeId, path, RESPONSE_TIMEOUT_MS).catch(() => [])
+    const filters = encodeURIComponent(JSON.stringify({ label: [tool.label] }))
+    const json = await query(`/containers/json?all=1&filters=${filters}`)
     const containers: readonly ListedContainer[] = Array.isArray(json) ? json : []
-    for (const { Names: names, Labels: labels, Mounts: mounts } of containers) {
+    for (const container of containers) {
+      const { Id: id, Names: names, Labels: labels, State: state = '' } = container
       if (labels?.[TASK_ID_LABEL] !== undefined) continue
-      const shared = mounts
-        ?.flatMap(mount => (mount.RW ? [mount.Name || mount.Source || ''] : []))
-        .find(source => written.has(source))
-      if (shared === undefined) continue
+      const project = labels?.[tool.label] ?? ''
+      const mounts = container.Mounts?.filter(mount => mount.RW) ?? []
       const where = `${names?.[0]?.slice(1)} on ${store.view(tx => nodeNameOf(tx, nodeId))}`
-      throw new StatusError(
-        'FailedPrecondition',
-        `stack ${stack}: container ${where}, from the ${tool.kind} ${stack}, is still running and can write to ${shared}; run ${tool.stop.replace('NAME', stack)}, wait for the container to stop, and deploy again`,
+      const isStopped = ['created', 'exited', 'dead'].includes(state)
+      // Swarm retains the stopped containers of earlier tasks.
+      if (project === stack && !(isStopped && tool.label === STACK_LABEL))
+        for (const { Name: name = '', Destination: target } of mounts)
+          if (/^[0-9a-f]{64}$/.test(name) && !written.has(name))
+            warnings.push(
+              `container ${where} stores ${target} in the anonymous volume ${name}, which the stack does not take over; if you need its data, first copy it to a named volume`,
+            )
+      if (project !== stack && !specs.some(spec => isSameService(container, stack, spec))) continue
+      const shared = mounts
+        .map(mount => mount.Name || mount.Source || '')
+        .find(source => written.has(source))
+      if (shared === undefined || isDryRun) continue
+      if (isStopped && !startsWithEngine(await query(`/containers/${id}/json`))) continue
+      conflicts.push(
+        `stack ${stack}: container ${where}, from the ${tool.kind} ${project}, ${isStopped ? 'will start again with Docker Engine' : 'is still running'} and can write to ${shared}; run ${tool.stop.replace('NAME', project)}, wait for the container to stop, and deploy again`,
       )
     }
   }
   const nodeIds = store.view(tx => nodesWithData(tx, volumes, paths))
   await Promise.all(nodeIds.flatMap(nodeId => TOOLS.map(tool => check(nodeId, tool))))
+  if (conflicts.length === 0) return warnings
+  throw new StatusError(
+    'FailedPrecondition',
+    [...conflicts, ...warnings].slice(0, LINES_MAX).join('\n'),
+  )
+}
+
+/** Recognizes the same file under another project name. Other programs may share data on purpose. */
+function isSameService(
+  { Labels: labels, Image: image }: ListedContainer,
+  stack: string,
+  spec: ServiceSpec,
+): boolean {
+  const service =
+    labels?.['com.docker.compose.service'] ??
+    labels?.['com.docker.swarm.service.name']?.slice(`${labels[STACK_LABEL]}_`.length)
+  const [old, next] = [image, spec.task?.container?.image].map(name => repositoryOf(name ?? ''))
+  return specName(spec) === `${stack}_${service}` && old === next
+}
+
+function startsWithEngine(inspected: unknown): boolean {
+  const { RestartPolicy: policy } = asObject(asObject(inspected)['HostConfig'])
+  return asObject(policy)['Name'] === 'always'
 }
 
 function writtenVolumes({ task }: ServiceSpec): readonly string[] {

@@ -17,7 +17,8 @@ t.test('a renewed edit is left alone, and a failed recovery is repeated', async 
     random: systemRandom,
     log: silentLog,
     containers: () => [make(v1.StandaloneContainer, { id: 'c', edit: { steps } })],
-    recover: () => (++attempts === 1 ? Promise.reject(new Error('failed')) : new Promise(() => undefined)),
+    recover: () =>
+      ++attempts === 1 ? Promise.reject(new Error('failed')) : new Promise(() => undefined),
   })
   const run = async (seconds: number, renewals = 0): Promise<number> => {
     for (let at = 0; at < seconds; at++, steps += renewals) {

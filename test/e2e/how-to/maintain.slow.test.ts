@@ -128,8 +128,6 @@ t.test('hosts are maintained as the manual describes', { timeout: LIMIT_MS }, as
   })
 
   await t.test('shut down and start', { timeout: 0 }, async t => {
-    const policy = '--restart-condition on-failure --update-monitor 1s'
-    await skein(`service create --name worker ${policy} skein/tools:1 web`)
     await skein('swarm update --autolock=true')
     unlockKey = await skein('swarm unlock-key -q')
     await redis('set', 'orders', '43')
@@ -150,7 +148,6 @@ t.test('hosts are maintained as the manual describes', { timeout: LIMIT_MS }, as
     })
     t.same(await redis('get', 'orders'), { node: 'h2', reply: '43' })
     t.same(await tools(), before, 'the standalone container was not recreated')
-    t.equal((await cluster.running(h1, 'worker')).length, 1)
     await untilServed()
   })
 

@@ -28,10 +28,12 @@ async function aCluster(running: ReturnType<typeof aContainer>[] | undefined) {
     const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
     const filters = decodeURIComponent(request.engine.path)
     const listed = running.filter(({ Labels }) =>
-      Object.entries(Labels).some(label => filters.includes(`"${label.join('=')}"`)),
+      Object.keys(Labels).some(label => filters.includes(`"${label}"`)),
     )
-    const httpStatus = filters.startsWith('/containers/json') ? 200 : 404
-    const data = Buffer.from(JSON.stringify(listed))
+    const httpStatus = filters.startsWith('/containers/') ? 200 : 404
+    const data = Buffer.from(
+      JSON.stringify(filters.includes('?all=1') ? listed : (running[0] ?? {})),
+    )
     node.send(make(v1.StreamFrame, { streamId: request.id, httpStatus, data, end: true }))
     return manager
   }
@@ -78,4 +80,27 @@ t.test('a running stack can always be updated', async t => {
   await deploy()
   running.push(aContainer())
   await t.resolves(deploy({ ...VOLUME, target: '/other' }))
+})
+
+t.test('a stopped container counts if its engine would start it again', async t => {
+  const stopped = (Name: string) =>
+    aCluster([aContainer({ State: 'exited', HostConfig: { RestartPolicy: { Name } } })])
+  await t.rejects((await stopped('always'))(), { message: /will start again with Docker Engine/ })
+  await t.resolves((await stopped('unless-stopped'))())
+})
+
+t.test('the same service counts under another project name', async t => {
+  const Labels = { [COMPOSE_LABEL]: 'store', 'com.docker.compose.service': 'db' }
+  await t.rejects((await aCluster([aContainer({ Labels, Image: 'redis:6' })]))(), {
+    message: /Compose project store/,
+  })
+  await t.resolves((await aCluster([aContainer({ Labels, Image: 'restic' })]))())
+})
+
+t.test('the plan and the rejection report anonymous volumes', async t => {
+  const Mounts = [...aContainer().Mounts, { Name: 'a'.repeat(64), Destination: '/files', RW: true }]
+  const deploy = await aCluster([aContainer({ Mounts })])
+  const message = /stores .files in the anonymous volume a{64}/
+  t.match((await deploy(VOLUME, true)).warnings?.join(), message)
+  await t.rejects(deploy(), { message })
 })

@@ -71,7 +71,8 @@ async function replace(
       await swap(deps, lease, task, launch).catch(revert)
       return settleEdit(deps, lease, EditAction.EDIT_KEEP).then(
         () => '',
-        (error: unknown) => `${spareName(name, 'old', task)} could not be removed: ${messageOf(error)}`,
+        (error: unknown) =>
+          `${spareName(name, 'old', task)} could not be removed: ${messageOf(error)}`,
       )
     })
   })
@@ -102,7 +103,11 @@ async function swap(
 ): Promise<void> {
   const Container = old.status?.container?.containerId
   const path = `/containers/${Container}`
-  const post = async (target: string, body?: object, action: EditAction = EditAction.EDIT_RENEW): Promise<void> => {
+  const post = async (
+    target: string,
+    body?: object,
+    action: EditAction = EditAction.EDIT_RENEW,
+  ): Promise<void> => {
     await lease.record(action)
     await docker.request('POST', target, body)
   }
@@ -121,7 +126,8 @@ async function swap(
   if (!lease.edit.needsStart) return
   await sleep(clock, MONITOR_MS)
   const crash = crashOf(await docker.request('GET', `/containers/${newId}/json`))
-  if (crash) throw new StatusError('FailedPrecondition', `the new container ${crash} after its start`)
+  if (crash)
+    throw new StatusError('FailedPrecondition', `the new container ${crash} after its start`)
 }
 
 /** Runs a step that undoes a change. Returns a description of its failure, or ''. */

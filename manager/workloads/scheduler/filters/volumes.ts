@@ -155,11 +155,8 @@ function candidates(task: Task, home: VolumeHome, view: ClusterView): readonly s
 
 function unsettled(name: string, nodeIds: readonly string[], view: ClusterView): string {
   const hosts = nodeIds.map(id => view.referenceTo(id)).toSorted()
-  const [ready = hosts[0] ?? ''] = nodeIds
-    .filter(id => view.nodes.get(id)?.isReady)
-    .map(id => view.referenceTo(id))
-    .toSorted()
-  const step = fixStep(FixKind.FIX_SETTLE_VOLUME, { volume: name, nodeName: ready })
+  // Only the user knows which copy is current.
+  const step = fixStep(FixKind.FIX_SETTLE_VOLUME, { volume: name, nodeName: 'NODE' })
   return `volume ${name} has data on ${hosts.join(' and ')}; choose the copy to use: ${fixCommand([step])}`
 }
 

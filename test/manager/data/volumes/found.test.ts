@@ -117,7 +117,7 @@ t.test(
     })
     t.match(
       advice(mounting('db', 'two')),
-      /has data on n1 and on n2, .* skein volume settle two --node n1$/,
+      /has data on n1 and on n2, .* skein volume settle two --node NODE$/,
       'nodes with the same name are identified by ID',
     )
     const three = { mode: 'replicated', replicated: { replicas: 3 } }
