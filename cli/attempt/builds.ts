@@ -6,20 +6,17 @@ import type { BuiltImageIds } from '../../services/compose/deploy/local.ts'
 import type { ComposeBuild } from '../../services/compose/stack.ts'
 import { builderNode } from '../../services/docker/images/builder.ts'
 import { contentOf } from '../../services/docker/images/content.ts'
-import { tagPath } from '../../services/docker/images/holders.ts'
 import { findVersion } from '../../services/docker/images/version.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { baseNamesOf, basesOf, imageNamesOf } from '../stack/build-order.ts'
+import { addTag, retainBuild } from '../stack/build-tags.ts'
 import { buildImage, requireOwnImages } from '../stack/builds.ts'
 import { clusterImages } from '../stack/deployed-image.ts'
 import { guardBuild } from './build-guard.ts'
 import { inputsDigest } from './build-inputs.ts'
 import type { CheckoutFiles } from './checkout.ts'
-
-/** Tagging can copy the image to the builder. */
-const TAG_LIMIT_MS = 600_000
 
 interface PlannedBuild {
   readonly build: ComposeBuild
@@ -66,6 +63,7 @@ export class AttemptBuilds {
       const { build, digest } = each
       if (!needed.has(build)) continue
       const id = await runBuild(context, api, build)
+      await retainBuild(api, id, build.image)
       for (const name of imageNamesOf(build)) built.set(name, id)
       await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
       const image = reused.has(each) ? undefined : await images.inspect(id)
@@ -79,9 +77,10 @@ export class AttemptBuilds {
       if (id === undefined)
         throw new StatusError('Unavailable', `no available node has image ${build.image}`)
       for (const name of imageNamesOf(build)) {
-        await tag(api, id, name)
+        await addTag(api, id, name)
         built.set(name, id)
       }
+      await retainBuild(api, id, build.image)
     }
     return built
   }
@@ -116,11 +115,6 @@ export class AttemptBuilds {
       if (!planned.has(digest) && !image.split(' ').some(key => key !== '' && running.has(key)))
         this.records.delete(digest)
   }
-}
-
-async function tag(api: Api, id: string, name: string): Promise<void> {
-  const response = await api.docker('POST', tagPath(id, name), TAG_LIMIT_MS)
-  response.resume()
 }
 
 /** @throws StatusError Unavailable if the builder was lost, otherwise Failure */

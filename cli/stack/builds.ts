@@ -12,6 +12,7 @@ import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { usage } from '../failure.ts'
 import { baseNamesOf, imageNamesOf, inBuildOrder } from './build-order.ts'
+import { retainBuild } from './build-tags.ts'
 import { clusterImages, hasDeployedImage } from './deployed-image.ts'
 
 const REGISTRY_LIMIT_MS = 10_000
@@ -67,6 +68,7 @@ export async function runBuilds(
       continue
     }
     const id = await buildImage(context, api, build)
+    await retainBuild(api, id, build.image)
     for (const name of imageNamesOf(build)) built.set(name, id)
     await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
     if (!push) continue

@@ -59,7 +59,7 @@ export async function createContainer(
     readonly spec: StandaloneContainerSpec | null
     readonly portRanges?: readonly PortRange[]
   },
-  caller: Caller,
+  caller?: Caller,
 ): Promise<{ container: StandaloneContainer }> {
   const given = requireSpec(request.spec, 'container create')
   checkContainer(given)

@@ -29,10 +29,10 @@ export function storeEditStep(
  * Records a new container in the edit that reserves its name. Undoing the edit removes that
  * container, so only the user who is editing can take the name.
  */
-export function recordReplacement(tx: Tx, name: string, newId: string, caller: Caller): void {
+export function recordReplacement(tx: Tx, name: string, newId: string, caller?: Caller): void {
   const old = editedAs(tx, name)
   if (!old?.edit) return
-  if (old.edit.outcome || old.edit.credentialId !== (caller.person?.credentialId ?? ''))
+  if (old.edit.outcome || old.edit.credentialId !== (caller?.person?.credentialId ?? ''))
     throw reserved(name)
   tx.update('container', { ...old, edit: { ...old.edit, newId } })
 }

@@ -32,6 +32,9 @@ export interface InspectedImage {
   readonly Os?: string
   readonly RootFS?: { readonly Layers?: readonly string[] | null } | null
   readonly Config?: Readonly<Record<string, unknown>> | null
+  readonly GraphDriver?: { readonly Name?: string } | null
+  /** Only the containerd image store reports this. */
+  readonly Descriptor?: object | null
   readonly Metadata?: { readonly LastTagTime?: string } | null
 }
 

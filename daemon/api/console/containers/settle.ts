@@ -1,4 +1,4 @@
-// Finishes or undoes a container edit, from any point that it has reached. Every step is idempotent.
+// Finishes or undoes a container edit, from any point. Every step is idempotent.
 // @see docs/design/console.md#replacing-a-container
 import { EditAction, type NetworkAttachmentSpec } from '../../../../proto/index.ts'
 import { StatusError, ignoreCodes, messageOf } from '../../../../runtime/errors.ts'
