@@ -1,5 +1,5 @@
 // Goal: a UDP client that keeps its socket is served once the port is published, and in an update.
-// Method: the client starts before the service, whose tasks close their socket long before they exit.
+// Method: the client starts first, and the tasks close their socket long before they exit.
 import t from 'tap'
 import { clusterFor } from '../../support/e2e.ts'
 import { FLOW, flow, serveFlow } from '../../support/flow.ts'
