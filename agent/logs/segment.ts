@@ -12,6 +12,7 @@ export type ArchivedLine = Pick<LogEntry, 'timeMs' | 'timeSubNs' | 'stderr' | 'd
 /** What wrote a log: the tasks of a service, or the proxy on behalf of a route. */
 export interface LogSource {
   readonly kind: 'task' | 'requests'
+  /** The service's ID. For requests, the time at which their stack was created, if it is known. */
   readonly id: string
   readonly name: string
   /** The stack whose `logs` permission is required to read the lines. */

@@ -9,15 +9,16 @@ import type { LogSource, Segment } from '../logs/segment.ts'
 export interface RequestOrigin {
   readonly stack: string
   readonly routeId: string
+  readonly stackCreatedAtMs?: number
 }
 
 /** Each line is a number of requests that were not recorded, or 0 if the number is unknown. */
 export const LOSSES: LogSource = { kind: 'requests', id: 'losses', name: '(lost)', owner: '' }
 
 const sourceOf = memoized(
-  ({ stack, routeId }: RequestOrigin): LogSource => ({
+  ({ stack, routeId, stackCreatedAtMs }: RequestOrigin): LogSource => ({
     kind: 'requests',
-    id: '',
+    id: String(stackCreatedAtMs ?? ''),
     name: routeId,
     owner: stack,
   }),

@@ -52,7 +52,8 @@ export function serveRequests(
     const startOf = memoized(({ owner }: LogSource) => cutoffMs(cutoffs, owner))
     const accepts = (line: SegmentLine): boolean =>
       timeUsOf(line) > afterUs &&
-      line.timeMs >= startOf(line.segment.source) &&
+      // A proxy that was cut off still receives requests for a removed stack.
+      (Number(line.segment.source.id) || line.timeMs) >= startOf(line.segment.source) &&
       filter.accepts(parseRequestLine(textOf(line)))
     const query = { ...range, tail: request.tail ?? -1, grep: request.grep, accepts }
     let firstMs: number | undefined

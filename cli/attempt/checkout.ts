@@ -1,7 +1,7 @@
 // Confines a deploy to the files of one commit.
 import { readFileSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import type { UnfetchedContent } from '../../services/git/attempt.ts'
+import { contentName, type UnfetchedContent } from '../../services/git/attempt.ts'
 import { isWithin } from '../../services/model/host-path.ts'
 import { Failure } from '../failure.ts'
 
@@ -16,11 +16,13 @@ const LINKS_MAX = 10
 
 export class CheckoutFiles {
   readonly root: string
+  /** The names of the required content whose server was unavailable. */
+  readonly awaited = new Set<string>()
   readonly #unfetched: readonly UnfetchedContent[]
 
   constructor(root: string, unfetched: readonly UnfetchedContent[]) {
     this.root = root
-    this.#unfetched = unfetched.map(each => ({ ...each, path: join(root, each.path) }))
+    this.#unfetched = unfetched
   }
 
   /** Whether the path stays in the checkout, whether `..` or symbolic links are resolved first. */
@@ -36,15 +38,15 @@ export class CheckoutFiles {
         `${this.#shown(path)} is outside the repository, or is a symbolic link that leaves it; a Git link can read only the repository's files`,
       )
     const real = realPath(resolve(this.root, path))
-    const nearest = this.#unfetched.findLast(each => isWithin(real, each.path))
-    if (nearest?.kind === 'submodule')
-      throw new Failure(
-        `${this.#shown(nearest.path)} is a Git submodule that was not fetched: ${nearest.reason}; ${RETRY}`,
-      )
-    if (isLfsPointer(real))
-      throw new Failure(
-        `${this.#shown(real)} is stored in Git LFS and was not fetched: ${nearest?.reason ?? LFS_SKIPPED}; ${RETRY}`,
-      )
+    const nearest = this.#unfetched.findLast(each => isWithin(real, join(this.root, each.path)))
+    const isSubmodule = nearest?.kind === 'submodule'
+    if (!isSubmodule && !isLfsPointer(real)) return
+    if (nearest?.isTransient) this.awaited.add(contentName(nearest))
+    const what = isSubmodule
+      ? `${nearest.path} is a Git submodule that`
+      : `${this.#shown(real)} is stored in Git LFS and`
+    const next = nearest?.isTransient ? 'the link keeps trying' : RETRY
+    throw new Failure(`${what} was not fetched: ${nearest?.reason ?? LFS_SKIPPED}; ${next}`)
   }
 
   /** Like require(), but also checks everything below the path, except symbolic links. */

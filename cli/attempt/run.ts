@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hasCode } from '../../runtime/errors.ts'
 import { isObject, tryParseJson } from '../../runtime/json.ts'
-import type { AttemptInput, AttemptResult } from '../../services/git/attempt.ts'
+import { type AttemptInput, type AttemptResult, contentName } from '../../services/git/attempt.ts'
 import { Exit, Failure, isTransient } from '../failure.ts'
 import { type CliDeps, run } from '../run.ts'
 import { AttemptBuilds } from './builds.ts'
@@ -23,11 +23,8 @@ export async function runAttempt(
     return { error, isTransient: false, builds: input.builds }
   }
   const files = new CheckoutFiles(process.cwd(), input.unfetched)
-  for (const { kind, path, reason } of input.unfetched) {
-    const what =
-      kind === 'lfs' ? `all LFS files of ${path || 'the repository'}` : `submodule ${path}`
-    deps.stderr.write(`Warning: did not fetch ${what}: ${reason}\n`)
-  }
+  for (const each of input.unfetched)
+    deps.stderr.write(`Warning: did not fetch ${contentName(each)}: ${each.reason}\n`)
   const builds = new AttemptBuilds(files, input.builds)
   const dockerConfig = mkdtempSync(join(tmpdir(), 'docker-'))
   const configFile = join(dockerConfig, 'config.json')
@@ -58,7 +55,12 @@ export async function runAttempt(
     },
   })
   if (exit !== Exit.DONE) outcome.error ||= `the deploy command exited with code ${exit}`
-  return { ...outcome, unsetVariables, builds: Object.fromEntries(builds.records) }
+  return {
+    ...outcome,
+    unsetVariables,
+    awaitedContent: [...files.awaited],
+    builds: Object.fromEntries(builds.records),
+  }
 }
 
 /**

@@ -11,5 +11,5 @@ export async function readEnv(context: CommandContext, flags: Flags): Promise<re
     const bytes = decryptor.decrypt(name, await context.readFile(name))
     files.push({ name, text: Buffer.from(bytes).toString('utf8') })
   }
-  return envEntries(flags.added('env'), files, context.env)
+  return envEntries(flags.added('env'), files, context.env, context.stderr)
 }

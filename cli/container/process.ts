@@ -41,5 +41,10 @@ export function readProcess(
     name,
     text: new TextDecoder().decode(decryptor.decrypt(name, context.readFileSync(name))),
   }))
-  return { detach, interactive, tty, env: envEntries(options.env ?? [], files, context.env) }
+  return {
+    detach,
+    interactive,
+    tty,
+    env: envEntries(options.env ?? [], files, context.env, context.stderr),
+  }
 }

@@ -1,5 +1,5 @@
 import { messageOf } from '../../runtime/errors.ts'
-import { describeEncryptedSetting } from '../../services/format/ciphertext.ts'
+import { describeEncryptedSetting, isUndecryptable } from '../../services/format/ciphertext.ts'
 import { shellWords } from '../../services/format/shell-words.ts'
 import {
   parseDurationMs,
@@ -96,11 +96,13 @@ export function pairs(flag: string, texts: readonly string[] = []): Record<strin
  * Merges environment variables following Docker's rules: files are applied first, then flags, and
  * the last entry for a name wins. A name without `=` takes its value from the caller's environment;
  * if it is not set there, it has no value.
+ * @param stderr receives a warning about ciphertext that the application may decrypt itself
  */
 export function envEntries(
   flags: readonly string[],
   files: readonly { readonly name: string; readonly text: string }[],
   callers: Readonly<Record<string, string | undefined>>,
+  stderr?: { write(text: string): unknown },
 ): string[] {
   const entries = new Map<string, string>()
   const add = (entry: string): void => {
@@ -126,9 +128,11 @@ export function envEntries(
   for (const flag of flags) add(flag)
   const all = [...entries.values()]
   const checked = all.filter(entry => fromFiles.has(entry) && !flags.includes(entry))
-  const problem = describeEncryptedSetting(checked, all)
-  if (problem !== undefined)
-    throw usage(`--env-file: ${problem}; if the application decrypts it, pass it with --env`)
+  const problem = describeEncryptedSetting(checked.filter(isUndecryptable))
+  if (problem !== undefined) throw usage(`--env-file: ${problem}`)
+  const doubt = describeEncryptedSetting(checked, all)
+  if (doubt !== undefined)
+    stderr?.write(`Warning: --env-file: ${doubt}, unless the application decrypts it\n`)
   return all
 }
 

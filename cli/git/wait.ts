@@ -158,7 +158,8 @@ function servingAttempt(link: GitLink, generation: number): GitAttempt | undefin
       exit: Exit.PAUSED,
       next: [`skein git resume ${name}`],
     })
-  if (!serving && checkError !== '' && errorGeneration >= generation)
+  const isFetching = !serving || serving.awaitedContent.length > 0
+  if (isFetching && checkError !== '' && errorGeneration >= generation)
     throw new Failure(`cannot read the repository of ${name}: ${sanitizeLine(checkError)}`, {
       next: [`the managers keep trying; to change the link, run: skein git link ${name} --help`],
     })

@@ -3,7 +3,7 @@
 import { stat } from 'node:fs/promises'
 import { onAbort } from '../../runtime/abort.ts'
 import { sleep } from '../../runtime/clock.ts'
-import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { parseGitUrl } from '../../services/git/url.ts'
 import { removeTree, treeBytes } from './directory.ts'
 import { requirePrograms } from './mounts.ts'
@@ -33,16 +33,16 @@ interface LfsFile {
 
 /**
  * Afterwards, each file is either complete or still a pointer, which the CLI rejects.
- * @returns why files could not be fetched, or ''
+ * @returns why files could not be fetched
  */
 export async function fetchLfsFiles(
   workspace: GitWorkspace,
   repository: WorkRepository,
-): Promise<string> {
+): Promise<StatusError | undefined> {
   const { home, root } = repository
-  if ((await workspace.run(home, ['sh', '-c', FIND_USE])) === '') return ''
+  if ((await workspace.run(home, ['sh', '-c', FIND_USE])) === '') return undefined
   let files: readonly LfsFile[] = []
-  let reason = ''
+  let failure: StatusError | undefined
   try {
     requirePrograms('git-lfs')
     const listing = await workspace.run(home, ['sh', '-c', READ_CONFIG, `${root}/.lfsconfig`])
@@ -51,7 +51,7 @@ export async function fetchLfsFiles(
     if (files.length > 0) await download(workspace, repository, config, files)
   } catch (error) {
     if (workspace.signal.aborted) throw error
-    reason = messageOf(error)
+    failure = toStatusError(error)
   }
   let pairs = ''
   for (const { name, oid, size } of files) {
@@ -62,7 +62,7 @@ export async function fetchLfsFiles(
   }
   await workspace.run(home, ['xargs', '-0', '-x', '-n', '32', 'sh', '-c', COPY, 'sh'], pairs)
   await removeTree(workspace.hostPath(`${home}/.git/lfs`))
-  return reason
+  return failure
 }
 
 /** Returns the files to fetch, whose sizes then count against the limits. */

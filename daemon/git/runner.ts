@@ -37,6 +37,7 @@ export function sandboxedGit(deps: GitRunnerDeps): GitRunner {
         subject,
         digest,
         missingPaths,
+        unfetched: checkout.unfetched,
         deploy: (...call) => deployCheckout(deps, checkout, ...call),
         remove: () => removeTree(source),
       }

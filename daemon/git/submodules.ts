@@ -26,8 +26,8 @@ export async function fetchReferenced(
   let count = 0
   for (const { parent, tree } of queue) {
     const prefix = relative(top.root, parent.root)
-    const reason = tree.hasAttributes ? await fetchLfsFiles(workspace, parent) : ''
-    if (reason !== '') unfetched.push({ kind: 'lfs', path: prefix, reason })
+    const failure = tree.hasAttributes && (await fetchLfsFiles(workspace, parent))
+    if (failure) unfetched.push({ kind: 'lfs', path: prefix, ...causeOf(failure) })
     let modules: Promise<ReadonlyMap<string, string>> | undefined
     for (const [name, commit] of tree.submodules) {
       const path = join(prefix, name)
@@ -52,11 +52,18 @@ export async function fetchReferenced(
         queue.push({ parent: fetched, tree: written })
       } catch (error) {
         if (workspace.signal.aborted) throw error
-        unfetched.push({ kind: 'submodule', path, reason: messageOf(error) })
+        unfetched.push({ kind: 'submodule', path, ...causeOf(error) })
       }
     }
   }
   return unfetched
+}
+
+function causeOf(error: unknown): Pick<UnfetchedContent, 'reason' | 'isTransient'> {
+  return {
+    reason: messageOf(error),
+    isTransient: hasCode(error, 'Unavailable', 'DeadlineExceeded'),
+  }
 }
 
 function urlOf(modules: ReadonlyMap<string, string>, path: string): string {

@@ -35,12 +35,21 @@ export function isHalted({ paused, pin }: GitLink): boolean {
   return paused !== '' && !pin?.ignoresPause
 }
 
-/** Whether the pinned commit has yet to be tried. A push ends its wait for an image. */
-export function isPinPending({ pin, attempt, generation, head, paused }: GitLink): boolean {
-  if (!pin) return false
+/** Whether the current settings have yet to be tried. An interrupted attempt does not count. */
+export function isUnserved({ attempt, generation }: GitLink): boolean {
+  if (!attempt || attempt.generation < generation || isPreparing(attempt)) return true
+  return attempt.state === GitState.GIT_CANCELLED && attempt.revision === 0
+}
+
+/** Whether the pin has yet to be tried. A push ends its wait for an image or a server. */
+export function isPinPending(link: GitLink): boolean {
+  const { pin, attempt, generation, head, paused } = link
+  if (!pin || !isUnserved(link)) return false
   if (!attempt || attempt.generation < generation) return true
   const isOvertaken = paused === '' && head !== pin.skippedHead && head !== pin.commit
-  return isPreparing(attempt) && !(isOvertaken && attempt.state === GitState.GIT_AWAITING_IMAGE)
+  const isWaiting =
+    attempt.state === GitState.GIT_AWAITING_IMAGE || attempt.awaitedContent.length > 0
+  return !(isOvertaken && isWaiting)
 }
 
 export function withPin({ pin: _pin, ...link }: GitLink, pin: GitLink['pin']): GitLink {

@@ -9,7 +9,7 @@ import {
   type Revision,
 } from '../../proto/index.ts'
 import { isFailure, isProvisional, outcomeLines } from '../../services/model/deploy-outcome.ts'
-import { isHalted, isPinPending, isPreparing, withAttempt } from './attempt.ts'
+import { isHalted, isPinPending, isUnserved, withAttempt } from './attempt.ts'
 import type { GitCheckout } from './runner.ts'
 
 /** How long a new commit waits for the previous commit's rollout. */
@@ -30,9 +30,7 @@ const STATES: Readonly<Record<DeployState, GitState>> = {
 /** Whether the newest or the pinned commit has yet to be tried with the current settings. */
 export function isUntried(link: GitLink): boolean {
   const { attempt, head } = link
-  if (!attempt || attempt.generation < link.generation || isPreparing(attempt)) return true
-  if (attempt.state === GitState.GIT_CANCELLED && attempt.revision === 0 && !link.pin) return true
-  return head !== attempt.commit && head !== link.skippedCommit
+  return isUnserved(link) || (head !== attempt?.commit && head !== link.skippedCommit)
 }
 
 /** Whether the link has a commit to try, and no pause prevents that. */
@@ -53,7 +51,14 @@ export function isDeployDue(link: GitLink, revision: Revision | undefined, nowMs
   return !isBusy || Math.abs(nowMs - revision.atMs) > ROLLOUT_WAIT_MS
 }
 
-/** Records the full ID of the pinned commit. Only a push after this fetch replaces it. */
+/** Records the head that a requested commit replaces, because its fetch may be much later. */
+export function withRequestedHead(link: GitLink): GitLink {
+  const { pin, head } = link
+  if (!pin || pin.isVerified || pin.requestedHead !== '') return link
+  return { ...link, pin: { ...pin, requestedHead: head } }
+}
+
+/** Records the full ID of the pinned commit. Only a push after the request replaces it. */
 export function withVerifiedPin(
   link: GitLink,
   { commit, head = '' }: Pick<GitCheckout, 'commit' | 'head'>,
@@ -62,7 +67,7 @@ export function withVerifiedPin(
   if (!pin || pin.isVerified) return link
   return {
     ...link,
-    pin: { ...pin, commit, isVerified: true, skippedHead: head },
+    pin: { ...pin, commit, isVerified: true, skippedHead: pin.requestedHead || head },
     forcedCommit: forcedCommit === pin.commit ? commit : forcedCommit,
   }
 }

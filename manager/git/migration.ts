@@ -1,11 +1,14 @@
 // Finds the work of a rollout that a Git deploy must not interrupt.
-import { DeployState, TaskState } from '../../proto/index.ts'
+import { DeployState, type GitLink, TaskState } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isJobTask, isRunnable, observedState } from '../../services/model/task.ts'
+import { migrationFinding } from '../../services/status/git.ts'
+import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
+import { isDeployDue } from './decide.ts'
 
 /**
  * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is
@@ -37,4 +40,13 @@ export function requireNoMigration(tx: ReadTx, stack: string): void {
   const service = migratingService(tx, stack)
   if (service !== '')
     throw new StatusError('Aborted', `waiting for ${service}, which may be migrating data`)
+}
+
+/** Reports a deploy that is due but must wait. Only a user may end a migration that hangs. */
+export function migrationWait(tx: ReadTx, link: GitLink, nowMs: number): Finding | undefined {
+  const name = nameOf(link)
+  const service = migratingService(tx, name)
+  const latest = service && revisionsOf(tx, tx.byName('stack', name)[0]?.id ?? '').at(-1)
+  if (!latest || nowMs - latest.atMs < REPORT_AFTER_MS) return undefined
+  return isDeployDue(link, latest, nowMs) ? migrationFinding(name, service, latest.atMs) : undefined
 }

@@ -4,6 +4,7 @@ import {
   type GitPin,
   GitState,
   NodeRole,
+  type Revision,
   type SyncGitRequest,
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
@@ -20,7 +21,7 @@ import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf, servicesOf } from '../workloads/stack/history.ts'
 import { changedServices } from '../workloads/stack/outcome-state.ts'
 import { isUntried } from './decide.ts'
-import { isPinPending, isHalted, isPreparing } from './attempt.ts'
+import { isPinPending, isHalted, isPreparing, withPin } from './attempt.ts'
 import { differingVariables } from './reverted-variables.ts'
 
 export interface PinChoice {
@@ -63,7 +64,7 @@ export function requestedPin(
 /** A commit that has yet to be tried is still deployed after the pinned one. */
 function pinOf(link: GitLink, commit: string, isVerified: boolean): GitPin {
   const skippedHead = isUntried(link) ? (link.pin?.skippedHead ?? '') : link.head
-  return { commit, isVerified, skippedHead, ignoresPause: link.paused !== '' }
+  return { commit, isVerified, skippedHead, requestedHead: '', ignoresPause: link.paused !== '' }
 }
 
 /** @param givesVariables whether the request sets or removes any, even if that changes nothing */
@@ -82,13 +83,37 @@ export function pinAfterChange(
     : !equal(before.secrets?.variables, after.secrets?.variables)
   if (paused !== '') {
     // A change that waits for the end of the pause also keeps a pinned commit.
-    const kept = pin?.commit === before.deployedCommit && { pin: { ...pin, ignoresPause: false } }
+    const kept = pin && { pin: { ...pin, ignoresPause: false } }
     return { ...kept, ...(isVariableChange ? runningCommit(tx, before) : NEWEST) }
   }
   if (suppliesMissingVariable(before, after)) return { ...(pin && { pin }), warnings: [] }
   // A build may hang, and an image may never arrive. A script that repeats the values still waits.
   if (isVariableChange && !isRepeat && isPreparing(before.attempt)) return runningCommit(tx, before)
   return (isVariableChange || pin) && !isUntried(before) ? runningCommit(tx, before) : NEWEST
+}
+
+/**
+ * Ends the pause. It has cancelled a pending pin's commit, but the settings have yet to be
+ * deployed, so they apply to the commit that is running now.
+ */
+export function resumedLink(tx: ReadTx, link: GitLink): GitLink {
+  const resumed = { ...link, paused: '' }
+  if (!isHalted(link) || !isPinPending(link)) return resumed
+  const current = stackRevisions(tx, link).at(-1)
+  const commit = commitOf(link, current)
+  const isHeldBack = link.head === link.pin?.skippedHead && link.head !== commit
+  // A manual fix must not be replaced by the commit that needed it, if a newer one may exist.
+  const isFixed = !!current && changedServices(tx, current).length > 0 && !isHeldBack
+  const pin = commit === '' || isFixed ? undefined : pinOf(resumed, commit, true)
+  return { ...withPin(resumed, pin), generation: link.generation + 1 }
+}
+
+function stackRevisions(tx: ReadTx, link: GitLink): readonly Revision[] {
+  return revisionsOf(tx, tx.byName('stack', nameOf(link))[0]?.id ?? '')
+}
+
+function commitOf(link: GitLink, revision: Revision | undefined): string {
+  return revision?.number === link.deployedRevision ? link.deployedCommit : (revision?.commit ?? '')
 }
 
 /** The running commit may not exist in another branch, or may not have other files. */
@@ -103,12 +128,12 @@ function suppliesMissingVariable({ attempt }: GitLink, { secrets }: GitLink): bo
 }
 
 function runningCommit(tx: ReadTx, link: GitLink): PinChoice {
-  const { attempt, paused, deployedRevision, deployedCommit } = link
+  const { attempt, paused, deployedRevision } = link
   const name = nameOf(link)
-  const revisions = revisionsOf(tx, tx.byName('stack', name)[0]?.id ?? '')
+  const revisions = stackRevisions(tx, link)
   // The newest revision counts even while it rolls out, because it may be a rollback.
   const current = revisions.at(-1)
-  const commit = current?.number === deployedRevision ? deployedCommit : (current?.commit ?? '')
+  const commit = commitOf(link, current)
   const isNewest = commit === (link.pin ? link.head : attempt?.commit)
   const isRollingOut = !link.pin && attempt?.state === GitState.GIT_ROLLING_OUT
   if (paused === '' && (commit === '' || isNewest || isRollingOut)) return NEWEST

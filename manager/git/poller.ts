@@ -12,7 +12,7 @@ import {
 } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
 import { withCheckError } from './attempt.ts'
-import { willFetch } from './decide.ts'
+import { willFetch, withRequestedHead } from './decide.ts'
 import { remoteOf } from './remote.ts'
 import type { GitHeads, GitRunner } from './runner.ts'
 
@@ -124,9 +124,10 @@ function storePoll(
   const head = 'result' in outcome ? outcome.result.get(branch) : undefined
   const missing = branch === '' ? 'the repository has no commits' : `branch ${branch} not found`
   const error = 'error' in outcome ? outcome.error.message : head ? '' : missing
-  const seen = { ...link, head: head ?? link.head }
+  const seen = withRequestedHead({ ...link, head: head ?? link.head })
   // A fetch can fail where a poll succeeds, so the pending fetch decides about the error.
   const next = error === '' && willFetch(seen) ? seen : withCheckError(seen, error, nowMs)
   const isNews = link.checkError === '' || error === '' || !willFetch(link)
-  if (isNews && !equal(next, link)) tx.update('link', next)
+  const stored = isNews ? next : seen
+  if (!equal(stored, link)) tx.update('link', stored)
 }

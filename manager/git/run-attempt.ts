@@ -5,6 +5,7 @@ import { sleep } from '../../runtime/clock.ts'
 import { equal } from '../../runtime/equal.ts'
 import { hasCode, messageOf, StatusError } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
+import { contentName } from '../../services/git/attempt.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import type { LoopDeps } from '../loops/loop.ts'
 import type { OperationContext } from '../loops/operations.ts'
@@ -64,6 +65,7 @@ export class AttemptRun {
     const checkout = await this.#checkOut()
     if (!checkout) return
     try {
+      await this.#requireAwaitedContent(checkout)
       await this.#write((link, tx) => this.#begin(tx, link, checkout))
       for (const path of lostPaths(this.#link, checkout))
         this.#print(`Warning: watched path ${path} does not exist, so every commit is deployed`)
@@ -85,13 +87,7 @@ export class AttemptRun {
       return await git.checkOut(remoteOf(this.#link), request, this.#context.signal)
     } catch (error) {
       const message = messageOf(error)
-      if (!hasCode(error, 'InvalidArgument') || commit === '') {
-        await this.#write(link => ({
-          ...withCheckError(link, message, clock.now()),
-          errorGeneration: this.#link.generation,
-        }))
-        throw error
-      }
+      if (!hasCode(error, 'InvalidArgument') || commit === '') return this.#failFetch(error)
       const attempt = { commit, state: GitState.GIT_REJECTED, message }
       await this.#write(link => {
         if (link.generation !== this.#link.generation) return link
@@ -103,6 +99,26 @@ export class AttemptRun {
       })
       return undefined
     }
+  }
+
+  /** Reports the error, and throws it so that the fetch is repeated. */
+  async #failFetch(error: unknown): Promise<never> {
+    await this.#write(link => ({
+      ...withCheckError(link, messageOf(error), this.#deps.clock.now()),
+      errorGeneration: this.#link.generation,
+    }))
+    throw error
+  }
+
+  /** Once an attempt has shown which content a commit needs, a fetch without it has failed. */
+  async #requireAwaitedContent({ commit, unfetched = [] }: GitCheckout): Promise<void> {
+    const { attempt, generation } = this.#link
+    if (attempt?.commit !== commit || attempt.generation !== generation) return
+    const lacks = unfetched.some(
+      each => each.isTransient && attempt.awaitedContent.includes(contentName(each)),
+    )
+    if (lacks && isPreparing(attempt))
+      await this.#failFetch(new StatusError('Unavailable', attempt.message))
   }
 
   #begin(tx: Tx, stored: GitLink, checkout: GitCheckout): GitLink {
@@ -149,9 +165,14 @@ export class AttemptRun {
         isTransient,
         builds,
         unsetVariables = [],
+        awaitedContent = [],
       } = await this.#command(checkout, line => {
         if (!printed.has(line)) this.#print(line)
       })
+      if (awaitedContent.length > 0 && isPreparing(this.#current()?.attempt ?? null)) {
+        await this.#change(() => ({ builds, awaitedContent, message: error }))
+        return this.#failFetch(new StatusError('Unavailable', error))
+      }
       if (store.view(tx => migratingService(tx, nameOf(this.#link)))) startedMs = clock.monotonic()
       const missing = missingImages.get(this.#credential.id)
       const limitMs = missing ? IMAGE_WAIT_MS : isTransient ? OUTAGE_WAIT_MS : 0

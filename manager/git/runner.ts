@@ -1,5 +1,6 @@
 // The programs that Git links need. The daemon provides them, and runs each in a sandbox.
 import type { GitPin, GitSecrets } from '../../proto/index.ts'
+import type { UnfetchedContent } from '../../services/git/attempt.ts'
 
 /** A repository, and what is needed to read it. */
 export interface GitRemote extends Pick<GitSecrets, 'token' | 'username' | 'sshKey'> {
@@ -47,6 +48,7 @@ export interface GitDeployResult {
   readonly isTransient: boolean
   /** See GitAttempt. */
   readonly unsetVariables?: readonly string[]
+  readonly awaitedContent?: readonly string[]
   /** What the next attempt needs to skip unchanged builds. */
   readonly builds: Readonly<Record<string, string>>
 }
@@ -60,6 +62,7 @@ export interface GitCheckout {
   readonly digest: string
   /** Those of `paths` that the commit does not have. */
   readonly missingPaths: readonly string[]
+  readonly unfetched?: readonly UnfetchedContent[]
   /**
    * Runs `skein deploy` as a remote client, and returns without waiting for the rollout. May be
    * called again.

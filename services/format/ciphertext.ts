@@ -50,6 +50,12 @@ export function canApplicationDecrypt(tool: string | undefined): boolean {
   return tool !== undefined && tool !== 'git-crypt' && tool !== 'SOPS'
 }
 
+/** Whether the text has an encrypted value that no application can use. */
+export function isUndecryptable(text: string): boolean {
+  const tool = toolOf(VALUES, text)
+  return tool !== undefined && !canApplicationDecrypt(tool)
+}
+
 /**
  * Describes the first encrypted setting of a container, without quoting its value.
  * @param settings `NAME=value`, or other strings

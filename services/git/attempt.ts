@@ -12,6 +12,13 @@ export interface UnfetchedContent {
   /** Relative to the checkout. A repository is listed before its submodules. */
   readonly path: string
   readonly reason: string
+  /** Whether its server was unavailable, so that a later fetch may succeed. */
+  readonly isTransient?: boolean
+}
+
+/** Identifies the content in `GitAttempt.awaitedContent`, and in messages. */
+export function contentName({ kind, path }: UnfetchedContent): string {
+  return kind === 'lfs' ? `all LFS files of ${path || 'the repository'}` : `submodule ${path}`
 }
 
 export interface AttemptInput {
@@ -32,4 +39,5 @@ export interface AttemptResult extends Pick<AttemptInput, 'builds'> {
   readonly error: string
   readonly isTransient: boolean
   readonly unsetVariables?: readonly string[]
+  readonly awaitedContent?: readonly string[]
 }

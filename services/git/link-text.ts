@@ -61,8 +61,11 @@ export function linkFindings(status: GitLinkStatus): readonly string[] {
   const { link, changed } = status
   if (!link) return []
   const { paused, checkError, attempt, head, skippedCommit, reportError } = link
+  const isDeferred =
+    paused && link.pin?.ignoresPause === false && (attempt?.generation ?? 0) < link.generation
   return [
     paused && `paused: ${paused}`,
+    isDeferred && 'the current settings and variables are deployed when the link is resumed',
     checkError && `cannot read the repository: ${checkError}`,
     attempt?.message && `commit ${shortCommit(attempt.commit)} ${attemptResult(attempt)}`,
     head === skippedCommit && head && skipReason(status),

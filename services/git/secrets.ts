@@ -51,8 +51,7 @@ function parseSecrets(text: string): GitSecrets {
   if (content.every(line => ageKeysIn(line) === line))
     return { ...NO_GIT_SECRETS, ageKey: content.join('\n') }
   if (content.length === 1 && TOKEN.test(first)) return { ...NO_GIT_SECRETS, token: first }
-  // Lines of a key would otherwise be dropped, or be listed as the names of variables.
-  const variables = new Map(parseDotEnv(text, {}, { requiresValues: true }).values)
+  const variables = new Map(parseDotEnv(text, rejectKey).values)
   const credentials = Object.entries(CREDENTIALS).map(([variable, field]) => {
     const value = variables.get(variable) ?? ''
     variables.delete(variable)
@@ -60,6 +59,11 @@ function parseSecrets(text: string): GitSecrets {
   })
   const found = { ...Object.fromEntries(credentials), variables: Object.fromEntries(variables) }
   return { ...NO_GIT_SECRETS, ...found }
+}
+
+/** A name without a value is skipped, but a line of a key must not be taken for such a name. */
+function rejectKey(name: string): undefined {
+  if (!/^[A-Z_]+$/.test(name) && nonTokenKind(name) !== undefined) throw invalid('a line is a key')
 }
 
 /**

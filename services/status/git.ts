@@ -27,3 +27,12 @@ export function linkFinding(link: GitLink): Finding | undefined {
     sinceMs: attempt.endedAtMs,
   }
 }
+
+export function migrationFinding(stack: string, service: string, sinceMs: number): Finding {
+  return {
+    code: 'update-waiting',
+    message: `has a deploy that is waiting for ${service}, which may be migrating data`,
+    remedy: `see: skein logs ${shellQuote(service)}; if it hangs, run: skein stack rollback ${shellQuote(stack)}`,
+    sinceMs,
+  }
+}

@@ -29,6 +29,7 @@ export interface StatusFacts {
   readonly certificates: readonly CertificateListing[]
   /** Returns why a group cannot spare the tasks that use the volume, or ''. */
   readonly groupWaitOf: (volume: Volume) => string
+  readonly migrationWaitOf: (link: StoreTables['link']) => Finding | undefined
 }
 
 type Findings = readonly (Finding | false | undefined)[]
@@ -99,7 +100,10 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     yield problemsFrom('certificate', host, host, stack, [certificateFinding(listing, nowMs)])
   }
   for (const link of state.list('link'))
-    yield problemsFrom('link', link.id, displayName(link), displayName(link), [linkFinding(link)])
+    yield problemsFrom('link', link.id, displayName(link), displayName(link), [
+      linkFinding(link),
+      facts.migrationWaitOf(link),
+    ])
   for (const channel of state.list('channel'))
     yield problemsFrom('channel', channel.id, displayName(channel), '', [
       channel.failingSinceMs > 0 && {

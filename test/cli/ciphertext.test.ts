@@ -18,6 +18,7 @@ import { realControl } from './real-control.ts'
 const WEB = 'name: shop\nservices:\n  web:\n    image: web:1\n'
 const SECRET = '    secrets: [s]\nsecrets:\n  s:\n'
 const SECRET_FILE = `${SECRET}    file: f\n`
+const CREATE = ['service', 'create', '-d', '--env-file', '/app/.env', 'web:1']
 const ENV_FILE = '    env_file: .env\n'
 
 async function project(t: Test) {
@@ -67,8 +68,8 @@ t.test('an encrypted value is rejected wherever it is used', async t => {
     ['metadata is missing or damaged', `PW=${SOPS_CIPHERTEXT}\nsops_mac="${SOPS_CIPHERTEXT}"\n`],
   ] as const) {
     for (const use of uses) t.match(await deploy(use, { '.env': text }), { code: 1, stderr }, use)
-    t.match(await skein('service', 'create', '-d', '--env-file', '/app/.env', 'web:1'), { stderr })
   }
+  t.match(await skein(...CREATE), { stderr: 'metadata is missing or damaged' })
   t.strictSame(services(), [])
 })
 
@@ -84,6 +85,7 @@ t.test('an application can decrypt its own files and values', async t => {
     t.match(await deploy(use, { '.env': entry }), { code: 0 }, use)
   t.strictSame(services()[0]?.spec?.task?.container?.env, [entry])
   t.match(await skein('service', 'create', '-d', '--env', entry, 'web:1'), { code: 0 })
+  t.match(await skein(...CREATE), { code: 0, stderr: /Warning.*PW is encrypted with dotenvx/ })
   const [, [, f]] = ENCRYPTED_FILES
   t.match(await deploy(`${SECRET_FILE}    x-skein: { decrypt: false }\n`, { f }), { code: 0 })
   t.equal(Buffer.from(store.view(tx => tx.list('secret')[0]?.spec?.data ?? [])).toString(), f)

@@ -1,4 +1,5 @@
 import {
+  type GitLink,
   type HostLoss,
   type ListProblemsRequest,
   type ListProblemsResponse,
@@ -19,13 +20,14 @@ import { needsBackups } from '../../../services/status/backups.ts'
 import { linkCauses } from '../../../services/status/causes.ts'
 import { clusterProblem, DISK_FULL, noLeaderFinding } from '../../../services/status/leader.ts'
 import { slowDiskProblems } from '../../../services/status/manager-disks.ts'
-import type { Problem, StatusState } from '../../../services/status/problem.ts'
+import type { Finding, Problem, StatusState } from '../../../services/status/problem.ts'
 import { problemsOf } from '../../../services/status/problems.ts'
 import { type Principal, userOf } from '../../access/principal.ts'
 import { allowsHostName } from '../../access/host-names.ts'
 import { mayView } from '../../access/response-filter.ts'
 import type { CurrentProblems } from '../../alerts/loop.ts'
 import { groupWaitText } from '../../data/volumes/backup/groups.ts'
+import { migrationWait } from '../../git/migration.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -87,6 +89,8 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
     oneSuffices: deps.raft?.status().oneSuffices ?? false,
     routes,
     certificates: certificateListings(tx),
+    migrationWaitOf: (link: GitLink): Finding | undefined =>
+      deps.store.view(latest => migrationWait(latest, link, deps.clock.now())),
     groupWaitOf: (volume: Volume): string =>
       deps.store.view(latest => groupWaitText(latest, volume, deps.clock.now())),
   }))

@@ -9,7 +9,7 @@ import type {
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { withoutPreparation, withPin } from '../../git/attempt.ts'
-import { requestedPin } from '../../git/pin.ts'
+import { requestedPin, resumedLink } from '../../git/pin.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -58,7 +58,7 @@ export const pauseGit = changing((tx, _link, { stack }, nowMs) => {
 })
 
 export const resumeGit = changing((tx, link) => {
-  if (link.paused !== '') tx.update('link', { ...link, paused: '' })
+  if (link.paused !== '') tx.update('link', resumedLink(tx, link))
 })
 
 export const unlinkGit = changing((tx, link) => tx.delete('link', link.id))

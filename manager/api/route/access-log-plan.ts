@@ -9,11 +9,12 @@ import { supports } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { addTo } from '../../../runtime/collections.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { isConnected } from '../../../services/model/node.ts'
-import { ALL_STACKS } from '../../../services/model/permissions.ts'
+import { isConnected, runsEarlierRelease } from '../../../services/model/node.ts'
+import { ALL_STACKS, matches } from '../../../services/model/permissions.ts'
 import { accessLogMode } from '../../../services/routes/settings.ts'
 import { logCutoffs } from '../../access/log-cutoffs.ts'
 import { userOf } from '../../access/principal.ts'
+import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { nodeStatuses } from './nodes.ts'
 import { visibleRoutes } from './select.ts'
@@ -63,6 +64,19 @@ export function planAccessLog(
     cutoffs: user ? logCutoffs(tx, user) : [],
     warnings,
   }
+}
+
+/** Whether the node would also send the requests of earlier stacks with the reader's names. */
+export function ignoresCutoffs(tx: ReadTx, nodeId: string, cutoffs: readonly LogCutoff[]): boolean {
+  const node = tx.get('node', nodeId)
+  return cutoffs.length > 0 && (!node || runsEarlierRelease(node))
+}
+
+/** Whether the task belongs to an existing workload of one of these stacks. */
+export function isCurrentTask(tx: ReadTx, taskId: string, owners: readonly string[]): boolean {
+  const task = tx.get('task', taskId)
+  if (!task || (task.serviceId !== '' && !tx.get('service', task.serviceId))) return false
+  return owners.some(pattern => matches(pattern, ownerOf(tx, 'task', task)))
 }
 
 function unavailableReason(node: Node | undefined): string | undefined {

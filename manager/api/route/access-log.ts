@@ -20,7 +20,13 @@ import { requestFilter } from '../../../services/routes/request-filter.ts'
 import { parseRequestLine, timeUsOf } from '../../../services/routes/requests.ts'
 import { nodeLines } from '../../nodes/logbroker/node-lines.ts'
 import type { ControlDeps } from '../deps.ts'
-import { type AccessLogPlan, accessLogNotices, planAccessLog } from './access-log-plan.ts'
+import {
+  type AccessLogPlan,
+  accessLogNotices,
+  ignoresCutoffs,
+  isCurrentTask,
+  planAccessLog,
+} from './access-log-plan.ts'
 
 const MAX_TAIL = 10_000
 const MAX_TEXT = 4_096
@@ -137,9 +143,9 @@ class AccessLogReader {
     const query = { request: this.#request, ...grant, afterUs: this.#positions.get(nodeId) ?? 0 }
     const request = { id: newId(this.#deps.random), kind: 'accessLog', accessLog: query } as const
     try {
-      const { openStream } = this.#deps
+      const { openStream, store } = this.#deps
       if (!openStream) throw new StatusError('Unavailable', 'this manager cannot query nodes')
-      yield* nodeLines({ ...this.#deps, openStream }, nodeId, request, {
+      const lines = nodeLines({ ...this.#deps, openStream }, nodeId, request, {
         signal,
         idleMs: NODE_IDLE_MS,
         onFrame: ({ accessLogReport: report }) => {
@@ -149,6 +155,16 @@ class AccessLogReader {
           for (const notice of report.notices) this.#warn(`node ${name}: ${notice}`, 'notice')
         },
       })
+      if (!store.view(tx => ignoresCutoffs(tx, nodeId, grant.cutoffs))) return yield* lines
+      for await (const line of lines) {
+        const { taskId } = parseRequestLine(Buffer.from(line.data).toString())
+        if (store.view(tx => isCurrentTask(tx, taskId, grant.owners))) yield line
+        else
+          this.#warn(
+            `until node ${name} is upgraded, your roles can read only its requests to existing tasks`,
+            'notice',
+          )
+      }
     } catch (error) {
       // FailedPrecondition means that this manager is no longer the leader.
       if (signal.aborted || hasCode(error, 'FailedPrecondition')) throw error

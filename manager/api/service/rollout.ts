@@ -14,6 +14,8 @@ import { isDirty } from '../../../services/model/outdated.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
 import { type RolloutStep, transition } from '../../workloads/rollout/machine.ts'
+import { renewPause } from '../../git/stack-changes.ts'
+import { stackOf } from '../../workloads/stack/labels.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition } from '../sequence.ts'
@@ -35,6 +37,7 @@ export function decideRollout(
     const reason = reasonOf(RolloutCode.REVERT_REQUESTED)
     const step = request.promote ? promotion(service) : ({ kind: 'fail', reason } as const)
     saveService(tx, transition(ready, step, nowMs), author)
+    if (!request.promote) renewPause(tx, stackOf(service), nowMs)
   })
 }
 

@@ -68,6 +68,7 @@ export async function createService(
   const id = newId(deps.random)
   const { images, warnings } = await resolveImages(deps, [requested], 'registry')
   await discoverMountedData(deps, [requested])
+  let notices: readonly string[] = []
   await commit(tx => {
     const nowMs = deps.clock.now()
     const service = admitNewService(tx, id, requested, { nowMs, images, message })
@@ -80,8 +81,9 @@ export async function createService(
     checkServiceWriters(tx, changed)
     checkBackedUpVolumes(tx, changed)
     checkServiceRoutes(tx, changed, nowMs)
+    notices = renewPause(tx, stackOf(service), nowMs)
   })
-  return serviceResponse(deps, id, [...warnings.values()])
+  return serviceResponse(deps, id, [...warnings.values(), ...notices])
 }
 
 /**
@@ -193,7 +195,11 @@ export async function removeService(
   deps: ControlDeps,
   request: { readonly id: string },
 ): Promise<object> {
-  await deps.store.update(tx => deleteService(tx, tx.resolve('service', request.id).id))
+  await deps.store.update(tx => {
+    const service = tx.resolve('service', request.id)
+    deleteService(tx, service.id)
+    if (!service.oneOff) renewPause(tx, stackOf(service), deps.clock.now())
+  })
   return {}
 }
 

@@ -85,7 +85,8 @@ function affectsRoutes(change: StoreChange, hasRoutes: boolean): boolean {
   if (kind === 'service') return hasRoutes || Boolean(after && claimedRoutes(after).length)
   if (kind === 'container') return hasRoutes || Boolean(after?.spec?.routes.length)
   if (kind === 'task') return hasRoutes && isRunningContainer(before) !== isRunningContainer(after)
-  return kind === 'certificate' || kind === 'cluster' || (hasRoutes && kind === 'role')
+  if (kind === 'role' || kind === 'stack') return hasRoutes
+  return kind === 'certificate' || kind === 'cluster'
 }
 
 /** Of the containers that declare the same route, a running one provides its settings. */

@@ -6,11 +6,11 @@ import { newId } from '../../../runtime/random.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { mergeByTime } from '../../../services/logs/merge.ts'
 import { lastMatches } from '../../../services/logs/search.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
+import { isAgentUp, runsEarlierRelease } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
-import type { HistoryTargets } from './named-targets.ts'
+import { type HistoryTargets, selectorsWithoutCutoffs } from './named-targets.ts'
 import { nodeLines } from './node-lines.ts'
 import { notFound, planLogs } from './targets.ts'
 
@@ -86,12 +86,21 @@ export class LogHistory {
       this.#mayBeMissing(
         `the logs of removed tasks are unavailable on nodes that are down: ${namesText(down.map(nodeName), 5)}`,
       )
+    const { selectors } = this.#targets
+    const hasCutoffs = selectors.some(({ cutoffs }) => cutoffs.length > 0)
+    const outdated = all.filter(node => hasCutoffs && hasArchive(node) && runsEarlierRelease(node))
+    if (outdated.length > 0)
+      this.#mayBeMissing(
+        `your roles cannot read the logs of removed services until these nodes are upgraded: ${namesText(outdated.map(nodeName), 5)}`,
+      )
     return all.flatMap(node => {
       const taskIds = tasks.get(node.id) ?? []
       if (!supports(node.description, 'logArchive'))
         return taskIds.map(id => this.#fromPreviousRelease(node, id))
       if (taskIds.length === 0 && !(hasArchive(node) && isAgentUp(node))) return []
-      const removed = this.#targets.selectors
+      const removed = outdated.includes(node)
+        ? store.view(tx => selectorsWithoutCutoffs(tx, this.#targets))
+        : selectors
       return [this.#fromNode(node, { ...this.#query, taskIds, history: true, removed })]
     })
   }

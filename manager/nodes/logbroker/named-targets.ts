@@ -93,3 +93,15 @@ export function resolveHistoryTargets(tx: ReadTx, request: LogsRequest): History
     selectors: selectors.map(selector => make(v1.LogSelector, selector)),
   }
 }
+
+/** Agents of 0.4 ignore cutoffs, so this selects existing services by ID instead of by name. */
+export function selectorsWithoutCutoffs(
+  tx: ReadTx,
+  { selectors, stacks }: HistoryTargets,
+): readonly LogSelector[] {
+  const services = workloadsOf(tx, stacks).filter(({ kind }) => kind === 'service')
+  return [
+    ...selectors.filter(({ cutoffs }) => cutoffs.length === 0),
+    ...services.map(({ id }) => make(v1.LogSelector, { serviceId: id, owners: [ALL_STACKS] })),
+  ]
+}

@@ -49,6 +49,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       ownerId: workload.id,
       ownerName: workload.name,
       stack: workload.owner,
+      stackCreatedAtMs: stackCreatedAtMs(tx, workload),
       peerIds: peers.map(peer => peer.id).sort(),
       ...(otherProtocol && { otherProtocol }),
       ...withAuthOwner({ ...route, certificate: [] }, workload, authStack),
@@ -59,6 +60,12 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const resolved = { ...first, entry, peers }
     return [handover ? servedBy(handover.from, resolved) : resolved]
   })
+}
+
+/** No current reader of the stack's logs has a later cutoff. See logCutoffs(). */
+function stackCreatedAtMs(tx: ReadTx, { kind, id, owner }: RoutedWorkload): number {
+  const stack = tx.byName('stack', owner).find(({ removing }) => !removing)
+  return stack?.recreatedAtMs ?? (stack ?? tx.get(kind, id))?.meta?.createdAtMs ?? 0
 }
 
 /** Sends the route's requests to the tasks of a retiring service. */

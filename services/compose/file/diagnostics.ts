@@ -35,6 +35,8 @@ class ParseAborted extends Error {}
 export class ComposeDiagnostics {
   /** Whether a service was skipped because none of its profiles is active. */
   hasInactiveServices = false
+  /** The paths of the env files that a Git link supplied to the first service that has any. */
+  suppliedEnvFiles: readonly string[] | undefined
   readonly #parsed = new Set<string>()
   readonly #warnings = new Set<string>()
   readonly #unsetVariables = new Set<string>()

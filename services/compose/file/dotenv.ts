@@ -33,8 +33,6 @@ export interface DotEnv {
 export interface DotEnvOptions extends QuotingOptions {
   /** Values from earlier files, which have the lowest precedence in `${VAR}`. */
   readonly earlier?: ReadonlyMap<string, string>
-  /** Rejects a key that is listed without a value. */
-  readonly requiresValues?: boolean
 }
 
 /**
@@ -46,7 +44,7 @@ export interface DotEnvOptions extends QuotingOptions {
 export function parseDotEnv(
   text: string,
   outer: ComposeVariables | VariableLookup,
-  { earlier = new Map(), quotesInput = false, requiresValues = false }: DotEnvOptions = {},
+  { earlier = new Map(), quotesInput = false }: DotEnvOptions = {},
 ): DotEnv {
   if (text.length > COMPOSE_LIMITS.fileBytes.most)
     throw new Error(limitExceededMessage('fileBytes'))
@@ -74,7 +72,7 @@ export function parseDotEnv(
     if (++count > COMPOSE_LIMITS.variables.most) throw new Error(limitExceededMessage('variables'))
     KEY.lastIndex = at
     const key = KEY.exec(text)
-    if (key === null || (requiresValues && !/[=:]/.test(key[0]))) {
+    if (key === null) {
       const [line = ''] = text.slice(at).split('\n')
       throw invalid('expected KEY=value', `expected KEY=value, got "${line.slice(0, 60)}"`)
     }

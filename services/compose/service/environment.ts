@@ -1,3 +1,4 @@
+import { equal } from '../../../runtime/equal.ts'
 import { type DotEnv, parseDotEnv, parseRawEnv } from '../file/dotenv.ts'
 import { unsetMessage, type VariableLookup, variableOf } from '../file/interpolate.ts'
 import { ENV_FILE } from '../keys.ts'
@@ -73,19 +74,32 @@ function readFiles(
   outerOf: (file: ComposeReader, earlier: ReadonlyMap<string, string>) => VariableLookup,
 ): Map<string, string> {
   const values = new Map<string, string>()
+  const supplied = new Set<string>()
   for (const file of reader?.asList() ?? [])
     file.attempt(undefined, () => {
-      for (const [key, value] of readFile(file, context, outerOf(file, values), values))
+      for (const [key, value] of readFile(file, context, outerOf(file, values), values, supplied))
         values.set(key, value)
     })
+  if (reader && supplied.size > 0) checkSuppliedFiles(reader, [...supplied].toSorted())
   return values
 }
 
+/** Separate files keep one service's secrets from another, but a link has one set of variables. */
+function checkSuppliedFiles(reader: ComposeReader, paths: readonly string[]): void {
+  const first = (reader.at.source.findings.suppliedEnvFiles ??= paths)
+  if (!equal(first, paths))
+    reader.reportError(
+      `another service has different env files that are not in the repository (${first.join(', ')}), and both would receive all of the link's variables; list each service's variables under "environment" instead`,
+    )
+}
+
+/** @param suppliedPaths receives the file's path if a Git link supplies it */
 function readFile(
   reader: ComposeReader,
   context: ComposeContext,
   outer: VariableLookup,
   earlier: ReadonlyMap<string, string>,
+  suppliedPaths: Set<string>,
 ): DotEnv['values'] {
   if (reader.isMap) reader.only(ENV_FILE)
   const name = reader.isMap ? (reader.get('path') ?? reader.fail('"path" is required')) : reader
@@ -93,6 +107,11 @@ function readFile(
   const path = name.text()
   const supplied = suppliedEnv(path, context.options, name, required)
   if (supplied) {
+    suppliedPaths.add(resolvePath(path, context.options, name))
+    if (!/^[./]*\.env$/.test(path))
+      name.warn(
+        `${path} is not in the repository, so this service receives all of the link's variables; to limit them, list them under "environment" instead`,
+      )
     name.spendOnFile('', supplied)
     return supplied
   }

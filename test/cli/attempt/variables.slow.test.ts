@@ -71,6 +71,9 @@ t.test('they supply another env file only if it is required and Git ignores it',
     ['name: shop\ninclude: [{ path: web.yml, env_file: .env }]', ['B=1']],
     [service('env_file: [{ path: .env.local, required: false }]'), []],
     [service('env_file: mistyped.env'), undefined],
+    [service('env_file: .env.a\n  db: { image: db, env_file: ./.env.a }'), ['A=1']],
+    [service('env_file: .env.a\n  db: { image: db, env_file: .env.b }'), undefined],
+    [service('env_file: .env\n  db: { image: db, env_file: [.env, .env.b] }'), undefined],
     [service('label_file: .env'), undefined],
   ] as const) {
     const files = { 'compose.yml': text, 'web.yml': service('environment: [B=$A]') }

@@ -149,6 +149,22 @@ t.test('what cannot be fetched is an error, with its cause, only where it is nee
   for (const [path, , , error] of cases) t.throws(() => read(`${path}/icon.bin`), error)
 })
 
+t.test('only the needed content of an unavailable server is awaited', async t => {
+  const down = await httpsServer(t, (_request, response) => void response.writeHead(503).end())
+  const shop = create('outage')
+  shop.commit('Add', {
+    ...LFS_ATTRIBUTES,
+    'a.bin': lfs.add('a'),
+    '.lfsconfig': `[lfs]\nurl = ${down}/lfs\n`,
+  })
+  for (const path of ['lib', 'docs']) addSubmodule(shop, path, `${down}/icons`, pinned)
+  addSubmodule(shop, 'unpushed', '../icons', '1'.repeat(40))
+  const { root, unfetched } = await fetched(shop)
+  const files = new CheckoutFiles(root, unfetched)
+  for (const path of ['a.bin', 'lib/a', 'unpushed/a']) t.throws(() => files.require(path))
+  t.strictSame([...files.awaited], ['all LFS files of the repository', 'submodule lib'])
+})
+
 t.test('no other server receives the token, even if it requests a login', async t => {
   const shop = create('elsewhere')
   shop.commit('Add', { ...LFS_ATTRIBUTES, 'a.bin': lfs.add('a') })

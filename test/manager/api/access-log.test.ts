@@ -6,12 +6,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { LogArchive } from '../../../agent/logs/archive.ts'
+import { originOf, parseOrigin } from '../../../agent/proxy/haproxy/plan/access-log.ts'
 import { RequestLog } from '../../../agent/proxy/request-log.ts'
 import { serveRequests } from '../../../agent/proxy/serve-requests.ts'
 import { OutletQueue } from '../../../daemon/api/docker/swarm/outlet-queue.ts'
 import { admitProxySettings } from '../../../manager/api/cluster/proxy-settings.ts'
 import { readAccessLog } from '../../../manager/api/route/access-log.ts'
 import type { OpenStream } from '../../../manager/nodes/dispatcher/streams.ts'
+import { resolveRoutes } from '../../../manager/nodes/routes/entries.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import { type AccessLogMessage, NodeState, type StreamFrame, v1 } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
@@ -23,7 +25,7 @@ import { systemLargeFiles } from '../../../runtime/large-files.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
 import { systemRandom } from '../../../runtime/random.ts'
 import { aService, aWorld } from '../world.ts'
-import { caller } from './fixture.ts'
+import { aTask, caller } from './fixture.ts'
 
 type Request = InitOf<typeof v1.ReadAccessLogRequest>
 const SHOP = { stack: 'shop', routeId: 'site.test' }
@@ -68,7 +70,12 @@ async function aCluster(t: Test) {
     return leader
   }
   let timeUs = (clock.now() - 60_000) * 1_000
-  const record = (nodeId: string, origin: typeof SHOP, url: string, status = 500): void => {
+  const record = (
+    nodeId: string,
+    origin: typeof SHOP & { taskId?: string },
+    url: string,
+    status = 500,
+  ): void => {
     const [host = '', path = ''] = url.split(/(?=\/)(.*)/)
     const request = { client: '192.0.2.1', method: 'GET', bytes: 5, durationMs: 7, taskId: '' }
     const log = new RequestLog(archiveOf(nodeId), clock)
@@ -225,4 +232,40 @@ t.test('the mode is validated, and kept if a client omits it', async t => {
     w.store.view(tx => tx.cluster().spec?.proxy?.accessLog),
     'off',
   )
+})
+
+t.test("a name's new owner gets no late requests of the earlier stack", async t => {
+  const { w, record, read } = await aCluster(t)
+  const origin = () =>
+    parseOrigin(
+      w.store
+        .view(resolveRoutes)
+        .map(({ entry }) => originOf(entry))
+        .join(),
+    )
+  const earlier = origin()
+  w.clock.advance(1_000)
+  await w.store.update(tx => {
+    const annotations = { name: 'shop' }
+    tx.create('stack', make(v1.Stack, { id: 's', spec: { annotations } }))
+    const spec = { annotations, rights: ['logs'], stacks: ['shop'] }
+    tx.create('role', make(v1.Role, { id: 'r', spec }))
+    tx.create(
+      'credential',
+      make(v1.Credential, { id: 'c', spec: { annotations, roles: ['shop'] } }),
+    )
+    tx.create('task', aTask('own', { serviceId: tx.resolve('service', 'web').id }))
+    const node = tx.resolve('node', 'n2')
+    const description = { ...node.description, skeinVersion: '0.4.0' }
+    tx.update('node', make(v1.Node, { ...node, description }))
+  })
+  record('n1', earlier, 'site.test/late')
+  record('n1', origin(), 'site.test/1')
+  record('n2', { ...SHOP, taskId: 'gone' }, 'site.test/late')
+  record('n2', { ...SHOP, taskId: 'own' }, 'site.test/2')
+  const person = { credentialId: 'c', name: 'shop', via: 'cli' } as const
+  const { paths, notes } = await read({}, { ...caller, role: 'person', person })
+  t.same(paths, ['/1', '/2'])
+  t.match(notes.at(-1), 'until node n2 is upgraded')
+  t.equal((await read({})).paths.length, 4)
 })

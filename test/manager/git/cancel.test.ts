@@ -95,6 +95,7 @@ for (const [kind, services, busy, done] of [
       await s.run(150 * SECOND)
       t.equal(migration().length, 1)
       t.match(linkFindings(await s.status()).join(), /waiting for shop_\S+, which may be migrating/)
+      t.same(await s.problems(), ['update-waiting'])
       agent.outcome = usual
       agent.hangs = false
       for (const each of migration()) agent.report(each, done)

@@ -50,6 +50,8 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     history: [] as Commit[],
     unsetVariables: [] as string[],
     isDown: false,
+    /** The submodules whose server is down. The stack needs only `lib`. */
+    unreachable: [] as string[],
     polls: 0,
     checkouts: 0,
     statusCode: 201,
@@ -88,7 +90,14 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
       const head = pin ? server.history.find(({ id }) => id.startsWith(pin.commit)) : newest
       if (!head) throw new StatusError('InvalidArgument', 'branch main has no such commit')
       server.checkouts++
+      const { unreachable } = server
       return {
+        unfetched: unreachable.map(path => ({
+          kind: 'submodule',
+          path,
+          reason: '',
+          isTransient: true,
+        })),
         head: pin?.isVerified === false ? newest.id : undefined,
         commit: head.id,
         subject: `subject of ${head.id}`,
@@ -98,6 +107,13 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
         async deploy(request, signal) {
           server.deploys.push(request)
           request.onLine(`deploying ${head.id}`)
+          if (unreachable.includes('lib'))
+            return {
+              error: 'lib is down',
+              isTransient: false,
+              builds: {},
+              awaitedContent: ['submodule lib'],
+            }
           await abortable(server.building, signal, () => new StatusError('Cancelled', 'killed'))
           const services =
             typeof head.services === 'function' ? head.services(request.variables) : head.services

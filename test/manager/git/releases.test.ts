@@ -195,6 +195,9 @@ t.test('a rollback cancels a deploy that was requested during the pause', async 
   finishBuild()
   await s.run(20 * SECOND)
   t.same([s.release(), await s.attempt()], ['v1 PASSWORD=old', `3 ${B} GIT_CANCELLED`])
+  await s.control.resumeGit(SHOP, caller)
+  await s.run(20 * SECOND)
+  t.equal(s.release(), 'v1 PASSWORD=new')
 })
 
 t.test('a delayed deploy does not replace a later hotfix during the pause', async t => {
@@ -266,4 +269,35 @@ t.test('a link that was paused before a restore only stores a variable', async t
   await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), restores }))
   t.match(await s.set({ PASSWORD: 'new' }), RESTORED)
   t.equal(s.server.deploys.length, 2)
+})
+
+t.test('a removed service stays removed during the pause, and a pushed fix follows', async t => {
+  const s = await start(t)
+  await s.control.pauseGit(SHOP, caller)
+  s.server.isDown = true
+  await s.set({ PASSWORD: 'new' })
+  await s.control.removeService({ id: 'shop_web' }, caller)
+  s.server.isDown = false
+  await s.run(35 * SECOND)
+  t.match(linkFindings(await s.status()).join(), 'are deployed when the link is resumed')
+  await s.push(C, app('v3'), 0)
+  await s.control.resumeGit(SHOP, caller)
+  await s.run(20 * SECOND)
+  t.same([s.release(), await s.attempt()], ['v3 PASSWORD=new', `3 ${C} GIT_SUCCEEDED`])
+})
+
+t.test("the outage of a needed submodule's server is retried like a failed fetch", async t => {
+  const s = await start(t)
+  s.server.unreachable = ['docs', 'lib']
+  await s.push(C, app('v3'), 70 * SECOND)
+  await s.changeLeader()
+  await s.run(5 * SECOND)
+  t.same([await s.attempt(), await s.problems()], [`3 ${C} GIT_DEPLOYING`, ['git-check-failed']])
+  s.server.unreachable = ['docs']
+  await s.run(50 * SECOND)
+  t.same([s.image(), await s.problems(), s.server.checkouts], ['v3', [], 0])
+  s.server.unreachable = ['lib']
+  await s.sync({ commit: A })
+  await s.push('d', app('v4'))
+  t.equal(await s.attempt(), '6 d GIT_DEPLOYING', 'a requested commit does not block a push')
 })

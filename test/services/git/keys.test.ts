@@ -78,3 +78,7 @@ t.test('a secret with other content is rejected', async t => {
   ])
     t.throws(() => copied(text), /is not a token/)
 })
+
+t.test('an env file may list names without a value', async t => {
+  t.strictSame(copied('DEBUG\nA=1\nhttp_proxy\nDOTENV_PRIVATE_KEY').variables, { A: '1' })
+})

@@ -1,5 +1,9 @@
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
-import { encryptionOf } from '../../../services/format/ciphertext.ts'
+import {
+  canApplicationDecrypt,
+  encryptionOf,
+  fileEncryptionOf,
+} from '../../../services/format/ciphertext.ts'
 import type { VariableFormRow } from './fields.ts'
 
 /**
@@ -10,8 +14,9 @@ export function withDotEnv(
   rows: readonly VariableFormRow[],
   text: string,
 ): readonly VariableFormRow[] {
-  const tool = encryptionOf(new TextEncoder().encode(text))
-  if (tool)
+  const bytes = new TextEncoder().encode(text)
+  const tool = encryptionOf(bytes)
+  if (tool && (fileEncryptionOf(bytes) || !canApplicationDecrypt(tool)))
     throw new Error(`the text is encrypted with ${tool}; decrypt it, or add each variable as a row`)
   const { values, unset } = parseDotEnv(
     text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'),

@@ -27,14 +27,18 @@ const FIELDS = [
   '%HPO',
 ]
 
-/** Returns "STACK:ROUTE" in hexadecimal, which is logged because backends are reused. */
-export const originOf = memoized(({ stack, id }: RouteEntry) => `${hexOf(stack)}:${hexOf(id)}`)
+/** Returns "STACK:ROUTE:CREATION" in hexadecimal, which is logged because backends are reused. */
+export const originOf = memoized(({ stack, id, stackCreatedAtMs }: RouteEntry) =>
+  [stack, id, ...(stackCreatedAtMs ? [String(stackCreatedAtMs)] : [])]
+    .map(each => hexOf(each))
+    .join(':'),
+)
 
 export function parseOrigin(origin: string): RequestOrigin {
-  const [stack = '', routeId = ''] = origin
+  const [stack = '', routeId = '', created] = origin
     .split(':')
     .map(hex => Buffer.from(hex, 'hex').toString())
-  return { stack, routeId }
+  return { stack, routeId, ...(created && { stackCreatedAtMs: Number(created) }) }
 }
 
 export interface RingRequest extends Omit<LoggedRequest, 'taskId' | 'routeId'> {

@@ -22,8 +22,8 @@ import { aNode, aSpec, aTask, bench, caller } from '../../api/fixture.ts'
 
 const { v1 } = P
 
-/** Nodes w1 and w2 run this release, and node `old` runs the previous one. */
-async function setup(t: Test) {
+/** Nodes w1 and w2 run the given release, and node `old` has no archive. */
+async function setup(t: Test, skeinVersion = '0.5.0') {
   const { store, control } = await bench()
   const archives = { w1: archiveFor(t), w2: archiveFor(t) }
   const containers = new Map<string, ArchivedLine[]>()
@@ -41,6 +41,8 @@ async function setup(t: Test) {
       ...(request as { logs: P.LogsQuery }).logs,
       ...(logArchive ? {} : { grep: '', history: false }),
     }
+    if (skeinVersion === '0.4.0')
+      query.removed = query.removed.map(each => ({ ...each, cutoffs: [] }))
     const task = (id: string) => store.view(tx => tx.get('task', id))
     const deps = {
       clock,
@@ -56,6 +58,7 @@ async function setup(t: Test) {
   const addNode = (id: string, state: P.NodeState = P.NodeState.NODE_READY) => {
     const description = make(v1.NodeDescription, {
       hostname: id,
+      skeinVersion,
       logFormat: id === 'old' ? 5 : LOG_FORMAT,
     })
     return store.update(tx => tx.create('node', { ...aNode(id, { state }), description }))
@@ -88,7 +91,7 @@ async function setup(t: Test) {
     return { seen, ended: collect() }
   }
   const read = async (request: P.LogsRequestInit) => open(request).ended
-  return { ...archives, containers, addNode, addTask, open, read }
+  return { ...archives, serviceId, containers, addNode, addTask, open, read }
 }
 
 t.test('merges running and removed tasks of all nodes, without repeating a line', async t => {
@@ -192,4 +195,18 @@ t.test('skips the purged lines of a container that still exists', async t => {
   await addTask('t1', 'w1', [aLine(1, 'secret'), aLine(3_590_000, 'later')])
   w1.archive.purge({ purges: [{ owner: 'web', atMs: 0 }], nowMs: 1_800_000 })
   t.strictSame((await read({ targets: ['web'] })).lines, ['later'])
+})
+
+t.test('a node that ignores cutoffs serves only the archives of existing services', async t => {
+  const { w1, serviceId, read } = await setup(t, '0.4.0')
+  const label = aLabel('t1', 'web', 'shop')
+  await w1.keep(label, [aLine(20, 'earlier stack')])
+  await w1.keep({ ...label, id: 't2', source: { ...label.source, id: serviceId } }, [
+    aLine(30, 'own'),
+  ])
+  const grant = { owners: ['shop'], cutoffs: [{ owner: 'shop', atMs: START_MS + 10 }] }
+  for (const request of [{ targets: ['web'] }, { stacks: ['shop'] }])
+    t.strictSame((await read({ ...request, grant })).lines, ['own'])
+  await t.rejects(read({ grant: { ...grant, names: ['web.1'] } }), /are upgraded: w1, w2/)
+  t.strictSame((await read({ stacks: ['shop'] })).lines, ['earlier stack', 'own'])
 })
