@@ -4,12 +4,14 @@ import { posix } from 'node:path'
 import type { MemoryCondition, MemoryUser, Task } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
+import { LOOP_FROM } from '../../services/model/crash.ts'
 import { isSystemPath } from '../../services/model/host-path.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import type { ContainerInspectData } from '../executor/docker/adapter.ts'
 import { containerMeter, hostMemory, type Meter, memoryCgroupDir } from '../usage/meters.ts'
 import { SAMPLE_MS } from '../usage/time-series.ts'
 import { KillLog, type KillLogDeps, type OomCause, type OomKill, REPORT_MS } from './kill-log.ts'
+import { Headroom, type ServiceMemory } from './headroom.ts'
 import { oomScores, reservedBytes } from './scores.ts'
 
 const DEBOUNCE_MS = 50
@@ -60,6 +62,7 @@ interface KnownContainer {
 export class MemoryKeeper {
   readonly #deps: MemoryKeeperDeps
   readonly #kills: KillLog
+  readonly #headroom: Headroom
   readonly #loop: Loop
   readonly #containers = new Map<string, KnownContainer>()
   /** The cgroup in which the engine creates containers. Its limit, if any, bounds the node. */
@@ -71,6 +74,7 @@ export class MemoryKeeper {
   constructor(deps: MemoryKeeperDeps) {
     this.#deps = deps
     this.#kills = new KillLog(deps)
+    this.#headroom = new Headroom(deps.clock, task => this.#memoryOf(task))
     const pass = async (): Promise<void> => this.#pass()
     this.#loop = new Loop({
       ...deps,
@@ -118,6 +122,7 @@ export class MemoryKeeper {
     const dir = State.Pid > 0 ? memoryCgroupDir(this.#deps.files, State.Pid, Id) : undefined
     if (dir && !inspect.hasOwnParent) this.#parentDir = posix.dirname(dir)
     this.#containers.set(task.id, { task, inspect, dir, sample: known?.sample })
+    this.#headroom.observed(task, State.Pid > 0)
     this.#loop.trigger()
   }
 
@@ -141,24 +146,58 @@ export class MemoryKeeper {
     if (!container || !kill) return undefined
     if (exitedAtMs - kill.atMs > EXIT_AFTER_KILL_MS) return 'unrelated'
     if (!isShortage(kill, container)) return 'limit'
-    const excessBytes =
-      kill.bytes === undefined ? Infinity : this.#excessBytes(container.task, kill)
-    return excessBytes > CULPRIT_SHARE * this.#nodeBytes() ? 'node' : 'neighbours'
+    const { task } = container
+    const marginBytes = CULPRIT_SHARE * this.#nodeBytes()
+    const roomBytes = this.#roomAt(kill, container)
+    if (this.#headroom.wasTaken(task, roomBytes, marginBytes + reservedBytes(task)))
+      return 'neighbours'
+    // Samples can miss fast growth, so a small size excuses only the first kills.
+    const seemsSmall = kill.bytes !== undefined && this.#excessBytes(task, kill) <= marginBytes
+    return seemsSmall && task.crashCount < LOOP_FROM ? 'neighbours' : 'node'
+  }
+
+  /** Returns the memory that everything else left to the victim's service, at the kill. */
+  #roomAt(kill: OomKill, { task, sample }: KnownContainer): number {
+    const kills = this.#kills.read()
+    const own = this.#containersOf(task)
+    const leftBytes = kills
+      .slice(kills.indexOf(kill) + 1)
+      .filter(each => isNear(each, kill))
+      .filter(each => !own.some(container => isIn(each, container)))
+      .reduce((left, { bytes = 0 }) => left - bytes, this.#memoryOf(task).roomBytes)
+    // Others may already have taken what the victim freed.
+    return Math.max(leftBytes, kill.bytes ?? 0, sample && isNear(sample, kill) ? sample.bytes : 0)
+  }
+
+  #memoryOf(task: Task): ServiceMemory {
+    const sum = (containers: readonly KnownContainer[]): number =>
+      containers.reduce((bytes, each) => bytes + this.#usedBytes(each), 0)
+    const [host, nodeBytes] = [hostMemory(this.#deps.files), this.#nodeBytes()]
+    const freeBytes = Math.min(
+      host.totalBytes - host.usedBytes,
+      nodeBytes < host.totalBytes ? nodeBytes - sum([...this.#containers.values()]) : Infinity,
+    )
+    const usedBytes = sum(this.#containersOf(task))
+    return { usedBytes, roomBytes: usedBytes + freeBytes }
+  }
+
+  /** Returns the containers of the task's service, or only its own if it has no service. */
+  #containersOf({ id, serviceId }: Task): readonly KnownContainer[] {
+    return [...this.#containers.values()].filter(({ task }) =>
+      serviceId ? task.serviceId === serviceId : task.id === id,
+    )
   }
 
   /** Returns what the victim's service used on this node beyond its reservations, at the kill. */
   #excessBytes(victim: Task, kill: OomKill): number {
-    const isNear = ({ atMs }: { readonly atMs: number }): boolean =>
-      Math.abs(atMs - kill.atMs) <= SAME_SHORTAGE_MS
-    const kills = this.#kills.read().filter(isNear)
+    const kills = this.#kills.read().filter(each => isNear(each, kill))
     let excessBytes = 0
-    for (const container of this.#containers.values()) {
+    for (const container of this.#containersOf(victim)) {
       const { task, sample } = container
-      if (victim.serviceId ? task.serviceId !== victim.serviceId : task.id !== victim.id) continue
       const freedBytes = kills
         .filter(each => isIn(each, container))
         .reduce((sum, { bytes = 0 }) => sum + bytes, 0)
-      const sampledBytes = sample && isNear(sample) ? sample.bytes : 0
+      const sampledBytes = sample && isNear(sample, kill) ? sample.bytes : 0
       const bytes = Math.max(sampledBytes, this.#usedBytes(container) + freedBytes)
       excessBytes += Math.max(0, bytes - reservedBytes(task))
     }
@@ -195,6 +234,7 @@ export class MemoryKeeper {
       if (!ids.has(id) && !kills.some(kill => isIn(kill, container))) this.#containers.delete(id)
     }
     this.#sample(kills)
+    this.#headroom.update([...this.#containers.values()].map(({ task }) => task))
     const condition = this.#conditionOf(kills)
     if (equal(condition, this.#condition)) return
     this.#condition = condition
@@ -309,6 +349,10 @@ export class MemoryKeeper {
       dir && (files.read(`${dir}/memory.max`) ?? files.read(`${dir}/memory.limit_in_bytes`))
     return Math.min(hostMemory(files).totalBytes || Infinity, Number(limit) || Infinity)
   }
+}
+
+function isNear({ atMs }: { readonly atMs: number }, kill: OomKill): boolean {
+  return Math.abs(atMs - kill.atMs) <= SAME_SHORTAGE_MS
 }
 
 function isIn({ cgroup }: OomKill, { inspect }: KnownContainer): boolean {

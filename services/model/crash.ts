@@ -29,11 +29,6 @@ export function isShortageVictim({ status }: Task): boolean {
   return status?.reason === 'node-memory'
 }
 
-/** A revision that keeps being killed does not work, whoever has used up the memory. */
-export function isExcusedKill(task: Task): boolean {
-  return isShortageVictim(task) && task.crashCount < LOOP_FROM
-}
-
 /**
  * Returns the number of consecutive failures that the replacement for `task` inherits, including
  * the failure of `task` itself. The count is reset if the task exited with code 0 or ran for

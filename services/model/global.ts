@@ -9,7 +9,7 @@ import { matchesAll } from '../constraint/match.ts'
 import { parseConstraint } from '../constraint/parse.ts'
 import { platformCheck } from './platform.ts'
 import { isRolloutHeld } from './rollout.ts'
-import { isRunnable } from './task.ts'
+import { isDesired } from './task.ts'
 import { nodeMatches } from './task-constraints.ts'
 
 /** Returns the nodes on which a global service must run. */
@@ -47,7 +47,7 @@ export function awaitsEligibleNode(
   nodes: ReadonlyMap<string, Node>,
 ): boolean {
   if (service.spec?.mode !== 'global' || isRolloutHeld(service)) return false
-  const used = tasks.filter(isRunnable).flatMap(({ nodeId }) => nodes.get(nodeId) ?? [])
+  const used = tasks.filter(isDesired).flatMap(({ nodeId }) => nodes.get(nodeId) ?? [])
   if (used.every(node => nodeMatches(service, node))) return false
   return eligibleNodes(service, [...nodes.values()]).length === 0
 }

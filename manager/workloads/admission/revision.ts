@@ -4,6 +4,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { resolveReferences } from './references.ts'
 import { keepCredentials, requireChangeable } from './service.ts'
+import { transition } from '../rollout/machine.ts'
 import { restored } from '../rollout/restore.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
@@ -54,10 +55,13 @@ export function rolledBack(
   const target = targetOf(tx, service, request)
   if (typeof target === 'number') return atRevision(tx, service, target, { nowMs, message })
   requireCurrentMounts(tx, target.spec)
-  return restored(tx, service, target.spec, {
+  const next = restored(tx, service, target.spec, {
     nowMs,
     message: message || `rollback to ${target.name}`,
   })
+  // A spec that never worked is rolled out as an update, so that it is watched and can fall back.
+  const isUnproven = request.toPrevious && service.rollbackVersion && next.watch
+  return isUnproven ? transition(next, { kind: 'replace' }, nowMs) : next
 }
 
 /** @throws StatusError FailedPrecondition if there is nothing to roll back to */

@@ -10,7 +10,7 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { hasCrashed, isExcusedKill } from '../../../services/model/crash.ts'
+import { hasCrashed, isShortageVictim } from '../../../services/model/crash.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { BAKE_MS, isCanarySlot, WAIT_LIMIT_MS } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
@@ -33,7 +33,7 @@ function firstFreeSlot({ service, tasks }: ServiceTasks): number {
 
 /**
  * Evaluates the canary tasks of a new revision. A failed task reverts the revision immediately.
- * Tasks that were stopped, or whose node was lost or briefly out of memory, are replaced instead.
+ * Tasks that were stopped, or whose node was lost or out of memory, are replaced instead.
  *
  * Unless it is manual, the canary is also compared with the other tasks: its share of 5xx responses
  * throughout the bake time, and its rate of refused and reset connections at the end.
@@ -59,7 +59,7 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   const counts = make(v1.CanaryCounts, { tasks: canarySlots, others, ...connections, responses })
   const because = (code: RolloutCode, fields?: Partial<RolloutReason>): RolloutReason =>
     reasonOf(code, { canary: counts, ...fields })
-  const failed = own.filter(task => hasCrashed(task) && !isExcusedKill(task))
+  const failed = own.filter(task => hasCrashed(task) && !isShortageVictim(task))
   const [first] = failed
   if (first) {
     const fields = { count: failed.length, name: taskName(first), detail: failureOf(first) }

@@ -1,17 +1,16 @@
-import { type ResponseCounts, RolloutPhase, type Service, type Task } from '../../../proto/index.ts'
+import {
+  type ResponseCounts,
+  RolloutPhase,
+  type RouteCounters,
+  type Service,
+  type Task,
+} from '../../../proto/index.ts'
 import { isCanarySlot } from '../../../services/model/rollout.ts'
 import { sampleCounters } from '../../nodes/proxy-counters.ts'
 import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import { servingNodes } from '../../nodes/routed-workloads.ts'
 import type { Store } from '../../state/store/types.ts'
-import {
-  addInterval,
-  addOthers,
-  NO_RESPONSES,
-  responsesByTask,
-  type TaskResponses,
-  withoutPastErrors,
-} from './responses.ts'
+import { addInterval, NO_RESPONSES, responsesByTask, type TaskResponses } from './responses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
 
@@ -37,7 +36,7 @@ export class ResponseSampler {
   readonly #isWarm: (task: Task) => boolean
   #warm = NO_RESPONSES
   #counts: ResponseCounts
-  #earlier = NO_RESPONSES
+  #counters: ReadonlyMap<string, readonly RouteCounters[]> = new Map()
   #pending: Promise<void> | undefined
   #dueAtMs = 0
 
@@ -69,9 +68,9 @@ export class ResponseSampler {
     return this.#warm
   }
 
-  /** The other tasks' responses before the first sample, without errors that had ended. */
-  get earlier(): ResponseCounts {
-    return this.#earlier
+  /** The latest sample of the nodes that responded, by node ID. */
+  get counters(): ReadonlyMap<string, readonly RouteCounters[]> {
+    return this.#counters
   }
 
   /** The time until the next sample is due. Infinite while a sample is being taken. */
@@ -105,14 +104,11 @@ export class ResponseSampler {
     const tasks = store.view(tx => tx.tasksOfService(id))
     const isCanary = new Map(tasks.map(task => [task.id, this.#isNew(task)]))
     const warm = new Map(tasks.filter(this.#isWarm).map(task => [task.id, this.#isNew(task)]))
-    for (const [nodeId, { counters }] of samples) {
+    this.#counters = new Map([...samples].map(([nodeId, { counters }]) => [nodeId, counters]))
+    for (const [nodeId, counters] of this.#counters) {
       const [before, after] = [this.#latest.get(nodeId), responsesByTask(counters)]
       if (before) this.#warm = addInterval(this.#warm, [before, after], warm)
       if (before) this.#counts = addInterval(this.#counts, [before, after], isCanary)
-      else {
-        const usual = responsesByTask(counters.map(withoutPastErrors))
-        this.#earlier = addOthers(this.#earlier, usual, isCanary)
-      }
       this.#latest.set(nodeId, after)
     }
   }

@@ -15,8 +15,6 @@ const MARGIN = 0.01
 const FALSE_ALARM = 0.001
 /** Counts are stored again when one of them has grown by this factor. */
 const GROWTH = 1.2
-/** For a task that fails most requests, so many successes in a row are rarer than FALSE_ALARM. */
-const RECOVERY_STREAK = 10
 
 /** The responses that one node's proxy has received from each task, by task ID. */
 export type TaskResponses = ReadonlyMap<string, { readonly total: number; readonly errors: number }>
@@ -30,16 +28,6 @@ export function responsesByTask(routes: readonly RouteCounters[]): TaskResponses
     sums.set(taskId, { total: total + responsesOf(counters), errors: errors + counters.status_5xx })
   }
   return sums
-}
-
-/** Counters cover a task's whole life, but an outage that has ended does not show what is usual. */
-export function withoutPastErrors(route: RouteCounters): RouteCounters {
-  const tasks = route.tasks.map(task =>
-    task.counters && (task.successStreak ?? 0) >= RECOVERY_STREAK
-      ? { ...task, counters: { ...task.counters, status_5xx: 0 } }
-      : task,
-  )
-  return { ...route, tasks }
 }
 
 /**
@@ -67,20 +55,6 @@ export function addInterval(
     errors: counts.errors + sum(true, 'errors'),
     othersTotal: counts.othersTotal + sum(false, 'total'),
     othersErrors: counts.othersErrors + sum(false, 'errors'),
-  }
-}
-
-/** Adds all responses that one node has received from the tasks that are not canary tasks. */
-export function addOthers(
-  counts: ResponseCounts,
-  sample: TaskResponses,
-  isCanary: ReadonlyMap<string, boolean | undefined>,
-): ResponseCounts {
-  const others = [...sample].filter(([id]) => isCanary.get(id) === false).map(([, each]) => each)
-  return {
-    ...counts,
-    othersTotal: others.reduce((sum, { total }) => sum + total, counts.othersTotal),
-    othersErrors: others.reduce((sum, { errors }) => sum + errors, counts.othersErrors),
   }
 }
 

@@ -22,7 +22,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
-import { admitNewService, admitServiceUpdate } from '../admission/service.ts'
+import { admitNewService, admitServiceUpdate, keepCredentials } from '../admission/service.ts'
 import { failoverWarnings } from '../failover/policy.ts'
 import { destinationWarnings } from '../failover/readiness.ts'
 import { deployNetwork } from './networks.ts'
@@ -131,7 +131,7 @@ class Deploy {
     const kept = keepAnonymousVolumes(this.#tx, services, (stored, requested) =>
       this.#updates.replaces(stored, requested),
     )
-    for (const service of kept.services) errors.run(() => this.#service(service))
+    for (const service of kept.services) errors.run(() => this.#service(service, stored))
     errors.throwAny()
     const retiring = deployRenames(this.#tx, this.#declared, stored, this.#before)
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
@@ -236,17 +236,20 @@ class Deploy {
     this.#step(kind, change, name, { versionName: version === name ? '' : version, details })
   }
 
-  #service(declared: DeclaredService): void {
+  /** @param stored the stack's services before this deploy */
+  #service(declared: DeclaredService, stored: readonly Service[]): void {
     const { spec, newId } = declared
     const tx = this.#tx
     const name = specName(spec)
     const found = this.#named('service', name)
     this.#before.set(found?.id ?? newId, found)
     if (!found) {
+      // Revisions hold no registry credentials, so a recreated service gets those of its stack.
+      const requested = this.#declared.isRollback ? stored.reduce(keepCredentials, spec) : spec
       const fresh = admitNewService(
         tx,
         newId,
-        withVersions(spec, this.#versions),
+        withVersions(requested, this.#versions),
         this.#updates.origin(spec),
       )
       const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh

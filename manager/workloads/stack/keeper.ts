@@ -2,8 +2,10 @@ import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange } from '../../state/store/types.ts'
-import type { Service, Stack } from '../../../proto/index.ts'
+import type { Revision, Service, Stack } from '../../../proto/index.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
+import { isProvisional, isUndecided } from '../../../services/model/deploy-outcome.ts'
+import { revisionsOf } from './history.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
 import { removeRetired } from './retiring.ts'
 import { trafficHandovers } from '../../nodes/routes/retiring.ts'
@@ -51,6 +53,7 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
             tx,
             leaving.map(part => part.id),
             clock.now(),
+            mayRollBack(revisionsOf(tx, id).at(-1)),
           )
           removeUnused(tx, used, [id])
         },
@@ -68,8 +71,13 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
 
 const hasPredecessors = ({ predecessors }: Service): boolean => predecessors.length > 0
 
+function mayRollBack(revision: Revision | undefined): boolean {
+  const outcome = revision?.outcome
+  return !!outcome?.atomic && (isUndecided(outcome) || isProvisional(outcome))
+}
+
 function mayFree(change: StoreChange): boolean {
   if (change.kind === 'service') return true
-  if (change.kind === 'revision') return change.after === undefined
+  if (change.kind === 'revision') return !change.after || mayRollBack(change.before)
   return change.kind === 'task' && (!change.after || isTerminal(observedState(change.after)))
 }

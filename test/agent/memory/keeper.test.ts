@@ -238,3 +238,34 @@ t.test("a victim is judged by its service's total use beyond its reservations", 
   t.equal(await causeWith(1, 840), 'node', 'twelve workers in a container that has exited')
   t.equal(await causeWith(12, 70, 70), 'neighbours')
 })
+
+t.test("repeated kills are the neighbours' fault only if they took the service's room", async t => {
+  /** @param free the available memory when the new task starts, and after it was killed */
+  const causeWith = async (oldMib: number, killedMib: number, free: number[], leakMib = 0) => {
+    const { w, start, kill, exit, available } = aHost(2)
+    const web = (id: string, specVersion: number, crashCount = 0): Task => ({
+      ...aTask(id),
+      serviceId: 'web',
+      specVersion,
+      crashCount,
+    })
+    start(web('old', 1), 1, oldMib)
+    await w.run(120_000)
+    start(web('new', 2), 2)
+    for (const id of ['old', 'new']) exit(id)
+    available(free[0] ?? 0)
+    start(web('again', 2, 5), 3)
+    kill('again', killedMib)
+    if (leakMib) kill('leak', leakMib)
+    available(free[1] ?? 0)
+    return exit('again')[0]
+  }
+  t.equal(await causeWith(50, 60, [700, 60]), 'neighbours', 'a neighbour leaks')
+  t.equal(await causeWith(50, 60, [700, 760], 700), 'neighbours', 'and is killed too')
+  t.equal(await causeWith(400, 420, [700, 420]), 'neighbours', 'the service was always large')
+  t.equal(await causeWith(400, 200, [200, 200]), 'neighbours', 'a neighbour keeps the memory')
+  t.equal(await causeWith(50, 700, [700, 700]), 'node', 'the release leaks')
+  t.equal(await causeWith(50, 60, [700, 700]), 'node', 'in many processes, between two samples')
+  t.equal(await causeWith(50, 300, [700, 300]), 'node', 'both grow')
+  t.equal(await causeWith(50, 80, [80, 80]), 'node', 'the release is too large for a full node')
+})

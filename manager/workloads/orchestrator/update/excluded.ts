@@ -28,8 +28,8 @@ export function excludedTasks(draft: PlanDraft): readonly Task[] {
 /** Returns the excluded nodes whose tasks stop next, at the update's parallelism and delay. */
 export function excludedTurns(draft: PlanDraft): readonly string[] {
   const excluded = excludedTasks(draft)
-  const left = excluded.filter(isRunnable)
-  if (left.length === 0 || !hasSuccessor(draft, left)) return []
+  const left = excluded.filter(isDesired)
+  if (left.length === 0 || !hasSuccessor(draft, left.filter(isRunnable))) return []
   let free = parallelismOf(draft)
   for (const task of excluded) {
     const restingUntilMs = appliedAtMs(task) + (draft.updateConfig?.delayMs ?? 0)

@@ -10,7 +10,7 @@ import {
 import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import { isRunnable, taskName } from '../../../../services/model/task.ts'
+import { isDesired, taskName } from '../../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
 import { revertTarget, type RolloutEvent, transition } from '../../rollout/machine.ts'
 import type { PlanDraft } from '../draft.ts'
@@ -30,7 +30,8 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   if (draft.isHeld || isPaused(draft.service)) return undefined
   if (isUpToDate(draft, all)) return undefined
   const progress = all.filter(slot => isServiceable(draft, slot)).map(s => progressOf(draft, s))
-  const hasExcluded = excludedTasks(draft).some(task => isRunnable(task) && draft.isDirty(task))
+  // A crashed task counts, because the working revision restarts there until the node's turn.
+  const hasExcluded = excludedTasks(draft).some(task => isDesired(task) && draft.isDirty(task))
   if (!isUpdating(draft.service) && (hasExcluded || needsUpdate(draft, progress)))
     raise(draft, { kind: 'replace' })
   const failure = revisionFailure(draft, progress)

@@ -2,11 +2,11 @@
 // @see docs/design/fallback.md#when-a-revision-fails
 import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
-import { isShortageVictim, LOOP_FROM } from '../../../../services/model/crash.ts'
+import { hasCrashed, isShortageVictim, LOOP_FROM } from '../../../../services/model/crash.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
 import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
@@ -127,7 +127,7 @@ export function advanceWatch(draft: PlanDraft): void {
     if (!tasks.some(isRunning)) return
     completedAtMs = nowMs
   }
-  completedAtMs = Math.max(completedAtMs, restartAfterShortageMs(draft))
+  completedAtMs = Math.max(completedAtMs, restartAfterExcuseMs(draft))
   if (completedAtMs !== watch.completedAtMs)
     draft.setService({ ...service, watch: { ...watch, completedAtMs } })
   if (nowMs < completedAtMs + WATCH_MS) draft.due(completedAtMs + WATCH_MS)
@@ -136,15 +136,16 @@ export function advanceWatch(draft: PlanDraft): void {
 }
 
 /**
- * Returns the latest restart of a new revision that a shortage of memory has hit, or 0. The watch
- * lasts for a minute from then, so that it cannot run out during the excused kills.
+ * Returns the latest restart of a new revision that a shortage of memory or a dependency's outage
+ * has hit, or 0. The watch lasts for a minute from then, so that it cannot run out meanwhile.
  */
-function restartAfterShortageMs(draft: PlanDraft): number {
-  const isKilled = (task: Task): boolean =>
-    isShortageVictim(task) &&
+function restartAfterExcuseMs(draft: PlanDraft): number {
+  const excusedAtMs = draft.service.watch?.excusedAtMs ?? 0
+  const isHit = (task: Task): boolean =>
+    (isShortageVictim(task) || (hasCrashed(task) && appliedAtMs(task) <= excusedAtMs)) &&
     isOfNewRevision(draft, task) &&
     runTimeMs(task, draft.nowMs) < WATCH_MS
-  if (!draft.tasks.some(isKilled)) return 0
+  if (!draft.tasks.some(isHit)) return 0
   return draft.tasks
     .filter(task => isDesired(task) && task.crashCount > 0)
     .reduce((atMs, task) => Math.max(atMs, task.startAfterMs, task.status?.runningAtMs ?? 0), 0)

@@ -1,6 +1,5 @@
 // Decides whether a new revision returns mostly 5xx responses where the working one did not.
 import type { ResponseCounts } from '../../../../proto/index.ts'
-import { hasMoreServerErrors } from '../responses.ts'
 
 /** Many programs listen first, and return 503 until they have started. */
 export const LASTING_MS = 15_000
@@ -9,9 +8,9 @@ const RECENT_MS = 4_000
 const ERRORS_MIN = 10
 /** The largest share of 5xx responses that counts as few. */
 const FEW = 0.1
-const STRAY_MAX = 4
-/** A working revision with only stray errors is credited with this many responses, even if idle. */
-const ASSUMED_RESPONSES = 100
+export const STRAY_MAX = 4
+/** A working revision with more errors must have succeeded this many times as often. */
+const SUCCESS_RATIO = 4
 
 export interface ResponseSample {
   /** Monotonic. */
@@ -25,7 +24,7 @@ export interface ResponseSample {
 /**
  * Returns the counts that fail the revision, or undefined.
  * @param samples oldest first. Only what followed the first one is judged.
- * @param baseline the working revision's responses before the update, in the `others` fields
+ * @param baseline the working revision's latest responses, in the `others` fields
  */
 export function failingResponses(
   samples: readonly ResponseSample[],
@@ -54,14 +53,14 @@ export function failingResponses(
   // If the old tasks fail too, the cause is something that they share.
   if (since(period, 'othersErrors') > since(period, 'othersTotal') / 2) return undefined
   const counts = { ...baseline, total: since(from, 'total'), errors: since(from, 'errors') }
-  const { errors, othersErrors } = counts
-  const othersTotal = Math.max(
-    counts.othersTotal,
-    othersErrors <= STRAY_MAX ? ASSUMED_RESPONSES : 0,
-  )
-  const isWorse =
-    othersErrors <= FEW * othersTotal && hasMoreServerErrors({ ...counts, othersTotal })
-  return errors >= ERRORS_MIN && isWorse ? counts : undefined
+  const isWorse = counts.errors > toleratedShare(baseline) * counts.total
+  return counts.errors >= ERRORS_MIN && isWorse ? counts : undefined
+}
+
+/** Returns the largest share of errors that does not fail a new revision. */
+export function toleratedShare({ othersTotal, othersErrors }: ResponseCounts): number {
+  if (othersErrors <= Math.max(STRAY_MAX, FEW * othersTotal)) return 0.5
+  return 1 - (1 - othersErrors / othersTotal) / SUCCESS_RATIO
 }
 
 /** Whether most of the latest responses are errors, or undefined if there were none. */

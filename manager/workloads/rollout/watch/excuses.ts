@@ -2,7 +2,7 @@
 // this rule.
 import { type Node, type RevisionWatch, type Task, TaskState } from '../../../../proto/index.ts'
 import { appliedAtMs, createdAtMs, observedState } from '../../../../services/model/task.ts'
-import { isExcusedKill } from '../../../../services/model/crash.ts'
+import { isShortageVictim } from '../../../../services/model/crash.ts'
 
 /** The exit codes of a command that is not executable, or was not found. */
 const NOT_EXECUTED: readonly number[] = [126, 127]
@@ -21,7 +21,7 @@ export type FailureBlame = 'revision' | 'unchecked' | 'excused'
 
 export function blameFor(task: Task, context: FailureContext): FailureBlame {
   const { watch, node } = context
-  if (isExcusedKill(task)) return 'excused'
+  if (isShortageVictim(task)) return 'excused'
   const atMs = appliedAtMs(task)
   // Only the node's latest change is stored, so it stands for the earlier ones too.
   const changedAtMs = node?.status?.sinceMs ?? 0

@@ -1,6 +1,7 @@
 // Collects the evidence about one new revision that only the nodes have.
 import { make } from '../../../../proto/codec.ts'
 import {
+  type ResponseCounts,
   type RevisionWatch,
   type Service,
   type Task,
@@ -16,27 +17,45 @@ import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
+import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
+import { ResponseBaseline } from './baseline.ts'
 import { dependenciesOf, troubleFinder } from './dependencies.ts'
 import { WATCH_MS, workingService } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
-import { failingResponses, hasRecentErrors, LASTING_MS, type ResponseSample } from './error-rate.ts'
+import {
+  failingResponses,
+  hasRecentErrors,
+  LASTING_MS,
+  type ResponseSample,
+  toleratedShare,
+} from './error-rate.ts'
 
 /** How much later than its client a dependency may be reported as failed. */
 const REPORT_MS = 1_500
 const PROBE_TIMEOUT_MS = 3_000
 const PROBES_MAX = 16
 const SAMPLES_MAX = 60
+/** The pause between samples while an update has been waiting for more than a minute. */
+const WAITING_PAUSE_MS = 15_000
+/** The baseline is stored again when the share of errors that it tolerates changes by this much. */
+const SHARE_STEP = 0.1
 
 export type WatchEvidence = Partial<
-  Pick<RevisionWatch, 'checkedAtMs' | 'excusedAtMs' | 'responses' | 'doubtful'>
+  Pick<RevisionWatch, 'checkedAtMs' | 'excusedAtMs' | 'responses' | 'doubtful' | 'completedAtMs'>
 >
 
 export class RevisionObserver {
   readonly #deps: SamplerDeps
   readonly #sampler: ResponseSampler
   readonly #isNew: (task: Task) => boolean
+  readonly #isOld: (task: Task) => boolean
+  readonly #baseline = new ResponseBaseline()
   #samples: readonly ResponseSample[] = []
+  /** Monotonic. */
+  #sampledAtMs = -Infinity
+  /** The working revision's tasks that were serving at the previous sample. */
+  #served: readonly Task[] = []
 
   constructor(deps: SamplerDeps, service: Service) {
     this.#deps = deps
@@ -48,6 +67,7 @@ export class RevisionObserver {
     const working = workingService(service) ?? service
     const groupOf = (task: Task): boolean | undefined =>
       this.#isNew(task) || (isDirty(task, working) ? undefined : false)
+    this.#isOld = task => groupOf(task) === false
     this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, groupOf, isWarm)
   }
 
@@ -85,22 +105,63 @@ export class RevisionObserver {
     tasks: readonly Task[],
   ): Promise<WatchEvidence> {
     const { clock } = this.#deps
-    const baseline = watch.responses
-    if (!service.spec?.routes.length || baseline?.errors) return {}
-    if (baseline && (isRolloutHeld(service) || !isInWindow(service, tasks, clock.now()))) return {}
+    if (!service.spec?.routes.length || watch.responses?.errors) return {}
+    const isJudged = !isRolloutHeld(service) && isInWindow(service, tasks, clock.now())
+    const isWaiting = !isJudged && clock.now() - watch.startedAtMs > WATCH_MS
+    if (isWaiting && clock.monotonic() - this.#sampledAtMs < WAITING_PAUSE_MS) return {}
     await this.#sampler.sample()
-    if (!baseline) return { responses: this.#sampler.earlier }
-    const counts = this.#sampler.counts ?? make(v1.ResponseCounts, {})
+    this.#sampledAtMs = clock.monotonic()
+    const baseline = this.#updateBaseline(service, watch, tasks)
+    return {
+      ...(isWorthStoring(baseline, watch.responses) && { responses: baseline }),
+      ...(isJudged && (await this.#judge(service, watch, baseline))),
+    }
+  }
+
+  #updateBaseline(service: Service, watch: RevisionWatch, tasks: readonly Task[]): ResponseCounts {
+    const { store, clock } = this.#deps
+    const stored = watch.responses
+    const old = store.view(tx => tx.tasksOfService(service.id)).filter(this.#isOld)
+    const serving = old.filter(isServing)
+    const hasBegun =
+      serving.length === 0 ||
+      tasks.some(({ status }) => (status?.runningAtMs ?? 0) >= watch.startedAtMs)
+    // The update itself may break old tasks that were serving well until it began.
+    if (hasBegun && stored && isFlawless(stored)) return stored
+    const witnesses = stored || serving.length > 0 ? [...serving, ...this.#served] : old
+    this.#served = serving
+    this.#baseline.record(
+      this.#sampler.counters,
+      new Set(witnesses.map(({ id }) => id)),
+      clock.now(),
+    )
+    return this.#baseline.latest(() => this.#troubledUntilMs(service)) ?? stored ?? NO_RESPONSES
+  }
+
+  async #judge(
+    service: Service,
+    watch: RevisionWatch,
+    baseline: ResponseCounts,
+  ): Promise<WatchEvidence> {
+    const { clock } = this.#deps
+    const counts = this.#sampler.counts ?? NO_RESPONSES
     const sample = { atMs: clock.monotonic(), counts, warm: this.#sampler.warm }
     const hasErrors = counts.errors > (this.#samples.at(-1)?.counts.errors ?? 0)
-    const isExcused = hasErrors && clock.now() <= this.#troubledUntilMs(service)
-    this.#samples = isExcused ? [sample] : [...this.#samples.slice(1 - SAMPLES_MAX), sample]
+    this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), sample]
+    if (hasErrors && clock.now() <= this.#troubledUntilMs(service)) return this.#excuse(watch)
     const responses = failingResponses(this.#samples, baseline)
     const doubtful = hasRecentErrors(this.#samples) ?? watch.doubtful
     if (!responses) return doubtful === watch.doubtful ? {} : { doubtful }
-    if (await this.#probeDependencies(service)) return { responses }
-    this.#samples = [sample]
-    return {}
+    return (await this.#probeDependencies(service)) ? { responses } : this.#excuse(watch)
+  }
+
+  /** Discards the errors so far. The watch must not run out while an outage hides the revision. */
+  #excuse({ completedAtMs }: RevisionWatch): WatchEvidence {
+    const nowMs = this.#deps.clock.now()
+    const isHidden = hasRecentErrors(this.#samples)
+    this.#samples = this.#samples.slice(-1)
+    const isRunningOut = completedAtMs > 0 && nowMs - completedAtMs > LASTING_MS
+    return isHidden && isRunningOut ? { completedAtMs: nowMs } : {}
   }
 
   #troubledUntilMs(service: Service): number {
@@ -136,6 +197,16 @@ export class RevisionObserver {
       each => each.status === 'rejected' && !hasCode(each.reason, 'ResourceExhausted'),
     )
   }
+}
+
+function isWorthStoring(baseline: ResponseCounts, stored: ResponseCounts | null): boolean {
+  if (!stored || isFlawless(baseline) !== isFlawless(stored)) return true
+  const [share, storedShare] = [toleratedShare(baseline), toleratedShare(stored)]
+  return Math.abs(share - storedShare) > SHARE_STEP || (share === 1) !== (storedShare === 1)
+}
+
+function isFlawless({ othersTotal, othersErrors }: ResponseCounts): boolean {
+  return othersTotal > 0 && othersErrors === 0
 }
 
 /** An update can wait for days, so responses count only while a task is new, and at its end. */

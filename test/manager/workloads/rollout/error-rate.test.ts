@@ -51,8 +51,8 @@ t.test('keeps any other revision', async t => {
     'an idle site',
   )
   t.notOk(
-    failsAt(() => BROKEN, { othersTotal: 1_000, othersErrors: 300 }),
-    'earlier errors',
+    failsAt(() => ({ total: 10, errors: 7 }), { othersTotal: 1_000, othersErrors: 600 }),
+    'similar errors before',
   )
   t.notOk(
     failsAt(() => ({ ...BROKEN, othersTotal: 9, othersErrors: 9 })),

@@ -8,6 +8,7 @@ import { duplexPair } from '../../../../runtime/duplex.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import type { StreamFrame } from '../../../../proto/index.ts'
 import { runProxies } from '../../../support/proxy-traffic.ts'
+import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster } from './cluster.ts'
 
@@ -120,11 +121,11 @@ async function aRoutedSite(t: Test) {
   return site
 }
 
-for (const [past, status_5xx, successStreak, expected] of [
-  ['no errors', 0, 200, UpdateState.UPDATE_PAUSED],
-  ['an outage that has ended', 30, 120, UpdateState.UPDATE_PAUSED],
-  ['errors that continue', 300, 2, UpdateState.UPDATE_COMPLETED],
-  ['errors on a 0.4 node', 300, undefined, UpdateState.UPDATE_COMPLETED],
+for (const [past, status_5xx, streaks, expected] of [
+  ['no errors', 0, { successStreak: 200 }, UpdateState.UPDATE_PAUSED],
+  ['an outage that has ended', 30, { successStreak: 120 }, UpdateState.UPDATE_PAUSED],
+  ['an outage that has ended, on a 0.4 node', 300, {}, UpdateState.UPDATE_PAUSED],
+  ['an outage that continues', 10, { failureStreak: 10 }, UpdateState.UPDATE_COMPLETED],
 ] as const)
   t.test(`a repeated release that returns a 500 every 2 s, after ${past}`, async t => {
     const { w, deploy, release, service, state } = await aRoutedSite(t)
@@ -132,7 +133,7 @@ for (const [past, status_5xx, successStreak, expected] of [
     const spec = { replicated: { replicas: 1 }, routes }
     const old = {
       counters: { status_2xx: 200, status_5xx },
-      ...(successStreak && { successStreak }),
+      ...streaks,
     }
     await release('web', 'web:1', null, spec)
     await runProxies(w, () => {
@@ -199,16 +200,42 @@ for (const reason of ['node-memory', 'oom'])
       },
     )
 
-for (const rollout of [null, { canary: { tasks: 1, bakeMs: 600 * SECOND } }])
-  t.test(`${rollout ? 'a canary' : 'a release'} that shortages keep killing is undone`, async t => {
-    const { w, release, service, images } = await aSite(t)
-    const agent = w.agent('n1')
-    agent.details = (_, state) => (state === TaskState.FAILED ? { reason: 'node-memory' } : {})
-    for (const image of ['web:1', 'web:2']) await release('web', image, rollout)
-    for (const _ of [1, 2, 3, 4]) {
-      for (const task of w.running(service('web').id))
-        if (task.spec?.container?.image === 'web:2') agent.report(task, TaskState.FAILED)
-      await w.run(50 * SECOND)
-    }
-    t.same(images('web'), ['web:1'])
-  })
+for (const rollout of [null, { canary: { tasks: 1, bakeMs: 900 * SECOND } }])
+  t.test(
+    `${rollout ? 'a canary' : 'a release'} outlasts a neighbour's kills, and is still judged`,
+    async t => {
+      const { w, release, service, images } = await aSite(t)
+      const agent = w.agent('n1')
+      const killFor = async (reason: string, rounds: number): Promise<void> => {
+        agent.details = (_, state) => (state === TaskState.FAILED ? { reason } : {})
+        for (let round = 0; round < rounds; round++) {
+          for (const task of w.running(service('web').id))
+            if (task.spec?.container?.image === 'web:2') agent.report(task, TaskState.FAILED)
+          await w.run(50 * SECOND)
+        }
+      }
+      for (const image of ['web:1', 'web:2']) await release('web', image, rollout)
+      await killFor('node-memory', 4)
+      t.ok(images('web').includes('web:2'))
+      await killFor('oom', 4)
+      t.same(images('web'), ['web:1'])
+    },
+  )
+
+t.test(
+  'a crash on a node that a mistyped constraint excludes does not complete the update',
+  async t => {
+    const { w, control, release, crash, service, images } = await aSite(t)
+    await release('web', 'web:1', null, GLOBAL)
+    const task = { container: { image: 'web:2' }, placement: { constraints: ['node.id==typo'] } }
+    const spec = aSpec('web', { ...GLOBAL, task })
+    await control.updateService(
+      { id: service('web').id, specVersion: 0, spec, rollback: false },
+      caller,
+    )
+    await w.run(20 * SECOND)
+    const { updateStatus } = service('web')
+    await crash()
+    t.same([images('web'), service('web').updateStatus], [['web:1'], updateStatus])
+  },
+)

@@ -154,6 +154,17 @@ t.test('a dependency that runs the new image to completion counts as a hook', as
   t.strictSame([s.state(), s.serving()], [UpdateState.UPDATE_PAUSED, ''])
 })
 
+t.test("Docker's rollback to a spec that never worked is watched", async t => {
+  const s = await aSite(t)
+  await s.release('crashing')
+  for (const _ of [1, 2]) await s.crash()
+  await s.rollBack({ toPrevious: true })
+  t.equal(s.state(), UpdateState.ROLLBACK_COMPLETED)
+  await s.rollBack({ toPrevious: true })
+  for (const _ of [1, 2]) await s.crash()
+  t.strictSame([s.stored(), s.serving()], ['crashing', 'good'])
+})
+
 t.test('a rollback reaches a revision that worked', async t => {
   const s = await aSite(t)
   for (const version of ['bad1', 'bad2']) await s.release(version)

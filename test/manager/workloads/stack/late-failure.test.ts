@@ -97,3 +97,19 @@ t.test('a service that has fallen back stops and starts with its working revisio
   await s.run(5 * SECOND)
   t.same(s.running(), { api: 'v2', web: 'v1' })
 })
+
+for (const registry of ['a.example', 'b.example'])
+  t.test(`a pruned service from ${registry} has its credentials after a rollback`, async t => {
+    const s = await aStack(t)
+    const login = { task: { container: { pull: { registryAuth: 'secret' } } } }
+    const web = (tag: string) => spec('web', `a.example/web:${tag}`, login)
+    const flags = { ...ATOMIC, prune: true }
+    s.failing.add('a.example/web:2')
+    await s.deploy([web('1'), spec('worker', `${registry}/worker:1`, login)])
+    await s.deploy([web('2')], flags)
+    t.match(s.results()[1], /^rolled back/)
+    t.equal(s.service('worker').spec?.task?.container?.pull?.registryAuth, 'secret')
+    await s.deploy([web('3')], flags)
+    await s.run(70 * SECOND)
+    t.same(s.running(), { web: 'a.example/web:3' })
+  })
