@@ -107,7 +107,8 @@ function readFile(
   const path = name.text()
   const supplied = suppliedEnv(path, context.options, name, required)
   if (supplied) {
-    suppliedPaths.add(resolvePath(path, context.options, name))
+    // A missing optional file never rejects a commit.
+    if (required) suppliedPaths.add(resolvePath(path, context.options, name))
     if (!/^[./]*\.env$/.test(path))
       name.warn(
         `${path} is not in the repository, so this service receives all of the link's variables; to limit them, list them under "environment" instead`,

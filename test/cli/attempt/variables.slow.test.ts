@@ -74,6 +74,10 @@ t.test('they supply another env file only if it is required and Git ignores it',
     [service('env_file: .env.a\n  db: { image: db, env_file: ./.env.a }'), ['A=1']],
     [service('env_file: .env.a\n  db: { image: db, env_file: .env.b }'), undefined],
     [service('env_file: .env\n  db: { image: db, env_file: [.env, .env.b] }'), undefined],
+    [
+      service('env_file: .env.a\n  db: { image: db, env_file: [{ path: .env, required: false }] }'),
+      ['A=1'],
+    ],
     [service('label_file: .env'), undefined],
   ] as const) {
     const files = { 'compose.yml': text, 'web.yml': service('environment: [B=$A]') }
