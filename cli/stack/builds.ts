@@ -112,7 +112,7 @@ export async function buildImage(
     await docker(context, api, buildArguments(context, build, metadataFile), build)
     const id = asObject(tryParseJson(readFileSync(metadataFile, 'utf8')))[IMAGE_ID_KEY]
     if (typeof id === 'string') return id
-    throw new StatusError('Unknown', `docker buildx did not report the ID of image ${build.image}`)
+    throw new StatusError('Unknown', `the build did not report the ID of image ${build.image}`)
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }

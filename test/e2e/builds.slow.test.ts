@@ -76,6 +76,20 @@ t.test('skein deploy --build works with a token', async t => {
   t.equal(await h1.docker('exec', id, 'cat', '/text'), 'deployed')
 })
 
+t.test('the manager survives interrupted builds and a large context', async t => {
+  client.disk.write('/srv/large/Dockerfile', `FROM ${IMAGE}\nCOPY big /\nRUN wc -c </big >/text\n`)
+  client.disk.write('/srv/slow/Dockerfile', `FROM ${IMAGE}\nRUN timeout 30 yes\n`)
+  await allowed(
+    'shop',
+    `head -c 50000000 /dev/zero > ../large/big
+    for signal in INT KILL; do for context in large slow; do
+      timeout -s $signal 1 docker build ../$context &>/dev/null || true
+    done; done
+    docker build -t shop-large ../large`,
+  )
+  t.equal(await textOf('shop-large'), '50000000')
+})
+
 t.test("docker builds, tags and removes the stack's images", async t => {
   await allowed('shop', 'docker build -t shop/api:1 --build-arg TEXT=buildkit .')
   t.equal(await textOf('shop/api:1'), 'buildkit')

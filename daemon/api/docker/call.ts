@@ -6,6 +6,7 @@ import { type DockerFilters, parseFilters } from '../../../services/docker/filte
 import { type BodyReader, MAX_BODY_BYTES } from '../http/request-body.ts'
 import { requireBoundedJson } from '../http/request-values.ts'
 import { splitTarget } from '../http/router.ts'
+import type { CheckCall } from './images/grpc-proxy.ts'
 
 interface DockerApiCallInit {
   readonly method: string
@@ -40,6 +41,8 @@ export interface CallScope {
    * managers return to this caller.
    */
   readonly hidesForeign?: boolean
+  /** Authorizes each call on a BuildKit connection. */
+  readonly checkBuildKit?: CheckCall
   /** Limits a prune to the containers of these tasks. By default, any container may be pruned. */
   readonly prunableTasks?: readonly Task[]
   /** The names of the volumes that a prune may remove. Default: every volume. */

@@ -22,7 +22,7 @@ import { imageOnNodes } from '../docker/images/name.ts'
 import type { HttpResponse } from '../http/response.ts'
 import type { Backend } from '../docker/backend.ts'
 import type { DockerApiCall } from '../docker/call.ts'
-import { type CheckCall, checkedGrpc } from '../docker/images/grpc-proxy.ts'
+import type { CheckCall } from '../docker/images/grpc-proxy.ts'
 
 interface ImageRequest {
   readonly person: Principal
@@ -33,7 +33,7 @@ interface ImageRequest {
 }
 
 interface ImageAuthResult {
-  readonly narrow?: (response: HttpResponse) => HttpResponse
+  readonly call?: DockerApiCall
 }
 
 type Check = (request: ImageRequest) => Promise<ImageAuthResult>
@@ -76,12 +76,10 @@ export const IMAGE_TARGETS = {
     return {}
   },
   buildkit: async request => {
-    const { person: user, backend, call } = request
+    const { person: user, call } = request
     requireBuilder(user)
     if (hasImages(user) && hasHost(user)) return {}
-    return {
-      narrow: response => checkedGrpc(response, buildKitCheck(request), backend.clock, call.signal),
-    }
+    return { call: call.with({ scope: { ...call.scope, checkBuildKit: buildKitCheck(request) } }) }
   },
   'tagged image': request =>
     authorizeName(request, withQueryTag(request, request.call.text('repo'))),

@@ -81,11 +81,14 @@ export class Builder {
     const node = await this.#hold(call)
     return checkedGrpc(
       await forward(backend, call, node, '/grpc'),
-      path => (path === SOLVE_PATH ? request => request : undefined),
+      path =>
+        call.scope.checkBuildKit?.(path) ?? (path === SOLVE_PATH ? request => request : undefined),
       backend.clock,
       call.signal,
-      async (request, response) =>
-        publishNames(backend, call, node, exportedNames(request), exportedId(response)),
+      async (path, request, response) => {
+        if (path === SOLVE_PATH)
+          await publishNames(backend, call, node, exportedNames(request), exportedId(response))
+      },
     )
   }
 

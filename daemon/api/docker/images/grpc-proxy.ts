@@ -9,21 +9,17 @@ import {
   createServer,
 } from 'node:http2'
 import type { Socket } from 'node:net'
-import { Duplex, PassThrough, Readable, type Writable } from 'node:stream'
+import { pipeline } from 'node:stream'
 import { onAbort } from '../../../../runtime/abort.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { StatusError, grpcCode, toStatusError } from '../../../../runtime/errors.ts'
 import type { HttpResponse } from '../../http/response.ts'
+import { socketPair } from '../wire/socket-pair.ts'
 
 /**
  * Maximum number of bytes of partially received request messages that one connection may buffer.
  */
 const BUFFERED_BYTES = 8 * 1024 * 1024
-/**
- * A Node.js session does not read while it is writing, so two proxies in series would deadlock
- * unless the pipe between them holds more than a flow control window.
- */
-const PIPE = { highWaterMark: 512 * 1024 }
 const REQUEST_LIMIT_MS = 60_000
 const MAX_CALLS = 256
 /** Size of the gRPC message prefix, which holds a compression flag and the message length. */
@@ -37,10 +33,10 @@ const PREFIX_BYTES = 5
 export type CheckCall = (path: string) => ((request: Buffer) => Buffer) | undefined
 
 /** Runs before a successful call with a validator ends. If it rejects, the call fails. */
-type FinishCall = (request: Buffer, response: Buffer) => Promise<void>
+type FinishCall = (path: string, request: Buffer, response: Buffer) => Promise<void>
 
 interface Connection {
-  readonly finish: FinishCall | undefined
+  readonly finish: FinishCall
   readonly engine: ClientHttp2Session
   readonly check: CheckCall
   readonly clock: Clock
@@ -51,27 +47,25 @@ interface Connection {
  * @param upgradeResponse the engine's response to the upgrade request. An error response is
  * returned unchanged
  */
-export function checkedGrpc(
+export async function checkedGrpc(
   upgradeResponse: HttpResponse,
   check: CheckCall,
   clock: Clock,
   signal: AbortSignal,
-  finish?: FinishCall,
-): HttpResponse {
+  finish: FinishCall,
+): Promise<HttpResponse> {
   if (!('stream' in upgradeResponse) || !upgradeResponse.input) return upgradeResponse
-  const toEngine = joined(
-    Readable.from(upgradeResponse.stream, { objectMode: false }),
-    upgradeResponse.input,
-  )
+  // The pipeline below reports an error that occurs in the meantime.
+  upgradeResponse.input.on('error', () => undefined)
+  // On a stream that is not a socket, closing a session can fail an assertion inside Node.js
+  // (JSStreamSocket.doWrite), which would end the daemon.
+  const [toEngine, engineEnd] = await socketsUntil(signal)
+  const [toClient, clientEnd] = await socketsUntil(signal)
+  signal.throwIfAborted()
   const engine = connect('http://buildkit', { createConnection: () => toEngine })
-  const [input, output] = [new PassThrough(PIPE), new PassThrough(PIPE)]
-  const toClient = joined(input, output)
-  const close = (): void => {
-    engine.destroy()
-    toEngine.destroy()
-    output.end()
-    input.destroy()
-  }
+  const close = (): void => engine.destroy()
+  pipeline(upgradeResponse.stream, engineEnd, error => error && close())
+  engineEnd.pipe(upgradeResponse.input).on('error', close)
   const connection = { engine, check, finish, clock, bufferedBytes: 0 }
   const server = createServer({ settings: { maxConcurrentStreams: MAX_CALLS } })
   server.on('session', session => {
@@ -83,19 +77,14 @@ export function checkedGrpc(
     relay(connection, stream, headers).catch((error: unknown) => reject(stream, error))
   })
   engine.on('error', close)
-  // A session on a stream that is not a socket does not notice when its peer disconnects.
-  for (const peer of [toEngine, toClient]) peer.once('end', close).once('close', close)
-  onAbort(signal, close)
-  server.emit('connection', toClient as Socket)
-  return { ...upgradeResponse, stream: output, input }
+  server.emit('connection', toClient)
+  return { ...upgradeResponse, stream: clientEnd, input: clientEnd }
 }
 
-/**
- * Combines two streams into a duplex. Errors are ignored here, because the HTTP/2 sessions see them
- * as a closed connection.
- */
-function joined(readable: Readable, writable: Writable): Duplex {
-  return Duplex.from({ readable, writable }).on('error', () => undefined)
+async function socketsUntil(signal: AbortSignal): Promise<readonly [Socket, Socket]> {
+  const pair = await socketPair()
+  for (const socket of pair) onAbort(signal, () => socket.destroy())
+  return pair
 }
 
 async function relay(
@@ -103,15 +92,15 @@ async function relay(
   client: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
 ): Promise<void> {
-  const checkRequest = connection.check(headers[':path'] ?? '')
+  const path = headers[':path'] ?? ''
+  const checkRequest = connection.check(path)
   const request = checkRequest && framed(checkRequest(await onlyMessage(connection, client)))
   if (client.destroyed) return
   const { 'content-length': _length, ...passed } = headers
   const engine = connection.engine.request(passed, { endStream: false })
   let trailers: IncomingHttpHeaders | undefined
   engine.on('trailers', received => (trailers = received))
-  engine.on('response', (response, flags) => {
-    if (client.destroyed) return
+  const respond = (response: IncomingHttpHeaders, flags: number): void => {
     // A trailers-only gRPC response has its status in the headers.
     if (flags & constants.NGHTTP2_FLAG_END_STREAM) {
       client.respond(response, { endStream: true })
@@ -121,10 +110,11 @@ async function relay(
     client.respond(response, { waitForTrailers: true })
     const { finish } = connection
     const chunks: Buffer[] = []
-    if (request && finish) engine.on('data', (chunk: Buffer) => chunks.push(chunk))
+    if (request) engine.on('data', (chunk: Buffer) => chunks.push(chunk))
     const sendTrailers = async (): Promise<void> => {
-      if (request && finish && trailers?.['grpc-status'] === '0')
+      if (request && trailers?.['grpc-status'] === '0')
         await finish(
+          path,
           request.subarray(PREFIX_BYTES),
           Buffer.concat(chunks).subarray(PREFIX_BYTES),
         ).catch((error: unknown) => (trailers = statusOf(error)))
@@ -132,6 +122,14 @@ async function relay(
     }
     client.once('wantTrailers', () => void sendTrailers().catch(() => client.destroy()))
     engine.pipe(client)
+  }
+  engine.on('response', (response, flags) => {
+    try {
+      respond(response, flags)
+    } catch {
+      // The client has cancelled the call, or the headers are invalid.
+      client.destroy()
+    }
   })
   engine.on('error', () => undefined)
   engine.once('close', () => {
