@@ -13,13 +13,11 @@ import {
   type NetworkEngine,
   removeStaleEngineNetworks,
 } from './engine-network.ts'
-import { applyKernel, type Devices, readDevices, readKernel, readRoutes } from './kernel/apply.ts'
-import { ensureBridgeFilter } from './kernel/bridge-filter.ts'
+import { type Devices, readDevices, readRoutes } from './kernel/apply.ts'
 import { flagPorts } from './kernel/bridge-ports.ts'
-import { changeCount, diffKernel, driftOf } from './kernel/diff.ts'
+import { convergeKernel } from './kernel/converge.ts'
 import { heldDevices } from './kernel/held.ts'
 import { hostAddresses, overlapError, underlayMtu } from './kernel/host.ts'
-import type { KernelState } from './kernel/kernel.ts'
 import type { NetworkMetrics, SyncKind } from './metrics.ts'
 import type { Firewall } from './nft/firewall.ts'
 import { nftTables } from './nft/tables.ts'
@@ -46,11 +44,6 @@ const DRIFT_DUE_MS = DRIFT_CHECK_MS - 10
  * unchanged.
  */
 const FULL_PASS_MS = 60_000
-/**
- * Maximum number of rounds of kernel changes per reconciliation pass. A second round is needed if
- * the devices created in the first round still differ from the plan.
- */
-const MAX_ROUNDS = 2
 
 export interface PassDeps {
   readonly clock: Clock
@@ -176,7 +169,7 @@ export class NetworkPass {
     const isDrift = equal(wanted, this.#programmed())
     const { unsealed, isCalling } = await ensureTunnel(this.#deps, state, plan, devices, isDrift)
 
-    const kernel = await this.#timed('fdb', () => this.#converge(networks, devices, held, isDrift))
+    const kernel = await this.#timed('fdb', () => convergeKernel(this.#deps, networks, devices, held, isDrift))
     metrics.observeKernel(networks, kernel.state)
     const filtering = this.#timed('firewall', async () => {
       const done = await firewall.apply(nftTables(plan, held.size > 0))
@@ -353,48 +346,6 @@ export class NetworkPass {
     }
   }
 
-  async #converge(
-    networks: readonly NetworkPlan[],
-    devices: Devices,
-    held: ReadonlySet<string>,
-    isDrift: boolean,
-  ): Promise<KernelResult> {
-    const { commands, log, metrics, repairs } = this.#deps
-    let state = await readKernel(commands, networks, devices)
-    const filterProblem = await ensureBridgeFilter(commands, networks, state).then(
-      () => [],
-      (error: unknown) => [messageOf(error)],
-    )
-    let changes = diffKernel(state, networks, held)
-    const errors = new Map<string, string>()
-    const drift = isDrift ? driftOf(changes) : []
-    if (drift.length > 0) {
-      metrics.repaired('fdb', drift.length)
-      repairs.note(drift.map(({ networkId }) => networkId))
-      log.warn('network: kernel state drifted from the desired state', {
-        differences: drift.slice(0, 10).map(({ text }) => text),
-      })
-    }
-    for (let round = 0; round < MAX_ROUNDS && changeCount(changes) > 0; round++) {
-      for (const { networkId, message } of await applyKernel(commands, changes))
-        errors.set(networkId, message)
-      state = await readKernel(commands, networks)
-      changes = diffKernel(state, networks, held)
-    }
-    const failed = new Map<string, StatusError>()
-    const problems: string[] = [...filterProblem]
-    // Any remaining mismatch between the kernel and the plan counts as a failure, even if the tools
-    // reported success.
-    for (const rest of [...changes.ip, ...changes.bridge, ...changes.sysctls]) {
-      const wanted = 'text' in rest ? rest.text : `${rest.key}=${rest.value}`
-      const reason = errors.get(rest.networkId) ?? `"${wanted}" had no effect`
-      const network = networks.find(({ id }) => id === rest.networkId)
-      if (network === undefined) problems.push(`network devices: ${reason}`)
-      else failed.set(network.id, new StatusError('Internal', `network ${network.name}: ${reason}`))
-    }
-    return { state, failed, problems: [...new Set(problems)], ok: changeCount(changes) === 0 }
-  }
-
   async #timed<T extends { readonly ok: boolean }>(
     kind: SyncKind,
     work: () => Promise<T>,
@@ -439,9 +390,3 @@ function namesOf(networks: readonly EngineNetwork[]): string {
     .join()
 }
 
-interface KernelResult {
-  readonly state: KernelState
-  readonly failed: ReadonlyMap<string, StatusError>
-  readonly problems: readonly string[]
-  readonly ok: boolean
-}
