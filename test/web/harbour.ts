@@ -1,8 +1,6 @@
 // A simulated cluster for console tests. It runs the leader's real control loops and control API on
 // an in-memory store, with agents that start every task immediately. It includes a node that is
 // down, a failing service, an unschedulable service and an update in progress.
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { Registry } from 'prom-client'
 import { consoleSite } from '../../daemon/api/console/site.ts'
@@ -27,9 +25,9 @@ import { LOG_FORMAT } from '../../proto/log-format.ts'
 import type { Caller, ResponseStream } from '../../proto/service.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { MemoryLog } from '../../runtime/log.ts'
-import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
 import { World, aDescription } from '../manager/world.ts'
 import { documentContext, documents } from '../support/documents.ts'
+import { MARKUP, OTHERS, SHOP, SITE, till } from './harbour-stacks.ts'
 import {
   EMPTY_INTERNET,
   requestsResponse,
@@ -42,73 +40,8 @@ import { usageResponse } from './usage-response.ts'
 const STEP_MS = 50
 /** How much virtual time is simulated before the first page opens. */
 const PAST_MS = 240_000
-const ANNA: Caller = { nodeId: 'h1', role: 'local', address: 'local' }
+export const ANNA: Caller = { nodeId: 'h1', role: 'local', address: 'local' }
 const NODES = ['h1', 'h2', 'h3', 'h4', 'h5', 'h6']
-/** Markup that every page must render as plain text. */
-export const MARKUP = '<img src=x onerror=alert(1)>\u001b[31mred'
-
-export const SHOP = `name: shop
-services:
-  web:
-    image: registry.example/shop/web:4.2
-    ports: ['8080:80']
-    environment: { GREETING: '${MARKUP.replace('\u001b', '')}' }
-    configs: [rates]
-    deploy: { replicas: 5, update_config: { parallelism: 1, order: start-first, monitor: 20s } }
-  api:
-    image: registry.example/shop/api:1.9
-    secrets: [token]
-    deploy: { replicas: 3, resources: { reservations: { cpus: '0.5', memory: 512M } } }
-  db:
-    image: postgres:17
-    volumes: ['data:/var/lib/postgresql/data']
-    deploy: { resources: { reservations: { cpus: '2', memory: 4G } } }
-  worker:
-    image: registry.example/shop/worker:2.0
-    deploy: { replicas: 2 }
-configs: { rates: { content: 'vat: 19' } }
-secrets: { token: { external: true } }
-volumes: { data: {} }
-`
-const OTHERS = `name: infra
-services:
-  agent:
-    image: prom/node-exporter:1.9
-    deploy: { mode: global }
-  train:
-    image: registry.example/train:7
-    deploy:
-      replicas: 2
-      placement: { constraints: [node.labels.gpu == true] }
-  mail:
-    image: mailserver:15
-    deploy: { replicas: 0 }
-  nightly:
-    image: registry.example/report:2
-    deploy: { mode: replicated-job }
-    x-skein: { schedule: { cron: '0 3 * * *', timezone: Europe/Berlin } }
-`
-
-/** A stack whose second version is rolled out as a canary, after a pre-rollout command. */
-const till = (version: number): string => `name: till
-services:
-  cash:
-    image: registry.example/cash:${version}
-    deploy: { replicas: 3 }
-    x-skein: { before: migrate --all, canary: { tasks: 1, bake: manual } }
-`
-
-const SITE = `name: site
-services:
-  front:
-    image: registry.example/front:3
-    deploy: { replicas: 2 }
-    x-skein:
-      routes:
-        - { host: shop.example.com, port: 8080 }
-        - { host: shop.example.com, path: /api, port: 8080 }
-        - { host: '*.preview.example.com', port: 8080 }
-`
 
 const IMAGES = [
   {
@@ -407,31 +340,3 @@ export function asMember(node: Node, at: number): Node {
   }
 }
 
-/** Serves the console over HTTP, logged in as the test user Anna. */
-export async function serveHarbour(
-  { site }: { readonly site: ConsoleSite },
-  port = 0,
-  host = '127.0.0.1',
-): Promise<Server> {
-  const server = createServer((request, response) => {
-    if (request.url === '/api/session') session(request, response)
-    else site.request(request, response, ANNA)
-  })
-  server.on('upgrade', (request, socket, head) => site.upgrade(request, socket, head, ANNA))
-  await new Promise<void>(resolve => server.listen(port, host, resolve))
-  return server
-}
-
-export const portOf = (server: Server): number => (server.address() as AddressInfo).port
-
-function session(_request: IncomingMessage, response: ServerResponse): void {
-  response.setHeader('content-type', 'application/json')
-  response.end(
-    JSON.stringify({
-      name: 'anna',
-      pass: 'once',
-      roles: ['admin'],
-      grants: [{ rights: ALL_PERMISSIONS, stacks: ['*'] }],
-    }),
-  )
-}

@@ -4,8 +4,8 @@
 import t, { type Test } from 'tap'
 import { until } from '../support/cluster.ts'
 import { browserFor, type WatchedPage, watchedPage } from './browser.ts'
-import { Harbour, portOf, serveHarbour } from './harbour.ts'
-import { servedHost } from './served.ts'
+import { Harbour } from './harbour.ts'
+import { portOf, serveHarbour, servedHost } from './served.ts'
 
 const harbour = await Harbour.start()
 const host = await servedHost(t, harbour)

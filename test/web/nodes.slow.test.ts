@@ -5,7 +5,8 @@ import t from 'tap'
 import { StatusError } from '../../runtime/errors.ts'
 import { DataWorld } from '../manager/data/volumes/data-world.ts'
 import { browserFor, watchedPage } from './browser.ts'
-import { Harbour, portOf, serveHarbour } from './harbour.ts'
+import { Harbour } from './harbour.ts'
+import { portOf, serveHarbour } from './served.ts'
 
 const harbour = await Harbour.start()
 const disks = new DataWorld(harbour.world)

@@ -1,7 +1,8 @@
 // Serves the console with a simulated cluster that needs no Docker Engine:
 // npx tsx --conditions=development test/web/serve.ts
 import { addContainers } from './simulated-containers.ts'
-import { Harbour, portOf, serveHarbour } from './harbour.ts'
+import { Harbour } from './harbour.ts'
+import { portOf, serveHarbour } from './served.ts'
 
 const harbour = await Harbour.start()
 await addContainers(harbour)

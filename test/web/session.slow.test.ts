@@ -7,7 +7,8 @@ import t from 'tap'
 import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
 import { accessibilityViolations, browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'
-import { Harbour, portOf } from './harbour.ts'
+import { Harbour } from './harbour.ts'
+import { portOf } from './served.ts'
 import { addContainers } from './simulated-containers.ts'
 
 const harbour = await Harbour.bare()

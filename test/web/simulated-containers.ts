@@ -4,7 +4,8 @@ import { removeTasks } from '../../manager/workloads/containers/recreate.ts'
 import { taskOf } from '../../manager/workloads/containers/reconcile.ts'
 import { type InitOf, make } from '../../proto/codec.ts'
 import { type Task, TaskState, v1 } from '../../proto/index.ts'
-import { type Harbour, MARKUP } from './harbour.ts'
+import { type Harbour } from './harbour.ts'
+import { MARKUP } from './harbour-stacks.ts'
 
 export interface SimulatedContainer {
   readonly nodeId?: string
