@@ -169,7 +169,9 @@ export class NetworkPass {
     const isDrift = equal(wanted, this.#programmed())
     const { unsealed, isCalling } = await ensureTunnel(this.#deps, state, plan, devices, isDrift)
 
-    const kernel = await this.#timed('fdb', () => convergeKernel(this.#deps, networks, devices, held, isDrift))
+    const kernel = await this.#timed('fdb', () =>
+      convergeKernel(this.#deps, networks, devices, held, isDrift),
+    )
     metrics.observeKernel(networks, kernel.state)
     const filtering = this.#timed('firewall', async () => {
       const done = await firewall.apply(nftTables(plan, held.size > 0))
@@ -389,4 +391,3 @@ function namesOf(networks: readonly EngineNetwork[]): string {
     .sort()
     .join()
 }
-

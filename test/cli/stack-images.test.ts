@@ -142,4 +142,3 @@ t.test('finds the images that a Dockerfile uses', async t => {
   for (const [text, images, target] of cases)
     t.equal(imagesUsedBy(text, { args: new Map([['GIVEN', '2']]), target }).join(' '), images, text)
 })
-

@@ -1,14 +1,15 @@
 // Goal: docs/start/tutorial.md works as typed, from fresh hosts to a site that survives the loss of
 // the host that has its database.
-// Method: three fresh Debian systems install the package. Pebble replaces Let's Encrypt and the
-// name servers, and the lab's ntfy and locally built images replace the public ones. The laptop is
-// the lab's client host, whose curl verifies the site's certificate.
+// Method: three fresh Debian 13 systems install the package, and the lab runs Debian 13's engine.
+// Pebble replaces Let's Encrypt and the name servers, and the lab's ntfy and locally built images
+// replace the public ones. The laptop is the lab's client host, whose curl verifies the site's
+// certificate.
 import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
 import { startNtfy } from '../lab/alerts/ntfy.ts'
-import { debianRoot } from '../lab/debian-root.ts'
+import { DEBIAN_13, debianRoot } from '../lab/debian-root.ts'
 import { startPebble } from '../lab/pebble.ts'
 import { standIns } from '../lab/stand-ins.ts'
 import { until } from '../support/cluster.ts'
@@ -39,9 +40,12 @@ const PREPARE_APT = `echo 'APT::Install-Recommends "true";' > /etc/apt/apt.conf.
   dpkg-deb --build /tmp/engine && dpkg -i /tmp/engine.deb`
 
 const log = (line: string): void => t.comment(line)
-const root = await debianRoot([...DEPENDS, ...RECOMMENDS], log)
+const root = await debianRoot([...DEPENDS, ...RECOMMENDS], log, DEBIAN_13)
 const packages = await builtPackages()
-const lab = await labFor(t, 'tutorial', 3, { archive: (await standIns(log)).archive })
+const lab = await labFor(t, 'tutorial', 3, {
+  engine: ['26'],
+  archive: (await standIns(log)).archive,
+})
 const pebble = await startPebble({ version: '2.6', host: lab.client, dnsPort: 53 })
 t.teardown(() => pebble.stop())
 const ntfy = await startNtfy(lab.client)

@@ -9,7 +9,10 @@ import { withInstallLock } from './install-lock.ts'
 import { labRoot } from './layout.ts'
 import { runOk } from './run.ts'
 
-const SUITE = 'bookworm'
+/** The code names of the tested releases. */
+export const DEBIAN_12 = 'bookworm'
+export const DEBIAN_13 = 'trixie'
+
 const BUILD_TIMEOUT_MS = 20 * 60_000
 const SETTINGS = [
   // The build is non-interactive and does not need to survive a power failure.
@@ -42,11 +45,12 @@ const BUILD = 'mount -t tmpfs tmpfs "$0/tmpfs"; "$@"; cp -a "$0/tmpfs/root" "$0/
 export function debianRoot(
   packages: readonly string[],
   log: (line: string) => void,
+  suite = DEBIAN_12,
 ): Promise<string> {
   const download = `chroot "$1" apt-get -o APT::Install-Recommends=true satisfy --download-only '${packages.join(', ')}'`
   const settings = [...SETTINGS, '--include=systemd,dbus,openssh-client,openssh-server,sudo']
   const hooks = [`--customize-hook=${download}`, '--skip=cleanup/apt']
-  return cachedRoot(SUITE, [settings, packages], [...settings, ...hooks], log)
+  return cachedRoot(suite, [settings, packages], [...settings, ...hooks], log)
 }
 
 /**
@@ -57,7 +61,7 @@ export function debianRoot(
 export function debianRootWith(
   packages: readonly string[],
   log: (line: string) => void,
-  suite = SUITE,
+  suite = DEBIAN_12,
 ): Promise<string> {
   const options = [...SETTINGS, ...WITHOUT_DOCUMENTATION, `--include=${packages.join(',')}`]
   return cachedRoot(suite, [options], options, log)

@@ -54,12 +54,19 @@ units=lib/systemd/system
 rm -rf $units/*.target.wants etc/systemd/system/*.target.wants lib/systemd/system-generators
 mkdir $units/sockets.target.wants
 ln -s ../systemd-journald.socket ../dbus.socket $units/sockets.target.wants
+# Debian 13 mounts a tmpfs on /tmp, which would hide the lab's mounts below it.
+ln -sf /dev/null etc/systemd/system/tmp.mount
 printf '#!/bin/sh\nexit 101\n' >usr/sbin/policy-rc.d
 chmod +x usr/sbin/policy-rc.d
 # Without a machine ID, systemd would treat this as the first boot and enable all units.
 tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
 cp /etc/hosts etc/hosts
 hostname >etc/hostname
+
+# On a machine with cgroup v1, Debian 13's systemd needs these options.
+legacy=()
+[ -e sys/fs/cgroup/cgroup.controllers ] ||
+  legacy=(systemd.unified_cgroup_hierarchy=0 SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1)
 
 exec 3>"$2"
 pivot_root . mnt
@@ -68,4 +75,4 @@ umount --lazy /mnt
 echo "$pid" >&3
 exec env -i container=skein-lab 3>&- \
   /usr/bin/setpriv --bounding-set -sys_module,-sys_time,-sys_rawio,-syslog,-audit_control,-audit_read,-mac_admin,-wake_alarm \
-  /lib/systemd/systemd --unit=multi-user.target
+  /lib/systemd/systemd --unit=multi-user.target "${legacy[@]}"

@@ -1,8 +1,10 @@
 // Installs everything that the selected test files need before any test starts. This way,
 // installation never counts against a test's timeout or changes the machine during a test.
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
+import { ALL_ARCHITECTURES } from '../../deploy/package/tree.ts'
 import { condaPackage, rcloneWithS3 } from '../lab/conda.ts'
-import { debianRoot } from '../lab/debian-root.ts'
+import { DEBIAN_13, debianRoot } from '../lab/debian-root.ts'
+import { emulatorFiles } from '../lab/emulated.ts'
 import { clientBuild, engineBuilds, testedEngines } from '../lab/engine-build.ts'
 import { firewallFiles } from '../lab/firewalls.ts'
 import { giteaProgram } from '../lab/gitea-program.ts'
@@ -87,12 +89,32 @@ const DEPENDENCIES: readonly TestDependency[] = [
     },
   },
   {
-    files: /^test\/e2e\/(install|packages|remote|tutorial)\./,
+    files: /^test\/e2e\/(install|packages|remote)\./,
     fetch: log => debianRoot([...DEPENDS, ...RECOMMENDS], log),
   },
-  { files: INSTALLS_PACKAGES, fetch: builtPackages },
   {
-    files: /^test\/e2e\/(examples\/|tutorial\.)/,
+    files: /^test\/e2e\/(install|tutorial)\./,
+    fetch: log => debianRoot([...DEPENDS, ...RECOMMENDS], log, DEBIAN_13),
+  },
+  { files: /^test\/e2e\/install\./, fetch: log => engineBuilds(['26'], log) },
+  { files: INSTALLS_PACKAGES, fetch: () => builtPackages() },
+  {
+    files: /^test\/deploy\/(artifacts|emulated)\./,
+    packages: ['iproute2', 'xz-utils'],
+    fetch: async () => {
+      for (const architecture of ALL_ARCHITECTURES) await builtPackages(architecture)
+    },
+  },
+  { files: /^test\/deploy\/emulated\./, fetch: emulatorFiles },
+  { files: /^test\/deploy\/debian-build\./, packages: ['git', 'mmdebstrap'] },
+  {
+    files: /^test\/deploy\/workflow\./,
+    conda: 'actionlint',
+    fetch: log => condaPackage('actionlint', log),
+  },
+  { files: /^test\/e2e\/tutorial\./, fetch: log => preloadStandIns(['26'], log) },
+  {
+    files: /^test\/e2e\/examples\//,
     fetch: log => preloadStandIns(testedEngines(), log),
   },
   {

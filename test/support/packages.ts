@@ -1,7 +1,7 @@
 // Builds the release packages once and caches them for all test files.
-import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { ownArchitecture } from '../../deploy/package/tree.ts'
+import { type Architecture, ownArchitecture } from '../../deploy/package/tree.ts'
 import { ensurePackageLists } from '../lab/debian-suite.ts'
 import { withInstallLock } from '../lab/install-lock.ts'
 import { runOk } from '../lab/run.ts'
@@ -9,9 +9,17 @@ import { runOk } from '../lab/run.ts'
 const ROOT = resolve(import.meta.dirname, '../..')
 const LIMIT_MS = 600_000
 
-/** @returns the directory that contains the packages in every format */
-export async function builtPackages(): Promise<string> {
-  const above = join(ROOT, '.build/packages')
+/**
+ * Returns the directory that contains the packages in every format. SKEIN_TEST_PACKAGES selects an
+ * existing output directory of `npm run package`.
+ */
+export async function builtPackages(architecture = ownArchitecture()): Promise<string> {
+  const out = process.env['SKEIN_TEST_PACKAGES'] || (await cachedBuild(architecture))
+  return resolve(ROOT, out, architecture === ownArchitecture() ? '' : architecture)
+}
+
+async function cachedBuild(architecture: Architecture): Promise<string> {
+  const above = join(ROOT, '.build/packages', architecture)
   const sums =
     'find dist deploy package.json -type f | sort | xargs sha1sum | sha1sum | cut -c 1-12'
   const key = (await runOk(['sh', '-ec', `cd ${ROOT}; ${sums}`])).trim()
@@ -25,11 +33,26 @@ export async function builtPackages(): Promise<string> {
     mkdirSync(above, { recursive: true })
     const draft = `${dir}.draft`
     const npm = ['npm', '--prefix', ROOT, 'run', '--silent', 'package', '--']
-    const options = ['--built', '--fast', '--arch', ownArchitecture(), '--out', draft]
+    const options = ['--built', '--fast', '--arch', architecture, '--out', draft]
     await runOk([...npm, ...options], { timeoutMs: LIMIT_MS })
     renameSync(draft, dir)
   })
   return dir
+}
+
+/** Extracts a package of any format. For an image, it extracts the files of all layers. */
+export async function unpackPackage(file: string, to: string): Promise<void> {
+  const options = { timeoutMs: LIMIT_MS }
+  mkdirSync(to, { recursive: true })
+  // Unlike `dpkg-deb -x`, this keeps an existing link from /lib to /usr/lib.
+  const extract = file.endsWith('.deb')
+    ? 'dpkg-deb --fsys-tarfile "$0" | tar -x --keep-directory-symlink -C "$1"'
+    : 'tar -xf "$0" -C "$1"'
+  await runOk(['sh', '-ec', extract, file, to], options)
+  if (!file.endsWith('.tar')) return
+  const manifest = readFileSync(join(to, 'manifest.json'), 'utf8')
+  const [image] = JSON.parse(manifest) as [{ readonly Layers: readonly string[] }]
+  for (const layer of image.Layers) await runOk(['tar', '-xf', join(to, layer), '-C', to], options)
 }
 
 /**

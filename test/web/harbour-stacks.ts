@@ -65,4 +65,3 @@ services:
         - { host: shop.example.com, path: /api, port: 8080 }
         - { host: '*.preview.example.com', port: 8080 }
 `
-

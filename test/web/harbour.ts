@@ -6,7 +6,7 @@ import { Registry } from 'prom-client'
 import { consoleSite } from '../../daemon/api/console/site.ts'
 import { deployText } from '../../daemon/api/console/stack.ts'
 import { created, ok } from '../../daemon/api/http/response.ts'
-import type { UserCalls, ConsoleSite } from '../../daemon/api/https/site.ts'
+import type { UserCalls } from '../../daemon/api/https/site.ts'
 import { accessHandlers } from '../../manager/access/handlers.ts'
 import { controlHandlers } from '../../manager/api/control.ts'
 import type { AttemptHistory } from '../../manager/git/history/history.ts'
@@ -339,4 +339,3 @@ export function asMember(node: Node, at: number): Node {
       : null,
   }
 }
-

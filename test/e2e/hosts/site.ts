@@ -109,7 +109,7 @@ export class Site {
 
 /** @param keep whether to use the lab of an earlier run, and to leave the lab running */
 export async function siteFor(t: Test, { keep }: { readonly keep: boolean }): Promise<Site> {
-  const packages = process.env['SKEIN_HOSTS_PACKAGES'] ?? (await builtPackages())
+  const packages = await builtPackages()
   const name = found(/^skein_.*_amd64\.deb$/m, readdirSync(packages).join('\n'))
   let lab = await Lab.attach(LAB).catch(() => undefined)
   if (lab === undefined || !keep) {
