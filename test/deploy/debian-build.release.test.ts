@@ -40,7 +40,7 @@ t.test('the packages are built, and the npm package and the image run', async t 
   const image = join(dir, 'image')
   const file = `upper/skein/out/skein-${VERSION}-image-${ownArchitecture()}.tar`
   await unpackPackage(join(dir, file), image)
-  const script = 'skein --version; haproxy -v; nft -v; ip -V; git -v; readlink /var/run'
+  const script = 'skein --version; haproxy -v; nft -v; ip -V; restic version; readlink /var/run'
   const output = await runOk(['chroot', image, 'sh', '-ec', script])
   t.match(output, new RegExp(`^${VERSION}\nHAProxy version 3[^]*\n/run\n$`))
 })
