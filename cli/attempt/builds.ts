@@ -5,7 +5,7 @@ import { StatusError, ignoreCodes, messageOf } from '../../runtime/errors.ts'
 import type { BuiltImageIds } from '../../services/compose/deploy/local.ts'
 import type { ComposeBuild } from '../../services/compose/stack.ts'
 import { builderNode } from '../../services/docker/images/builder.ts'
-import { contentOf } from '../../services/docker/images/content.ts'
+import { builtContentOf } from '../../services/docker/images/content.ts'
 import { findVersion } from '../../services/docker/images/version.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
@@ -67,7 +67,7 @@ export class AttemptBuilds {
       for (const name of imageNamesOf(build)) built.set(name, id)
       await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
       const image = reused.has(each) ? undefined : await images.inspect(id)
-      if (digest && image) this.records.set(digest, `${id} ${contentOf(image)}`)
+      if (digest && image) this.records.set(digest, `${id} ${builtContentOf(image)}`)
     }
     for (const each of reused) {
       const { build } = each

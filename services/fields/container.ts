@@ -17,7 +17,7 @@ import { isTimeZoneMount, timeZoneHostAccess } from '../model/time-zone.ts'
 import { serviceOfMode } from '../model/joined.ts'
 
 const MOUNT_FIELDS = message<P.Mount>({
-  ...plain('type source target readOnly consistency imageSubpath'),
+  ...plain('type source target readOnly consistency imageSubpath imageId imageContent imageDigest'),
   ...plain('bindPropagation bindCreateSource bindMustExist bindNonRecursive'),
   ...plain('bindReadOnlyNonRecursive bindReadOnlyForceRecursive'),
   ...plain('volumeNoCopy volumeLocality volumeSubpath volumeCreateSubpath volumeExclusive'),

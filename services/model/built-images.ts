@@ -1,5 +1,5 @@
 import type { ContainerSpec, ImageVersion, Service } from '../../proto/index.ts'
-import { referenceOf, versionOf } from '../docker/images/version.ts'
+import { mountedImageSpecs, referenceOf, versionOf } from '../docker/images/version.ts'
 
 export interface BuiltImage {
   readonly name: string
@@ -19,7 +19,11 @@ export function builtImagesOf(
       ? [{ name: reference, version }]
       : []
   })
-  return [{ name: container.image, version: versionOf(container) }, ...recorded].filter(
+  const pinned = [container, ...mountedImageSpecs(container)].map(each => ({
+    name: each.image,
+    version: versionOf(each),
+  }))
+  return [...pinned, ...recorded].filter(
     ({ version }) => version.id !== '' && version.digest === '',
   )
 }

@@ -125,7 +125,7 @@ t.test('stops if another build takes the name of a base or of a pushed image', a
 
 t.test('sends the ID of its build to the leader', async t => {
   const paths: string[] = []
-  const { skein, store, files } = await realControl(
+  const { skein, store, files, serveBuilder } = await realControl(
     t,
     {},
     {
@@ -137,6 +137,7 @@ t.test('sends the ID of its build to the leader', async t => {
   )
   const description = make(v1.NodeDescription, { engine: { storageDriver: 'overlay2' } })
   await store.update(tx => tx.update('node', { ...tx.resolve('node', 'm1'), description }))
+  await serveBuilder()
   files.set('/p/compose.yml', 'services: { web: { build: . } }')
   t.match(
     (await skein('deploy', '-d', '--build', '/p/compose.yml')).stderr,

@@ -12,11 +12,9 @@ import {
   platformText,
   runsNatively,
 } from '../../../services/model/platform.ts'
-import { mountedImageSpec } from '../../../services/docker/images/version.ts'
-import { isSameRegistry } from '../../../services/spec/credentials.ts'
+import { mountedImageSpecs } from '../../../services/docker/images/version.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { connectBodies, type NetworkContext } from './convert.ts'
-import { mountedImages } from './mounts.ts'
 import type { TaskImage, TaskImages } from './task-images.ts'
 
 export interface PulledImages extends TaskImage {
@@ -34,14 +32,11 @@ export async function pullImages(
   spec: ContainerSpec,
   signal: AbortSignal,
 ): Promise<PulledImages> {
-  const { policy = '', registryAuth = '' } = spec.pull ?? {}
   const image = await images.provide(taskId, spec, signal)
   const references = new Map<string, string>()
-  for (const name of mountedImages(spec.mounts)) {
-    const pull = { policy, registryAuth: isSameRegistry(name, spec.image) ? registryAuth : '' }
-    const mounted = { ...mountedImageSpec(spec, name), pull }
+  for (const mounted of mountedImageSpecs(spec)) {
     references.set(
-      name,
+      mounted.image,
       await images.provideByName({ taskId, spec: mounted, signal, isMounted: true }),
     )
   }

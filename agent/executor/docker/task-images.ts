@@ -73,17 +73,20 @@ export class TaskImages {
   }
 
   /**
-   * Provides an image for a standalone container or a mount. Its version is pinned only if its name
-   * contains a digest.
+   * Provides an image for a standalone container or a mount. Its version is pinned only by a digest
+   * in its name, or by the mount.
    * @returns the image reference to pass to the engine
    */
   async provideByName(request: ImageRequest): Promise<string> {
     const { spec, signal } = request
-    if (!spec.image.includes('@')) {
+    const isPinnedMount = request.isMounted && (spec.imageId || spec.imageDigest) !== ''
+    if (!isPinnedMount && !spec.image.includes('@')) {
       await this.#deps.puller.ensure(spec, signal)
       return spec.image
     }
     const local = await abortable(this.#provide(request), signal, taskCancelledError)
+    // The name can still move. The ID is shortened, because engines make a file name from it.
+    if (isPinnedMount && local?.image.Id) return local.image.Id.slice(0, 'sha256:'.length + 12)
     return local?.reference ?? spec.image
   }
 

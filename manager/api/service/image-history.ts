@@ -1,10 +1,11 @@
 // Keeps an update from returning to an image that the service has already moved away from. After a
 // rollback, the tag still refers to the image that was rolled back.
 import type { Revision, Service } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { isKnownVersion, referenceOf, versionOf } from '../../../services/docker/images/version.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
-import { type ImagePin, imageOf, isPinned } from '../../nodes/engines/image-id.ts'
+import { type ImagePin, imageOf, isPinned, mountPinOf } from '../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /** The image that a service's unchanged image name now refers to. */
@@ -50,6 +51,14 @@ export function pinnedAtMs(tx: ReadTx, service: Service): number {
   const revisions = revisionsOf(tx, service)
   const last = revisions.findLastIndex(each => !hasSameImage(each, service))
   return revisions[last + 1]?.atMs || (service.meta?.updatedAtMs ?? 0)
+}
+
+/** Returns the time at which the service first mounted its current version of an image. */
+export function mountedAtMs(tx: ReadTx, service: Service, name: string): number {
+  const current = mountPinOf(service.spec, name)
+  return (
+    revisionsOf(tx, service).find(({ spec }) => equal(mountPinOf(spec, name), current))?.atMs ?? 0
+  )
 }
 
 function hasSameImage(revision: Revision, service: Service): boolean {

@@ -1,8 +1,17 @@
 // Collects the information that determines which image a new revision runs.
 // @see docs/design/images.md
-import type { ImageVersion, Service, ServiceSpec } from '../../../proto/index.ts'
+import {
+  type ImageVersion,
+  NodeRole,
+  type Service,
+  type ServiceSpec,
+} from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { isKnownVersion, versionOf } from '../../../services/docker/images/version.ts'
+import {
+  isKnownVersion,
+  mountedImageSpecs,
+  versionOf,
+} from '../../../services/docker/images/version.ts'
 import { type FoundImage, newestImage } from '../../../services/docker/images/holders.ts'
 import {
   type InspectedImage,
@@ -13,6 +22,7 @@ import {
   volumeTargetsOf,
 } from '../../../services/docker/images/content.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
+import { runsEarlierRelease } from '../../../services/model/node.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import {
   type ImagePlatform,
@@ -29,6 +39,8 @@ import {
   type ResolvedImage,
   type ResolvedImages,
   imageOf,
+  isPinned,
+  mountPinOf,
 } from '../../nodes/engines/image-id.ts'
 import { keepCredentials } from '../../workloads/admission/service.ts'
 import { type NodeImage, chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
@@ -43,7 +55,7 @@ import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
-import { objectionTo, pinnedAtMs } from './image-history.ts'
+import { mountedAtMs, objectionTo, pinnedAtMs } from './image-history.ts'
 
 /**
  * Timeout for each node's response. An unresponsive node that is not yet marked as down delays a
@@ -148,8 +160,9 @@ class ImageResolver {
     const service = this.#deps.store
       .view(tx => tx.byName('service', specName(spec)))
       .find(each => this.#deps.permits?.('deploy', storedOwner(each)) ?? true)
-    const [pin, running] = await Promise.all([
+    const [pin, mounted, running] = await Promise.all([
       this.#pin(keepCredentials(spec, service), service),
+      this.#pinMounts(keepCredentials(spec, service), service),
       service?.spec && !isKnownVersion(versionOf(service.spec.task?.container))
         ? runningImages(this.#deps, service.id, imageOf(service.spec))
         : undefined,
@@ -158,7 +171,58 @@ class ImageResolver {
     const isEmulated = needsEmulation(nodes, pin?.platforms ?? [])
     const found = (await this.#onNodes.get(imageOf(spec))) ?? []
     const volumeTargets = found.flatMap(({ json }) => volumeTargetsOf(json as InspectedImage))
-    return { pin: pin && { ...pin, isEmulated }, running: running?.images ?? [], volumeTargets }
+    return {
+      pin: pin && { ...pin, isEmulated },
+      running: running?.images ?? [],
+      volumeTargets,
+      mounted,
+    }
+  }
+
+  async #pinMounts(
+    spec: ServiceSpec,
+    service: Service | undefined,
+  ): Promise<ReadonlyMap<string, ImageVersion>> {
+    const pins = new Map<string, ImageVersion>()
+    for (const container of mountedImageSpecs(spec.task?.container)) {
+      const { image } = container
+      if (!spec.task || image === imageOf(spec) || image.includes('@') || !isImageReference(image))
+        continue
+      const pin = await this.#pinMount({ ...spec, task: { ...spec.task, container } }, service)
+      if (pin) pins.set(image, pin)
+    }
+    return pins
+  }
+
+  /**
+   * A mount is pinned once it is added with a built image, or once a deploy builds it.
+   * @param spec has the mounted image as its image
+   */
+  async #pinMount(
+    spec: ServiceSpec,
+    service: Service | undefined,
+  ): Promise<ImageVersion | undefined> {
+    const { store } = this.#deps
+    const name = imageOf(spec)
+    const current = mountPinOf(service?.spec, name)
+    const hasPin = current !== undefined && isKnownVersion(current)
+    // An earlier leader would drop the pin from the tasks, which would later be replaced for that.
+    const managers = store
+      .view(tx => tx.list('node'))
+      .filter(({ role }) => role === NodeRole.MANAGER)
+    if (!hasPin && managers.some(runsEarlierRelease)) return undefined
+    const isBuilt = this.#built.has(shortName(name))
+    if (!isBuilt && current && !(hasPin && this.#isNamed && this.#scope !== 'builds'))
+      return undefined
+    const local = nodeImageOf(name, await this.#askNodes(name))
+    if (!isBuilt && !hasPin && (!local || local.origin === 'registry')) return undefined
+    const pin = await this.#pin(spec, undefined)
+    if (!pin || (current && isPinned(current, pin))) return undefined
+    if (isBuilt) return pin
+    if (!service || !hasPin) return pin.digest === '' ? pin : undefined
+    // Without the builder, the name may remain only on an older build.
+    const sinceMs = store.view(tx => mountedAtMs(tx, service, name))
+    return pin.id === local?.pin.id && local.namedAtMs < sinceMs ? undefined : pin
   }
 
   async #pin(spec: ServiceSpec, service: Service | undefined): Promise<ResolvedImage['pin']> {
@@ -166,7 +230,9 @@ class ImageResolver {
     const name = imageOf(spec)
     if (!isImageReference(name)) return undefined
     const policy = spec.task?.container?.pull?.policy
-    const prefersRegistry = policy === 'always'
+    const isBuilt = this.#built.has(shortName(name))
+    // As in Compose, a build overrides the pull policy.
+    const prefersRegistry = policy === 'always' && !isBuilt
     const current: ImageVersion | undefined =
       imageOf(service?.spec) === name ? versionOf(service?.spec?.task?.container) : undefined
     const scope = current ? this.#scope : 'registry'
@@ -176,7 +242,6 @@ class ImageResolver {
     const hostOf = (id: string): ImagePlatform =>
       store.view(tx => nodePlatform(tx.get('node', id)?.description))
     let local = nodeImageOf(name, found, hostOf, current)
-    const isBuilt = this.#built.has(shortName(name))
     if (isBuilt && !local) {
       this.missing.set(name, 'it was replaced after its build, or the builder is not responding')
       return undefined
@@ -227,7 +292,7 @@ class ImageResolver {
     return undefined
   }
 
-  /** A build's usual fingerprint omits the health check, which may be all that has changed. */
+  /** A stored fingerprint may omit the health check, which may be all that has changed. */
   async #distinguished(local: NodeImage, current: ImageVersion): Promise<NodeImage> {
     const { pin, exactContent: content } = local
     const exact = { ...local, pin: { ...pin, content, buildContent: content } }

@@ -74,7 +74,7 @@ export function contentNeeds(tx: ReadTx): ReadonlyMap<string, ContentNeed> {
     if (!container || task.serviceId === '' || !isLive(task)) continue
     const isNewImage =
       container.imageId !== '' && container.imageDigest === '' && !needs.has(container.imageId)
-    if (isNewImage || container.mounts.some(({ bundle }) => bundle !== ''))
+    if (isNewImage || container.mounts.some(({ bundle, imageId }) => bundle || imageId))
       add(container, ownerOf(tx, 'task', task))
   }
   return needs

@@ -97,7 +97,7 @@ export function claimantOf(tx: ReadTx, task: Task, image: string): Claimant | un
     ({ type, source }) => type === MountType.IMAGE && source === image,
   )
   if (!own || (own.image !== image && !isMounted)) return undefined
-  const container = own.image === image ? own : mountedImageSpec(own, image)
+  const container = mountedImageSpec(own, image)
   const serviceId = tx.get('service', task.serviceId)?.rollout?.hookOf || task.serviceId
   const reference = referenceOf(container)
   const receiver = receiverOf(tx, task)

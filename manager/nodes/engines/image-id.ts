@@ -1,7 +1,13 @@
 // A service's spec pins the image that its image name resolved to, so that all tasks of a revision
 // run the same image and a rollback restores that image.
 // @see docs/design/images.md
-import type { ImageVersion, RecordedImage, Service, ServiceSpec } from '../../../proto/index.ts'
+import {
+  type ImageVersion,
+  MountType,
+  type RecordedImage,
+  type Service,
+  type ServiceSpec,
+} from '../../../proto/index.ts'
 import {
   NO_VERSION,
   isKnownVersion,
@@ -34,6 +40,8 @@ export interface ResolvedImage {
    * revision.
    */
   readonly isRestored?: boolean
+  /** New versions of mounted images, by name. */
+  readonly mounted?: ReadonlyMap<string, ImageVersion>
   /** The paths that the image declares with VOLUME, if a node has the image. */
   readonly volumeTargets?: readonly string[]
 }
@@ -48,16 +56,17 @@ export const NO_PIN: ImagePin = { ...NO_VERSION, platforms: [] }
  * @param service undefined if the service is being created
  */
 export function withImageId(
-  spec: ServiceSpec,
+  requested: ServiceSpec,
   service: Service | undefined,
   images: ResolvedImages,
 ): ServiceSpec {
-  const { pin, running = [], isRestored } = images.get(specName(spec)) ?? {}
-  if (isRestored) return spec
+  const { pin, running = [], isRestored, mounted } = images.get(specName(requested)) ?? {}
+  if (isRestored) return requested
+  const spec = withMountPins(requested, service?.spec, mounted)
   const next = withPin(spec, pin ?? NO_PIN)
   const before = service?.spec
   if (!before || imageOf(before) !== imageOf(spec)) return next
-  const kept = withPinOf(before, spec)
+  const kept = withMountPins(withPinOf(before, spec), spec)
   if (!pin) return kept
   const current = versionOf(before.task?.container)
   if (isKnownVersion(current))
@@ -98,7 +107,46 @@ export function withPinOf(source: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   if (!container) return spec
   const { imageId: id, imageContent: content, imageDigest: digest } = container
   const { imagePlatforms: platforms, imageEmulated: isEmulated } = container
-  return withPin(spec, { id, content, digest, platforms, isEmulated })
+  return withPin(withMountPins(spec, source), { id, content, digest, platforms, isEmulated })
+}
+
+/** Returns the pin of a mounted image, or undefined if the spec has no such mount. */
+export function mountPinOf(
+  spec: ServiceSpec | null | undefined,
+  name: string,
+): ImageVersion | undefined {
+  const mount = spec?.task?.container?.mounts.find(
+    ({ type, source }) => type === MountType.IMAGE && source === name,
+  )
+  return (
+    mount && {
+      id: mount.imageId ?? '',
+      content: mount.imageContent ?? '',
+      digest: mount.imageDigest ?? '',
+    }
+  )
+}
+
+/** Mounts without a new version get the one in `before`. */
+function withMountPins(
+  spec: ServiceSpec,
+  before: ServiceSpec | null | undefined,
+  versions?: ResolvedImage['mounted'],
+): ServiceSpec {
+  if (!spec.task?.container) return spec
+  const mounts = spec.task.container.mounts.map(given => {
+    const { imageId: _id, imageContent: _content, imageDigest: _digest, ...mount } = given
+    if (mount.type !== MountType.IMAGE || mount.source === imageOf(spec)) return mount
+    const { id, content, digest } =
+      versions?.get(mount.source) ?? mountPinOf(before, mount.source) ?? NO_VERSION
+    return {
+      ...mount,
+      ...(id && { imageId: id }),
+      ...(content && { imageContent: content }),
+      ...(digest && { imageDigest: digest }),
+    }
+  })
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, mounts } } }
 }
 
 export function imageOf(spec: ServiceSpec | null | undefined): string {

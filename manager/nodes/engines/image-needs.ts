@@ -4,12 +4,16 @@ import {
   type ContainerSpec,
   type ImageRemoval,
   type ImageVersion,
-  MountType,
   type Service,
   type ServiceSpec,
   TaskState,
 } from '../../../proto/index.ts'
-import { isKnownVersion, referenceOf, versionOf } from '../../../services/docker/images/version.ts'
+import {
+  isKnownVersion,
+  mountedImageSpecs,
+  referenceOf,
+  versionOf,
+} from '../../../services/docker/images/version.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
@@ -109,9 +113,11 @@ class SpecMatcher {
       (service?.images ?? []).some(
         ({ reference, version }) => reference === name && version && this.#hasVersion(version),
       )
-    for (const { type, source } of container.mounts)
-      if (type === MountType.IMAGE && (this.#hasName(source) || isCopyOf(source)))
-        found.push(shortName(source))
+    for (const mounted of mountedImageSpecs(container))
+      if (mounted.imageId || mounted.imageDigest)
+        found.push(...this.references({ ...mounted, mounts: [] }, service))
+      else if (this.#hasName(mounted.image) || isCopyOf(mounted.image))
+        found.push(shortName(mounted.image))
     return container.pull?.policy === 'never' ? found.map(() => '') : found
   }
 

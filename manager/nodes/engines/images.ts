@@ -277,9 +277,13 @@ async function holdersOfVersion(
   if (usable.length === 0 && foreign[0]) throw foreignImageError(image, foreign[0].image, receiver)
   // Export the image by name only if it is the newest image with that name. A registry image loses
   // its digest when it is copied, so a copy that kept the name would be mistaken for the newest
-  // local build.
+  // local build. The containerd store records a load as a new tag, so there a copy would take
+  // the name from a build that finishes during the transfer.
+  const { engine } = deps.store.view(tx => tx.get('node', receiver.nodeId))?.description ?? {}
   const newest =
-    digest === '' ? newestImage(image, await inspectImageOnAllNodes(deps, image)).holders : []
+    digest === '' && !isContainerdStore(engine?.storageDriver ?? '')
+      ? newestImage(image, await inspectImageOnAllNodes(deps, image)).holders
+      : []
   return usable
     .filter(copy => copy.nodeId !== receiver.nodeId)
     .map(copy => {

@@ -2,6 +2,7 @@
 // while the containerd store derives it from the manifest, so the same image has two IDs in a
 // cluster that uses both. This module performs no I/O.
 import { createHash } from 'node:crypto'
+import { asObject } from '../../../runtime/json.ts'
 import { type ImagePlatform, platformOf } from '../../model/platform.ts'
 import { normalPath } from '../../model/host-path.ts'
 
@@ -89,6 +90,12 @@ export function exactContentOf(image: InspectedImage): string {
   const fields = [content, plain(image.Config?.['Healthcheck']), plain(image.Config?.['Shell'])]
   const hash = createHash('sha256').update(JSON.stringify(fields)).digest('hex')
   return `${createdAt(image.Created)}-${hash}`
+}
+
+/** Returns a build's fingerprint. Engines before 25 omit a health check's start interval. */
+export function builtContentOf(image: InspectedImage): string {
+  const isPortable = !asObject(image.Config?.['Healthcheck'])['StartInterval']
+  return isPortable ? exactContentOf(image) : contentOf(image)
 }
 
 /**

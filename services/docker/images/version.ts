@@ -1,11 +1,12 @@
 // Identifies a specific version of an image, even if its tag has since moved to another image.
 // @see docs/design/images.md
-import type { ContainerSpec, ImageVersion } from '../../../proto/index.ts'
+import { type ContainerSpec, type ImageVersion, MountType } from '../../../proto/index.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
+import { isSameRegistry } from '../../spec/credentials.ts'
 import { repositoryOf } from '../../spec/image.ts'
 import {
   type InspectedImage,
-  contentOf,
+  builtContentOf,
   exactContentOf,
   isImage,
   mayMatchContent,
@@ -31,7 +32,24 @@ export function isKnownVersion({ id, digest }: ImageVersion): boolean {
 
 /** Returns the spec with which to fetch an image that the container mounts. */
 export function mountedImageSpec(container: ContainerSpec, image: string): ContainerSpec {
-  return { ...container, image, imageId: '', imageContent: '', imageDigest: '' }
+  if (image === container.image) return container
+  const mount = container.mounts.find(
+    ({ type, source }) => type === MountType.IMAGE && source === image,
+  )
+  const { imageId = '', imageContent = '', imageDigest = '' } = mount ?? {}
+  const { policy = '', registryAuth = '' } = container.pull ?? {}
+  const pull = { policy, registryAuth: isSameRegistry(image, container.image) ? registryAuth : '' }
+  return { ...container, image, imageId, imageContent, imageDigest, imagePlatforms: [], pull }
+}
+
+export function mountedImageSpecs(
+  container: ContainerSpec | null | undefined,
+): readonly ContainerSpec[] {
+  return (
+    container?.mounts.flatMap(({ type, source }) =>
+      type === MountType.IMAGE ? mountedImageSpec(container, source) : [],
+    ) ?? []
+  )
 }
 
 /** Returns the key under which the spec's image is stored in `Service.images`. */
@@ -69,7 +87,7 @@ export function digestsOf(name: string, image: InspectedImage): readonly string[
 export function inspectedVersion(name: string, image: InspectedImage, known = ''): ImageVersion {
   const { Id: id = '' } = image
   const digest = known || (digestsOf(name, image).find(each => each !== id) ?? '')
-  return { id, content: digest === '' ? contentOf(image) : exactContentOf(image), digest }
+  return { id, content: digest === '' ? builtContentOf(image) : exactContentOf(image), digest }
 }
 
 export function hasVersion(name: string, image: InspectedImage, version: ImageVersion): boolean {

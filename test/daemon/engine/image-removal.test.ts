@@ -13,7 +13,11 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { type InspectedImage, contentOf } from '../../../services/docker/images/content.ts'
+import {
+  type InspectedImage,
+  contentOf,
+  exactContentOf,
+} from '../../../services/docker/images/content.ts'
 import { aSpec, caller } from '../../manager/api/fixture.ts'
 import { IMAGE, imageCluster } from './fake-images.ts'
 
@@ -52,7 +56,7 @@ async function rig(kind: string) {
         digests,
         tags,
         content: contentOf(image),
-        exactContent: '',
+        exactContent: exactContentOf(image),
         pulled: stored.isPulled,
       }
       return reviewRemoval(

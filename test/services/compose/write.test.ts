@@ -32,13 +32,15 @@ const NOT_IN_COMPOSE = {
   'set by a deploy, and kept by the next': `ContainerSpec.imageId ContainerSpec.imageContent
     ContainerSpec.imageDigest ContainerSpec.imagePlatforms ContainerSpec.imageEmulated
     PullOptions.registryAuth Mount.bundle Mount.bindVolume
+    Mount.imageId Mount.imageContent Mount.imageDigest
     Placement.platforms Platform.architecture Platform.os TaskSpec.forceUpdate
     UpdateConfig.defaultOrder=0`,
   'only in the Docker API': `ServiceSpec.explicitZeroWindow ServiceSpec.explicitZeroWindow=0
     ServiceSpec.networksBesideTask RestartPolicy.delayNs RestartPolicy.windowNs UpdateConfig.delayNs
     UpdateConfig.monitorNs NetworkAttachmentSpec.gatewayPriority NetworkAttachmentSpec.links
     NetworkAttachmentSpec.mac GenericResource.names`,
-  'stored as an absent field': 'ServiceSpec.priority=0 UpdateConfig.monitorSet=0',
+  'stored as an absent field': `ServiceSpec.priority=0 UpdateConfig.monitorSet=0
+    Mount.imageId=0 Mount.imageContent=0 Mount.imageDigest=0`,
   'derived from labels': `WebRoute.fromLabels WebRoute.middlewares WebRoute.closed ForwardAuth.inStack
     WebRoute.rewrites PathRewrite.prefix PathRewrite.exact PathRewrite.target PathRewrite.keepsRest
     PathRewrite.status`,
