@@ -26,6 +26,7 @@ const EXCEPTIONS = {
     'agent/executor/docker/health.ts',
     'agent/network/engine-network.ts',
     'cli/registry-auth.ts',
+    'daemon/api/docker/images/tags.ts',
     'daemon/api/docker/system/info.ts',
     'daemon/engine/image.ts',
     'manager/nodes/engines/registry.ts',

@@ -74,7 +74,10 @@ async function restored(t: Test, { drill }: { readonly drill: boolean }) {
 }
 
 t.test('a real recovery resumes everything', async t => {
-  const { disks, probed, started } = await restored(t, { drill: false })
+  const { w, disks, probed, started } = await restored(t, { drill: false })
+  t.same(started(), ['cron', 'db', 'web'], 'the old host may still write to the share')
+  await w.store.update(tx => tx.delete('node', 'old'))
+  await w.run(10 * SECOND)
   t.same(started(), NAMES)
   t.ok(disks.backupOrders.length > 0)
   t.ok(probed.length > 0)
