@@ -21,6 +21,10 @@ import { isRemote } from '../../services/model/volume-driver.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isPerNode, pathsOfTask } from './paths/task-paths.ts'
 import { containerVolumes, expandedMounts, mayWriteTo } from './volumes/mounted.ts'
+import { firstTask } from './paths/advice.ts'
+
+export const UNFENCED_REMEDY =
+  'for automatic replacement, use a volume with exclusive: true, or set locality: preferred if two writers are safe'
 
 export interface StorageFacts {
   /** Whether the task's service declares several replicas, and thereby several writers. */
@@ -30,12 +34,31 @@ export interface StorageFacts {
 }
 
 export function isUnfencedWriter(tx: ReadTx, task: Task): boolean {
-  const storage = unfencedStorage(task, tx.get('node', task.nodeId), {
-    hasReplicas: hasReplicas(tx.get('service', task.serviceId)),
+  const facts = storedFacts(tx, tx.get('service', task.serviceId))
+  return unfencedStorage(task, tx.get('node', task.nodeId), facts) !== undefined
+}
+
+/** @param nodes those that may run the service */
+export function unfencedWarnings(
+  tx: ReadTx,
+  service: Service,
+  nodes: readonly Node[],
+): readonly string[] {
+  if (service.spec?.mode !== 'replicated' || nodes.length < 2) return []
+  const nodeIds = new Set(nodes.map(({ id }) => id))
+  const storage = solelyWritten(firstTask(service.spec), nodeIds, storedFacts(tx, service))
+  if (storage === undefined) return []
+  return [
+    `a task is not replaced if its node is lost, because it may still be writing to ${storage}; ${UNFENCED_REMEDY}`,
+  ]
+}
+
+function storedFacts(tx: ReadTx, service: Service | undefined): StorageFacts {
+  return {
+    hasReplicas: hasReplicas(service),
     volume: name => tx.byName('volume', name)[0],
     copies: path => tx.get('path', path)?.copies ?? [],
-  })
-  return storage !== undefined
+  }
 }
 
 export function hasReplicas(service: Service | undefined): boolean {
@@ -59,6 +82,14 @@ export function unfencedStorage(
   facts: StorageFacts,
 ): string | undefined {
   if (node?.status?.state !== NodeState.DOWN || !mayHaveStarted(task)) return undefined
+  return solelyWritten(task, new Set([node.id]), facts)
+}
+
+function solelyWritten(
+  task: Task,
+  nodeIds: ReadonlySet<string>,
+  facts: StorageFacts,
+): string | undefined {
   if (hasExclusiveVolume(task) || isPerNode(task)) return undefined
   const volumes = requiredVolumes(task)
   const remote = volumes.filter(({ name, driver, options }) => {
@@ -69,7 +100,7 @@ export function unfencedStorage(
   if (remote.length < volumes.length) return undefined
   // A copy with an identity is a directory that several nodes on one machine share.
   const isShare = ({ nodeId, state, identity }: PathCopy): boolean =>
-    nodeId === node.id && state === v1.PathCopy.State.NETWORK && identity === ''
+    nodeIds.has(nodeId) && state === v1.PathCopy.State.NETWORK && identity === ''
   const written = [
     ...remote.map(({ name }) => name).filter(name => mayWriteTo(task, name)),
     ...pathsOfTask(task)

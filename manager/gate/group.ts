@@ -96,7 +96,7 @@ function sharedNodeWait(
   const [peer] = local
   if (!peer || missing.length < limit) return undefined
   const host = shellQuote(nodeReference(node, tx.list('node')))
-  const text = `waiting for ${peer.name} to leave ${host}, because their group cannot spare both; to move their volumes, run: skein node drain --move-data ${host}; to stop both, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${shellQuote(task.serviceName)}`
+  const text = `waiting for ${peer.name} to leave ${host}, because their group cannot spare both; to move their volumes, run: skein node drain --move-data ${host}; to stop both, even if the application loses its quorum, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${shellQuote(task.serviceName)}`
   return { text, sinceMs: peer.task.move?.sinceMs ?? 0 }
 }
 

@@ -104,7 +104,7 @@ export function groupWait(
   const [first] = missing.toSorted((a, b) => a.sinceMs - b.sinceMs)
   if (!first || missing.length < limit) return undefined
   const service = shellQuote(stopping[0]?.serviceName ?? '')
-  const text = `waiting for ${first.name} of group ${group.name}, which ${first.trouble}; to continue without it, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${service}`
+  const text = `waiting for ${first.name} of group ${group.name}, which ${first.trouble}; only if the application keeps its quorum with ${missing.length + 1} members down, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${service}`
   return { text, sinceMs: first.sinceMs }
 }
 

@@ -15,6 +15,9 @@ import { STACK_LABEL } from './compose-project.ts'
 
 /** Two services with the same image are more often unrelated than a cluster. */
 const SERVICES_MIN = 3
+const ARBITER_COMMAND = /(?:^|[\s/])(?:mongod|--replSet)(?:[\s=]|$)/
+/** Ends a service's name, or the value of a variable that selects its role. */
+const ARBITER_NAME = /(?:arbiter|witness|tie-?breaker)[-_\d]*$/i
 
 export interface MemberGroup {
   /** For users. It is not unique. */
@@ -39,7 +42,34 @@ export function mayBeInGroup(service: Service): boolean {
   if (spec?.mode !== 'replicated' || oneOff || retiring) return false
   const { name } = groupSettings(spec)
   if (name !== undefined) return name !== NO_GROUP
-  return dataMounts(spec).length > 0 || anonymousTargets(service).length > 0
+  return dataMounts(spec).length > 0 || anonymousTargets(service).length > 0 || mayBeArbiter(spec)
+}
+
+/** An arbiter votes, but needs no data. Sharing an image and a program is too weak a sign of one. */
+const mayBeArbiter = memoized((spec: ServiceSpec): boolean => {
+  if (spec.routes.length > 0 || (maxReplicas(spec) ?? 1) > 1) return false
+  const { command = [], args = [], env = [] } = spec.task?.container ?? {}
+  const roles = env.filter(entry => /^\w*(?:MODE|ROLE|TYPE)=/.test(entry))
+  return (
+    [...command, ...args].some(word => ARBITER_COMMAND.test(word)) ||
+    [spec.annotations?.name ?? '', ...roles].some(name => ARBITER_NAME.test(name))
+  )
+})
+
+/** Returns the candidates that vote with services that have at least two copies of their data. */
+function arbitersOf(
+  members: readonly Service[],
+  candidates: readonly Service[],
+): readonly Service[] {
+  if (members.length < 2 && !members.some(({ spec }) => spec && (maxReplicas(spec) ?? 1) > 1))
+    return []
+  // Arguments that begin with an option are passed to the image's default program.
+  const program = (service: Service): string => programOf(service).replace(/(?:^|\s)-.*/s, '')
+  const isAlike = (a: Service, b: Service): boolean =>
+    program(a) === program(b) && imagesOf(a).some(image => imagesOf(b).includes(image))
+  return candidates.filter(
+    each => !members.includes(each) && members.some(member => isAlike(member, each)),
+  )
 }
 
 const indexOf = memoized(
@@ -72,9 +102,20 @@ function groupsOfOwner(services: readonly Service[]): readonly MemberGroup[] {
     ].flatMap(target => imagesOf(service).map(image => ({ service, image, target }))),
   )
   const alike = groupBy(targets, ({ image, target }) => `${image} ${target}`)
+  const grouped = new Set(
+    [...alike.values()]
+      .filter(each => each.length >= SERVICES_MIN)
+      .flat()
+      .map(({ service }) => service),
+  )
+  const candidates = [...left].filter(
+    each => each.spec && mayBeArbiter(each.spec) && !grouped.has(each),
+  )
   for (const each of [...alike.values()].sort((a, b) => b.length - a.length)) {
-    const members = each.map(({ service }) => service).filter(service => left.has(service))
-    if (members.length < SERVICES_MIN) continue
+    const holders = each.map(({ service }) => service).filter(service => left.has(service))
+    const arbiters = arbitersOf(holders, candidates).filter(service => left.has(service))
+    if (holders.length < SERVICES_MIN && arbiters.length === 0) continue
+    const members = [...holders, ...arbiters]
     for (const member of members) left.delete(member)
     groups.push(toGroup(each[0]?.image.split('/').at(-1) ?? '', members))
   }

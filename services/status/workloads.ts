@@ -50,8 +50,30 @@ const RECOVERY_MS = 60_000
 /** The tasks of one slot, or of one node for a global service, oldest first. */
 type Slot = readonly Task[]
 
-/** Returns the most specific reason why the service is not running as specified. */
+/** Returns why the service is not running as specified. Nothing hides a failing health check. */
 export function serviceFinding(
+  state: StatusState,
+  service: Service,
+  nodes: NodesById,
+  nowMs: number,
+): Finding | undefined {
+  const found = specificFinding(state, service, nodes, nowMs)
+  if (!found || found.code === 'unhealthy') return found
+  const running = state
+    .tasksOfService(service.id)
+    .filter(task => observedState(task) === TaskState.RUNNING)
+  const unhealthy = running.filter(task => isUnhealthy(task, nodes, nowMs))
+  if (!unhealthy[0]) return found
+  const message = `has ${pluralize(unhealthy.length, 'unhealthy task')}, and ${found.message}`
+  const output = [...(found.output ?? []), unhealthy[0].status?.error ?? '']
+  const both: Finding = { ...found, severity: 'critical', message, output }
+  // A pending task may be listed under its lost node, without a message.
+  return found.code === 'tasks-pending'
+    ? { ...both, code: 'unhealthy', tasks: unhealthy.length }
+    : both
+}
+
+function specificFinding(
   state: StatusState,
   service: Service,
   nodes: NodesById,

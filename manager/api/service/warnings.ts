@@ -28,6 +28,7 @@ import { hasExpectedOwner } from '../../state/name-binding.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { unfencedWarnings } from '../../data/unfenced.ts'
 
 /**
  * Spread preferences that have no effect, because the scheduler already spreads tasks across nodes.
@@ -81,6 +82,7 @@ export function serviceWarnings(
       )
   warnings.push(...volumeAdvice(tx, service), ...pathAdvice(tx, spec), ...directoryAdvice(tx, spec))
   warnings.push(
+    ...unfencedWarnings(tx, service, eligible),
     ...ownerWarnings(tx, spec, storedOwner(service)),
     ...sharedMiddlewareWarnings(tx, service),
   )

@@ -18,12 +18,11 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { requireUnused, endWatchesUsing } from '../usage.ts'
-import { maxReplicas } from '../../../services/model/service.ts'
-import { isOfService } from '../../data/volumes/home.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
+import { serviceWithCopies } from '../../data/volumes/replica-copies.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -120,13 +119,10 @@ export async function settleVolume(
 
 /** Settling would take all but one replica's data away, and make them write to the same files. */
 function requireNoReplicaCopies(tx: ReadTx, volume: Volume): void {
-  for (const service of tx.list('service')) {
-    const [name, replicas] = [nameOf(service), (service.spec && maxReplicas(service.spec)) ?? 1]
-    if (replicas < 2 || !serviceVolumes(service.spec).includes(nameOf(volume))) continue
-    const copies = volume.copies.filter(({ owner }) => isOfService(owner, `${name}.1`))
-    if (new Set(copies.map(({ nodeId }) => nodeId)).size < 2) continue
+  const service = serviceWithCopies(tx, volume)
+  if (service) {
     throw failedPrecondition(
-      `the replicas of ${name} each have their own copy of volume ${displayName(volume)}, and would all write to the chosen one; if they can safely share it and the other copies are not needed, scale the service to 1 first`,
+      `the replicas of ${nameOf(service)} each have their own copy of volume ${displayName(volume)}, and would all write to the chosen one; if they can safely share it and the other copies are not needed, scale the service to 1 first`,
     )
   }
 }

@@ -52,7 +52,11 @@ export function displacedStep(
     left === '' ? '' : ` without the data in ${left}`,
     evicted === 0 ? '' : `, evicting ${pluralize(evicted, 'task')} of lower priority`,
   ].join('')
-  const why = exclusiveReason(service?.spec ?? null) || 'it is not serving traffic'
+  const why =
+    exclusiveReason(service?.spec ?? null).replace(
+      /\{\{\s*\.Task\.Slot\s*\}\}/g,
+      String(task.slot),
+    ) || 'it is not serving traffic'
   const step = stopsFirst
     ? drainStep(task, 'stop-then-move', `stops first, then starts on ${where}: ${why}`)
     : drainStep(task, 'move', `moves to ${where}: it stops once its replacement is running`)

@@ -4,6 +4,7 @@ import type { Task } from '../../../proto/index.ts'
 import type { ReplacementRun } from '../drain/dry-run.ts'
 import { filtersFor } from '../scheduler/filters.ts'
 import { JOINED_SERVICE } from '../scheduler/filters/joined-service.ts'
+import { UNFENCED_REMEDY } from '../../data/unfenced.ts'
 
 export interface LossObstacle {
   readonly code: 'capacity' | 'data' | 'image' | 'placement' | 'quorum' | 'restart-policy'
@@ -16,6 +17,10 @@ export const OBSTACLES = {
   placement: {
     code: 'placement',
     reason: 'no other node is available and meets its requirements',
+  },
+  unfenced: {
+    code: 'data',
+    reason: `it could still be writing to network storage; ${UNFENCED_REMEDY}`,
   },
   restartPolicy: { code: 'restart-policy', reason: 'its restart policy allows no replacement' },
 } as const satisfies Record<string, LossObstacle>

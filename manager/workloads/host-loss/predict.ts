@@ -20,6 +20,7 @@ import { slotsOf } from '../orchestrator/slots.ts'
 import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { type LossObstacle, obstacleOf, OBSTACLES } from './obstacles.ts'
 import { placeAll } from '../scheduler/place-all.ts'
+import { isUnfencedWriter } from '../../data/unfenced.ts'
 
 export interface HostLossInput extends Pick<ReplacementRun, 'nowMs' | 'addresses'> {
   /** Its view is changed during the prediction, and restored afterwards. */
@@ -49,11 +50,13 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
     const displaced = displace(run, tasks, replacingSlotsOn(node))
     const restore = remember(run, displaced)
     const evicted = new Map<string, readonly Task[]>()
-    const placed = placeReplacements(run, displaced, evicted)
+    const replaceable = displaced.filter(({ task }) => !isUnfencedWriter(tx, task))
+    const placed = placeReplacements(run, replaceable, evicted)
     const victims = [...evicted.values()].flat()
     const failovers = new Failovers(planner, node.id)
     const stranded = displaced.flatMap(({ task, replacement }): StrandedTask[] => {
       if (!replacement) return [{ task, ...OBSTACLES.restartPolicy }]
+      if (isUnfencedWriter(tx, task)) return [{ task, ...OBSTACLES.unfenced }]
       const obstacle = placed.has(replacement.id)
         ? undefined
         : failovers.obstacleTo(replacement, obstacleOf(replacement, run))

@@ -12,6 +12,7 @@ import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { reap } from '../orchestrator/reaper.ts'
+import { perSlotWarnings } from '../../data/volumes/replica-copies.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`, and returns warnings for its plan.
@@ -28,7 +29,11 @@ export function checkData(
   const added = [...declared].flatMap(([id, before]) =>
     before ? [] : (tx.get('service', id) ?? []),
   )
-  return earlier.flatMap(old => {
+  const missed = [...declared].flatMap(([id, before]) => {
+    const service = tx.get('service', id)
+    return service ? perSlotWarnings(tx, service, before) : []
+  })
+  const changed = earlier.flatMap(old => {
     if (declared.has(old.id))
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
     const current = tx.get('service', old.id)
@@ -43,6 +48,7 @@ export function checkData(
       ...renamed.map(each => `service ${nameOf(each)}: starts with new, empty anonymous volumes`),
     ]
   })
+  return [...changed, ...missed]
 }
 
 /** A service that a profile leaves out, or another file declares, may share data on purpose. */

@@ -11,7 +11,7 @@ import type { ComposeExtension } from './extension.ts'
 const KEYS = keys('per_slot locality exclusive')
 const PATH_KEYS = keys('locality')
 const HAS_DATA: ReadonlySet<MountInit['type']> = new Set([MountType.VOLUME, MountType.BIND])
-const SLOT = '-{{.Task.Slot}}'
+export const SLOT_SUFFIX = '-{{.Task.Slot}}'
 
 /**
  * Settings for named volumes: whether each slot has a separate volume, how strictly tasks are
@@ -60,7 +60,7 @@ function changesOf({ type, source }: MountInit, settings: ComposeReader): MountI
   settings.only(type === MountType.BIND ? PATH_KEYS : KEYS)
   const locality = settings.get('locality')
   return {
-    ...(isPerSlot(settings) && !isTemplate(source ?? '') && { source: `${source}${SLOT}` }),
+    ...(isPerSlot(settings) && !isTemplate(source ?? '') && { source: `${source}${SLOT_SUFFIX}` }),
     volumeLocality:
       locality?.attempt(undefined, () => locality.word(LOCALITIES)) ?? VolumeLocality.REQUIRED,
     volumeExclusive: settings.get('exclusive')?.boolean() ?? false,
@@ -72,7 +72,7 @@ const isPerSlot = (settings: ComposeReader): boolean => settings.get('per_slot')
 function settingsOf({ type, source, volumeLocality, volumeExclusive }: Mount): object {
   if (!HAS_DATA.has(type) || source === '') return {}
   return {
-    per_slot: type === MountType.VOLUME && source.endsWith(SLOT),
+    per_slot: type === MountType.VOLUME && source.endsWith(SLOT_SUFFIX),
     locality: volumeLocality === VolumeLocality.PREFERRED ? 'preferred' : undefined,
     exclusive: volumeExclusive,
   }
@@ -80,5 +80,5 @@ function settingsOf({ type, source, volumeLocality, volumeExclusive }: Mount): o
 
 /** Returns a volume's name in the cluster without the slot suffix. */
 export function volumeName({ source }: Pick<Mount, 'source'>): string {
-  return source.endsWith(SLOT) ? source.slice(0, -SLOT.length) : source
+  return source.endsWith(SLOT_SUFFIX) ? source.slice(0, -SLOT_SUFFIX.length) : source
 }

@@ -65,3 +65,24 @@ t.test("an image's volume joins only services that run the same program", async 
   t.same(running('server a.conf', 'server b.conf', 'server --port 3'), ['app: 012'])
   t.same(running('bundle exec puma', 'bundle exec sidekiq', 'bundle exec clock'), [])
 })
+
+t.test('only an arbiter joins two members without having their data path', async t => {
+  const withThird = (name: string, theirs: string, own = theirs, env: string[] = []) =>
+    found(
+      ...['a', 'b', name].map(id => {
+        const mounts = [{ type: MountType.VOLUME, source: id, target: '/data' }]
+        const rest =
+          id === name ? { args: own.split(' '), env } : { args: theirs.split(' '), mounts }
+        const task = { container: { image: 'app', ...rest } }
+        const spec = { annotations: { name: id }, task, replicated: { replicas: 1 } }
+        return make(v1.Service, { id, owner: 'shop', spec })
+      }),
+    )
+  t.same(withThird('c', '/bin/mongod -f a.conf'), ['app: abc'])
+  t.same(withThird('c', '--replSet rs', '--port 1 --replSet rs'), ['app: abc'])
+  t.same(withThird('c', '', '', ['MONGODB_REPLICA_SET_MODE=arbiter']), ['app: abc'])
+  t.same(withThird('witness', 'serve'), ['app: abwitness'])
+  t.same(withThird('add-arbiter', 'mongod', 'mongosh'), [])
+  t.same(withThird('scheduler', 'start', 'start', ['ROLE=scheduler']), [])
+  t.same(withThird('cache', 'redis-server'), [])
+})

@@ -71,7 +71,7 @@ export async function backupVolume(
     const volume = path
       ? volumeForPath(tx, path, { node, id: newId(deps.random), nowMs: run.nowMs })
       : tx.resolve('volume', id)
-    const nodeId = backupHome(volume)
+    const nodeId = backupHome(tx, volume)
     const stored = requestedDestination(volume, request)
     const user = userOf(tx, caller, run.nowMs)
     const { settings, isExtra } = authorizedSettings(tx, user, volume, stored, request)

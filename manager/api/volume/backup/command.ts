@@ -40,7 +40,7 @@ export function commandService(tx: ReadTx, volume: Volume, settings: VolumeBacku
 function candidates(tx: ReadTx, volume: Volume, isConfined: boolean): readonly Task[] {
   // A deploy can declare the pre-backup command before the volume has any data.
   if (volume.copies.length === 0) return []
-  const [name, nodeId] = [nameOf('volume', volume), backupHome(volume)]
+  const [name, nodeId] = [nameOf('volume', volume), backupHome(tx, volume)]
   const allowed = isConfined ? confinedContainers(tx, volume, nodeId) : undefined
   const users = volume.directory?.backupOnly
     ? tx.tasksOnNode(nodeId).filter(task => bindsWithin(task, volume).length > 0)

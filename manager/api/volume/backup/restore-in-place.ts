@@ -11,7 +11,7 @@ import { backupSources } from '../../../data/volumes/backup/sources.ts'
 import { hasStoppedWriting } from '../../../data/volumes/restore/lost-home.ts'
 import { beginRestore } from '../../../data/volumes/restore/begin.ts'
 import { homeNodeId } from '../../../data/volumes/restore/state.ts'
-import { tasksUsing } from '../../../data/volumes/users.ts'
+import { tasksUsing, tasksUsingAny } from '../../../data/volumes/users.ts'
 import { failedPrecondition } from '../../sequence.ts'
 import { authorizeRestore } from './access.ts'
 import { requireReachable } from './reader.ts'
@@ -19,6 +19,7 @@ import { selectBackups } from './restore-set.ts'
 import { hasEnforcedLeases, isLostNode } from '../../../../services/model/node.ts'
 import type { ListedBackup } from './choose-data.ts'
 import { sourcesTogether } from './source.ts'
+import { restoreGroupObstacle, runningPeerWarnings } from '../../../data/volumes/restore/group.ts'
 
 export interface InPlaceRequest {
   readonly restore: VolumeRestore
@@ -65,11 +66,17 @@ export function restoreInPlace(
     ? otherNode(tx, volumes, { homeId, requested, nowMs })
     : requireCapable(home)
   if (home && isLostNode(home) && !request.force) requireStopped(tx, home, volumes)
+  const names = volumes.map(each => nameOf('volume', each))
+  const obstacle = restoreGroupObstacle(tx, tasksUsingAny(tx, names, homeId), nowMs)
+  if (obstacle) throw failedPrecondition(obstacle)
   const snapshots = selected.snapshotsFor(toNodeId)
   const copy = request.isCopy && { origin: restore, reason: `copy of ${restore.volume}` }
   const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }), ...copy }
   const [stored = volume] = beginRestore(tx, volumes, plan)
-  return { volume: stored, warnings: selected.warnings }
+  return {
+    volume: stored,
+    warnings: [...selected.warnings, ...runningPeerWarnings(tx, volumes, homeId)],
+  }
 }
 
 function otherNode(

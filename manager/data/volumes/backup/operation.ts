@@ -119,7 +119,7 @@ async function runBackup(
 ): Promise<SetSummary> {
   const { store, clock, random, log } = deps
   const [first] = members
-  const nodeId = backupHome(first)
+  const nodeId = store.view(tx => backupHome(tx, first))
   // Each attempt captures a different point in time, so snapshots from different attempts must not
   // share a set ID.
   const setId = members.length > 1 ? newId(random) : first.backup.runId

@@ -55,7 +55,7 @@ export async function withDestination<T>(
   if (repository !== CLUSTER_REPOSITORY)
     return run({ holderId: '', signal: context.signal, linked: (_, order) => order })
   const { store, clock } = deps
-  const homeId = backupHome(volumes[0])
+  const homeId = store.view(tx => backupHome(tx, volumes[0]))
   const reasons: string[] = []
   for (const holderId of store.view(tx =>
     requireHolders(tx, tx.get('volume', volumes[0].id) ?? volumes[0]),

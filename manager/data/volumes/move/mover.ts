@@ -75,7 +75,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       else if (step && step.do !== 'wait') await executeStep(writer, id, move, job, step)
     }
     // A group's limit, and the time until its wait is reported, cause no event for this loop.
-    return { operations, dueMs: jobs.size > 0 ? clock.now() + RECHECK_MS : undefined }
+    return {
+      operations,
+      dueMs: jobs.size > 0 || restorer.isBusy ? clock.now() + RECHECK_MS : undefined,
+    }
   }
 
   const stepOf = (tx: ReadTx, id: string, { progress }: MoveJob): MoveStep | undefined => {

@@ -12,6 +12,7 @@ import { orderRestore } from './order.ts'
 import { isRestoreInPlace } from './state.ts'
 import { nextRestoreStep, type RestoreJob, type RestoreMember, type RestoreStep } from './step.ts'
 import { stopForMove } from '../stop-tasks.ts'
+import { requireMembers } from '../../../gate/group.ts'
 
 const { Step } = v1.RestoreOrder
 const RETRY_MS = 1_000
@@ -63,7 +64,7 @@ export class Restorer {
       if (seen.has(id)) continue
       const members = store.view(tx => this.#membersOf(tx, id))
       for (const { volume } of members) seen.add(volume.id)
-      const step = store.view(tx => nextRestoreStep(tx, members, clock.monotonic()))
+      const step = store.view(tx => nextRestoreStep(tx, members, clock))
       if (step.do === 'stage' || step.do === 'swap')
         operations.push(...step.members.map(each => this.#operation(each, step.do === 'swap')))
       else if (step.do !== 'wait') await this.#carryOut(writer, id, members)
@@ -120,7 +121,7 @@ export class Restorer {
     const step = await writer.one({ kind: 'volume', id }, tx => {
       // Recompute the step from the current store state.
       const current = this.#membersOf(tx, id)
-      const again = nextRestoreStep(tx, current, clock.monotonic())
+      const again = nextRestoreStep(tx, current, clock)
       this.#write(tx, current, again)
       return again
     })
@@ -138,6 +139,7 @@ export class Restorer {
   #write(tx: Tx, members: readonly RestoreMember[], step: RestoreStep): void {
     const { clock, random } = this.#deps
     const nowMs = clock.now()
+    if (step.do === 'stop') requireMembers(tx, step.users)
     for (const { volume, move, job } of members) {
       if (step.do === 'give up') abandonRestore(tx, volume, step.error, nowMs)
       if (step.do === 'commit')

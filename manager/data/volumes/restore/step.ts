@@ -21,6 +21,8 @@ import {
 import { isOutOfService } from './state.ts'
 import { tasksUsingAny } from '../users.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
+import type { Clock } from '../../../../runtime/clock.ts'
+import { restoreGroupObstacle } from './group.ts'
 
 /** This leader's progress in restoring one volume. */
 export interface RestoreJob {
@@ -41,18 +43,16 @@ export interface RestoreMember {
 }
 
 export type RestoreStep =
-  | { readonly do: 'wait' | 'stop' | 'commit' }
+  | { readonly do: 'wait' | 'commit' }
+  | { readonly do: 'stop'; readonly users: readonly Task[] }
   | { readonly do: 'stage' | 'swap'; readonly members: readonly RestoreMember[] }
   | { readonly do: 'give up'; readonly error: string }
 
-/**
- * @param members the volumes that are restored together
- * @param nowMs the leader's monotonic clock
- */
+/** @param members the volumes that are restored together */
 export function nextRestoreStep(
   tx: ReadTx,
   members: readonly RestoreMember[],
-  nowMs: number,
+  clock: Clock,
 ): RestoreStep {
   const [first] = members
   if (!first) return { do: 'wait' }
@@ -61,7 +61,7 @@ export function nextRestoreStep(
   const users = tasksUsingAny(tx, names, move.fromNodeId)
   const error =
     members.length > move.together.length
-      ? nodeObstacle(tx, move, users) || permanentFailure(members, nowMs)
+      ? nodeObstacle(tx, move, users) || permanentFailure(members, clock.monotonic())
       : 'another volume in the same restore was removed'
   if (error !== '') return { do: 'give up', error }
   if (!isSettling(move)) {
@@ -70,9 +70,12 @@ export function nextRestoreStep(
     )
     if (hasLeftovers) return { do: 'wait' }
     const unstaged = members.filter(({ job }) => job.isStaged !== true)
-    return unstaged.length > 0 ? { do: 'stage', members: unstaged } : { do: 'stop' }
+    if (unstaged.length > 0) return { do: 'stage', members: unstaged }
+    const obstacle = restoreGroupObstacle(tx, users, clock.now())
+    if (obstacle === undefined) return { do: 'stop', users }
+    return obstacle === '' ? { do: 'wait' } : { do: 'give up', error: obstacle }
   }
-  if (users.some(isDesired)) return { do: 'stop' }
+  if (users.some(isDesired)) return { do: 'stop', users }
   if (users.length > 0 && !isLostNode(tx.get('node', move.fromNodeId))) return { do: 'wait' }
   const unswapped = members.filter(({ job }) => job.isSwapped !== true)
   return unswapped.length > 0 ? { do: 'swap', members: unswapped } : { do: 'commit' }

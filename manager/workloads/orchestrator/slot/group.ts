@@ -21,7 +21,9 @@ export function awaitGroup(
   const wait = draft.situation.groupObstacle?.(task, { ...options, latest })
   if (!wait) return undefined
   draft.due(draft.nowMs + RECHECK_MS)
-  return { waitsFor: lastingText(wait, draft.nowMs), isForGroup: true }
+  // Otherwise the pending successor would be reported as the reason why the drain is waiting.
+  const waitsFor = options.staysDown ? wait.text : lastingText(wait, draft.nowMs)
+  return { waitsFor, isForGroup: true }
 }
 
 /** Like awaitGroup(), for a task whose successor serves. Members may have joined its namespaces. */

@@ -40,7 +40,7 @@ export function unfencedWriterFilter(task: Task, view: ClusterView): Filter | un
     const host = view.referenceTo(other.nodeId)
     return rejecting(
       'exclusive-volume',
-      `${taskName(other)} may still be writing to ${storage} on ${host}, which is down; make sure that the host is off, and remove the node: skein node rm ${host}`,
+      `${taskName(other)} may still be writing to ${storage} on ${host}, which is down, and only the writer of an exclusive volume is replaced automatically; make sure that the host is off, and remove the node: skein node rm ${host}`,
     )
   }
   return undefined

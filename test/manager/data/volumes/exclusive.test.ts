@@ -8,6 +8,7 @@ import { MountType, type StandaloneContainerSpec, TaskState, v1 } from '../../..
 import { observedState } from '../../../../services/model/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { aPathWorld, service } from '../paths/path-world.ts'
+import { HostLossAdvisor } from '../../../../manager/workloads/host-loss/advisor.ts'
 
 /** Builds the spec that `docker run --name … --label io.skein.exclusive=… -v db:/data` produces. */
 function container(name: string, exclusive: string): StandaloneContainerSpec {
@@ -116,12 +117,20 @@ for (const source of ['db', '/mnt/db'])
     `the sole writer of ${source} on NFS is replaced only once its node is removed`,
     async t => {
       const p = await aPathWorld(t, { 'n1 /mnt/db': 'network', 'n2 /mnt/db': 'network' })
-      await p.deploy(
+      const { warnings } = await p.deploy(
         `${service('db', [`${source}:/data`])}volumes: { db: { driver_opts: { type: nfs, device: ":/db" } } }`,
       )
       const [home = ''] = p.where('db')
+      t.match(warnings.join(), /is not replaced if its node is lost.*exclusive/)
+      const deps = { ...p.world.deps, addresses: undefined, onlyCopies: () => new Map() }
+      t.match((await new HostLossAdvisor(deps).assess()).risks, [
+        { nodeId: home, reason: /exclusive/ },
+      ])
       await p.lose(home)
-      t.match(p.where('db'), [/may still be writing to .*db on n\d, which is down/, home])
+      t.match(p.where('db'), [
+        /may still be writing to .*db on n\d, which is down.*exclusive/,
+        home,
+      ])
       await p.world.store.update(tx => tx.delete('node', home))
       await p.world.run(5 * SECOND)
       t.same(
@@ -130,3 +139,12 @@ for (const source of ['db', '/mnt/db'])
       )
     },
   )
+
+for (const setting of ['exclusive: true', 'locality: preferred'])
+  t.test(`a writer on NFS with ${setting} gets no warning`, async t => {
+    const p = await aPathWorld(t)
+    const { warnings } = await p.deploy(
+      `${service('db', ['db:/data'], `x-skein: { volumes: { db: { ${setting} } } }`)}volumes: { db: { driver_opts: { type: nfs, device: ":/db" } } }`,
+    )
+    t.notMatch(warnings.join(), /is not replaced/)
+  })

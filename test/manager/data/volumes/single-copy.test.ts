@@ -74,6 +74,8 @@ t.test('replicas that have their own copies cannot be made to share one', async 
   const { control, deploy, scale } = await setUp(t, ['m1', 'n2'])
   const settle = () => control.settleVolume({ id, nodeId: 'm1' }, ROOT)
   await deploy('replicas: 2', '')
+  const request = make(v1.BackupVolumeRequest, { id })
+  await t.rejects(control.backupVolume(request, ROOT), /^(?!.*settle).*per_slot/)
   await t.rejects(settle(), /replicas of shop_db each have their own copy.*scale the service to 1/)
   await scale(1)
   await t.resolves(settle())

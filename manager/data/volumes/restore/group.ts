@@ -1,0 +1,59 @@
+// What an in-place restore means for the group of the member that uses the volumes.
+// @see docs/design/groups.md#restores
+import type { Task, Volume } from '../../../../proto/index.ts'
+import { shellQuote } from '../../../../runtime/text.ts'
+import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { lastingText } from '../../../../services/model/group-members.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { isDesired, taskName } from '../../../../services/model/task.ts'
+import { groupObstacle, groupsOfTasks, storedMembers } from '../../../gate/group.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { tasksThatUsed } from '../users.ts'
+import { isOutOfService } from './state.ts'
+
+/**
+ * Returns undefined if the users of the volumes may stop, '' while the member that they wait for
+ * is making progress, and otherwise the reason why the restore fails.
+ */
+export function restoreGroupObstacle(
+  tx: ReadTx,
+  users: readonly Task[],
+  nowMs: number,
+): string | undefined {
+  const stopping = users.filter(
+    task => isDesired(task) && !isOutOfService(tx.get('node', task.nodeId)),
+  )
+  const wait = groupObstacle(tx, stopping)
+  if (!wait) return undefined
+  const text = lastingText(wait, nowMs)
+  const names = stopping.map(taskName).join(', ')
+  return (
+    text &&
+    `the group cannot spare ${names} for a restore. ${procedure(stopping)}. A restore of one member would be ${text}`
+  )
+}
+
+export function runningPeerWarnings(
+  tx: ReadTx,
+  volumes: readonly Volume[],
+  nodeId: string,
+): readonly string[] {
+  const users = tasksThatUsed(tx, volumes.map(nameOf), nodeId)
+  return groupsOfTasks(tx, users).flatMap(([group, own]) => {
+    const isPeer = (task: Task): boolean =>
+      !own.some(({ serviceId, slot }) => serviceId === task.serviceId && slot === task.slot)
+    if (!storedMembers(tx, group).some(({ task }) => isDesired(task) && isPeer(task))) return []
+    return `the other members of group ${group.name} are not stopped; if they replicate, they will overwrite the restored data. ${procedure(own)}`
+  })
+}
+
+function procedure([task]: readonly Task[]): string {
+  const stack = task?.serviceLabels[STACK_LABEL]
+  const [stop, start] = stack
+    ? [
+        `run "skein stack stop ${shellQuote(stack)}"`,
+        `run "skein stack start ${shellQuote(stack)}"`,
+      ]
+    : ['scale the service to 0', 'scale it up again']
+  return `To restore the whole group, ${stop}, restore each member's volume, and ${start}`
+}
