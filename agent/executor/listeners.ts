@@ -4,18 +4,50 @@ import type { KernelFiles } from '../../runtime/kernel-files.ts'
 
 /** State 0A. These sockets come first, so truncating a long table does not lose them. */
 const LISTENING = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) \S+ 0A /gm
+/** State 07: a UDP socket without a fixed peer. */
+const UNCONNECTED = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) \S+ 07 /gm
+/** UDP clients get ports from here on, and their sockets look like those of servers. */
+const FIRST_EPHEMERAL_PORT = 32_768
 /** 127.0.0.0/8, its IPv4-mapped form and ::1, in little-endian words. */
 export const LOOPBACK = /^(?:(?:0{16}FFFF0000)?.{6}7F|0{24}01000000)$/
 /** 127.0.0.11 */
 const ENGINE_RESOLVER = '0B00007F'
 
+/** Sockets by name, such as "53/udp". */
+export interface BoundSockets {
+  readonly open: readonly string[]
+  readonly loopback: readonly string[]
+}
+
+/** @param udpNames restricts the result to these UDP sockets */
+export function readSockets(
+  files: KernelFiles,
+  pid: number,
+  udpNames?: readonly string[],
+): BoundSockets | undefined {
+  const udp = readTable(files, `/proc/${pid}/net/udp`, UNCONNECTED)
+  if (!udp) return undefined
+  const tcp = udpNames ? undefined : readListeners(files, pid)
+  const isServer = (port: number): boolean =>
+    udpNames?.includes(`${port}/udp`) ?? port < FIRST_EPHEMERAL_PORT
+  const names = (kind: 'ports' | 'loopbackPorts'): string[] => [
+    ...(tcp?.[kind] ?? []).map(port => `${port}/tcp`),
+    ...udp[kind].filter(isServer).map(port => `${port}/udp`),
+  ]
+  return { open: names('ports'), loopback: names('loopbackPorts') }
+}
+
 /** Returns undefined if the socket table of the process cannot be read. */
 export function readListeners(files: KernelFiles, pid: number): Listeners | undefined {
-  const ipv4 = files.read(`/proc/${pid}/net/tcp`)
+  return readTable(files, `/proc/${pid}/net/tcp`, LISTENING)
+}
+
+function readTable(files: KernelFiles, path: string, row: RegExp): Listeners | undefined {
+  const ipv4 = files.read(path)
   if (ipv4 === undefined) return undefined
-  const table = `${ipv4}\n${files.read(`/proc/${pid}/net/tcp6`) ?? ''}`
+  const table = `${ipv4}\n${files.read(`${path}6`) ?? ''}`
   const [open, local] = [new Set<number>(), new Set<number>()]
-  for (const [, address = '', port = ''] of table.matchAll(LISTENING)) {
+  for (const [, address = '', port = ''] of table.matchAll(row)) {
     const ports = LOOPBACK.test(address) ? local : open
     if (address !== ENGINE_RESOLVER) ports.add(Number.parseInt(port, 16))
   }

@@ -12,15 +12,15 @@ const MIN_POLL_MS = 100
 const STARTING_POLL_MS = 1_000
 const RUNNING_POLL_MS = 10_000
 /** A closed port is normal for this long after the start, and is not shown as an error. */
-const QUIET_MS = 15_000
+export const QUIET_MS = 15_000
 /** How long further published ports are awaited after the first, since some open only on demand. */
-const FURTHER_PORTS_MS = 10_000
+export const FURTHER_PORTS_MS = 10_000
 /** How long a busy engine may still report a container as running after its process has exited. */
 const EXIT_REPORT_MS = 10_000
 /** The number of undeclared ports in a report. */
 const OTHER_PORTS_MAX = 16
 
-interface PortWatchDeps {
+export interface PortWatchDeps {
   readonly clock: Clock
   readonly kernelFiles: KernelFiles
 }
@@ -94,9 +94,7 @@ export class PortWatch {
       ...reported,
       recheckInMs: Math.min(
         seen.recheckInMs ?? Infinity,
-        this.#isReady && closed.length === 0
-          ? Infinity
-          : Math.max(MIN_POLL_MS, Math.round(ageMs / 10)),
+        this.#isReady && closed.length === 0 ? Infinity : backoffMs(ageMs),
         this.#isReady ? RUNNING_POLL_MS : STARTING_POLL_MS,
       ),
       portError: isError ? closedPortsText(closed, listeners) : '',
@@ -134,6 +132,14 @@ export class PortWatch {
     }
     return this.#listeners
   }
+}
+
+export function startingPollMs(ageMs: number): number {
+  return Math.min(STARTING_POLL_MS, backoffMs(ageMs))
+}
+
+function backoffMs(ageMs: number): number {
+  return Math.max(MIN_POLL_MS, Math.round(ageMs / 10))
 }
 
 /** Returns the closed ports that matter: those of routes, or all of them if none is open. */

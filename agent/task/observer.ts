@@ -99,6 +99,7 @@ export function isReported(
     equal(reported?.crashLoop, container?.crashLoop) &&
     equal(reported?.networkIds, container?.networkIds) &&
     equal(reported?.listeners, container?.listeners) &&
+    equal(reported?.sockets, container?.sockets) &&
     equal(reported?.macs, container?.macs) &&
     equal(reportedPorts, ports)
   )

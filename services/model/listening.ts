@@ -1,7 +1,10 @@
 // The ports on which a task should listen, and what its agent has reported about them.
-import { type Listeners, type Task, TaskState } from '../../proto/index.ts'
+import { type Listeners, PortProtocol, type Task, TaskState } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
 import { publishedTargets } from '../routes/address.ts'
+
+/** Among more UDP ports than this, consecutive ones are taken to open on demand, as for RTP. */
+const FIXED_UDP_PORTS_MAX = 8
 
 /** Returns the container ports of a task's routes, without those that cannot be determined. */
 export function routedPorts(routePorts: readonly number[], exposed: readonly number[]): number[] {
@@ -10,6 +13,23 @@ export function routedPorts(routePorts: readonly number[], exposed: readonly num
 
 export function publishedTcpPorts({ endpoint }: Task): readonly number[] {
   return [...new Set(publishedTargets(endpoint?.spec?.ports ?? []))]
+}
+
+export function isReachedOnlyByName({ routePorts, endpoint }: Task): boolean {
+  return routePorts.length === 0 && !endpoint?.spec?.ports.length
+}
+
+/**
+ * Returns the published UDP ports that show whether a task is ready, such as "53/udp". If a port is
+ * also published for TCP, that protocol shows it, and UDP may be optional, as it is for HTTP/3.
+ */
+export function surveyedUdpSockets(task: Task): readonly string[] {
+  const udp = task.endpoint?.spec?.ports.filter(({ protocol }) => protocol === PortProtocol.UDP)
+  const ports = new Set(udp?.map(({ target }) => target))
+  const tcp = new Set(publishedTcpPorts(task))
+  const isOnDemand = (port: number): boolean =>
+    ports.size > FIXED_UDP_PORTS_MAX && (ports.has(port - 1) || ports.has(port + 1))
+  return [...ports].filter(port => !tcp.has(port) && !isOnDemand(port)).map(port => `${port}/udp`)
 }
 
 /** Whether a task would be RUNNING if it listened on its ports. */

@@ -39,6 +39,7 @@ import { shutdownFailure } from './host-shutdown.ts'
 import { ContainerInspector } from './inspector.ts'
 import { markVolume } from '../../volumes/marks.ts'
 import { PortWatch } from '../port-watch.ts'
+import { SocketSurvey } from '../socket-survey.ts'
 import { StartupProbe } from './startup-probe.ts'
 import { ContainerPreparer } from './preparer.ts'
 
@@ -82,6 +83,7 @@ export class DockerController implements Controller {
   #running: Observation | undefined
   readonly #hooks: LifecycleHooks
   readonly #ports: PortWatch
+  readonly #sockets: SocketSurvey
   #hasVisibleSockets = false
   #probe: StartupProbe
   readonly #preparer: ContainerPreparer
@@ -103,6 +105,7 @@ export class DockerController implements Controller {
     this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
     this.#preparer = new ContainerPreparer(() => this.#task, objects, deps)
     this.#ports = new PortWatch(task, deps)
+    this.#sockets = new SocketSurvey(task, deps)
     this.#probe = new StartupProbe(deps)
     this.#hooks = new LifecycleHooks(task, deps)
     this.#wasHealthy = observedState(task) === TaskState.RUNNING
@@ -111,8 +114,8 @@ export class DockerController implements Controller {
 
   async observe(isQuiet = false): Promise<Observation> {
     const seen = await this.#observe(isQuiet)
-    const isServing = seen.phase === 'running' && !this.#stopping
-    return this.#ports.annotate(seen, isServing && this.#hasVisibleSockets)
+    const isVisible = seen.phase === 'running' && !this.#stopping && this.#hasVisibleSockets
+    return this.#sockets.annotate(this.#ports.annotate(seen, isVisible), isVisible)
   }
 
   async #observe(isQuiet: boolean): Promise<Observation> {
@@ -139,7 +142,7 @@ export class DockerController implements Controller {
     const phase = phaseOf(inspect.State.Status)
     const health = probedHealth(inspect, this.#wasHealthy || this.#probe.hasPassed)
     this.#hasVisibleSockets =
-      (this.#ports.hasPorts || this.#task.networks.length > 0) &&
+      (this.#ports.hasPorts || this.#sockets.hasPorts || this.#task.networks.length > 0) &&
       hasVisibleSockets(inspect, this.#deps.processes)
     this.#wasHealthy ||= health === 'healthy'
     this.#isPaused = inspect.State.Status === 'paused'

@@ -25,6 +25,7 @@ import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
+import { SocketHistory } from './inherited-sockets.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 import type { SlotKey, TaskSlot } from './slots.ts'
 import { withLastNode } from '../../data/slot-data.ts'
@@ -72,6 +73,7 @@ export class PlanDraft {
   #completed: { readonly from: TaskSpec; readonly to: TaskSpec } | undefined
   #dueAtMs: number | undefined
   readonly #isDirty = new Map<Task, boolean>()
+  #sockets: SocketHistory | undefined
   #precedent: { readonly task: Task | undefined } | undefined
 
   constructor(input: ReconcileInput) {
@@ -213,6 +215,9 @@ export class PlanDraft {
     let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
     if (portWait && input.sidecars?.length)
       portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
+    this.#sockets ??= new SocketHistory(input.tasks)
+    if (input.mayAwaitPorts)
+      portWait = this.#sockets.extend(portWait, blank, service, input.sidecars)
     const task = withLastNode(
       withKeptVolumes(portWait ? { ...blank, portWait } : blank, service),
       this.situation.tasks,

@@ -42,13 +42,21 @@ export function portWaitOf(
   const routed = task.routePorts.filter(isPlausible)
   const isMoved = routed.length === 0 && !published.some(isOpen)
   const ports = [...routed, ...published.filter(isMoved ? isPlausible : isOpen)]
-  const { monitorMs = 0, failureAction } = service.spec?.update ?? {}
-  const mayFail = failureAction !== UpdateFailureAction.FAILURE_CONTINUE && !isRollback(service)
   return {
     ports: [...new Set(ports)],
-    limitMs: Math.max(LIMIT_MS, monitorMs),
-    required: mayFail && isDirty(precedent, service, undefined),
+    limitMs: limitOf(service),
+    required: mayFailAfter(precedent, service),
   }
+}
+
+export function limitOf({ spec }: Service): number {
+  return Math.max(LIMIT_MS, spec?.update?.monitorMs ?? 0)
+}
+
+/** Whether a task that replaces this one belongs to an update that can fail. */
+export function mayFailAfter(precedent: Task, service: Service): boolean {
+  if (service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return false
+  return !isRollback(service) && isDirty(precedent, service, undefined)
 }
 
 /**

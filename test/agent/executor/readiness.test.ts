@@ -2,10 +2,11 @@
 // Method: run the task manager and the controller against an in-memory engine and /proc, under
 // virtual time.
 import { createServer, type AddressInfo } from 'node:net'
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { DockerController } from '../../../agent/executor/docker/controller.ts'
-import { readListeners } from '../../../agent/executor/listeners.ts'
+import { readListeners, readSockets } from '../../../agent/executor/listeners.ts'
 import { TaskManager } from '../../../agent/task/task-manager.ts'
 import { make } from '../../../proto/codec.ts'
 import { PortProtocol, type TaskInit, TaskState, v1 } from '../../../proto/index.ts'
@@ -24,6 +25,8 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
   const context = { clock: new SimClock(), log: new MemoryLog(), random: seededRandom(1) }
   const app = {
     sockets: ['0B00007F:9000'],
+    udp: ['0B00007F:1000', '00000000:D000'],
+    reports: 0,
     resets: 0,
     scans: 0,
     isWell: false,
@@ -34,6 +37,8 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
   const State = { Status: 'running', Running: true, Pid: 7, ExitCode: 0, Error: '', Health }
   const read = (path: string): string | undefined => {
     if (path.endsWith('snmp')) return `Tcp: OutRsts\nTcp: ${app.resets}`
+    if (path.endsWith('udp'))
+      return app.udp.map(socket => ` 0: ${socket} 00000000:0000 07 0:0 `).join('\n')
     if (path !== '/proc/7/net/tcp') return undefined
     app.scans += 1
     return app.sockets.map(socket => ` 0: ${socket} 00000000:0000 0A 0:0 `).join('\n')
@@ -63,7 +68,7 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
   const manager: TaskManager = new TaskManager(task, {
     ...context,
     controller,
-    onStatus() {},
+    onStatus: () => void app.reports++,
     onPhase() {},
   })
   t.teardown(() => manager.stop())
@@ -126,7 +131,7 @@ t.test('a new version whose process is gone does not run while the engine lags',
   t.has(await after(4), { state: RUNNING }, 'the agent may be unable to see the process')
 })
 
-t.test('UDP ports and sandboxed containers are not checked', async t => {
+t.test('new UDP ports and sandboxed containers are not checked', async t => {
   const endpoint = { spec: { ports: [{ target: 53, protocol: PortProtocol.UDP }] } }
   for (const { after } of [rig(t, { endpoint }), rig(t, ROUTED, {}, { Runtime: 'runsc' })])
     t.has(await after(20), { state: RUNNING, error: '' })
@@ -158,4 +163,64 @@ t.test("reads the real kernel's socket table", async t => {
   const found = readListeners(systemKernelFiles, process.pid)
   t.ok(found?.ports.includes(open))
   t.ok(found?.loopbackPorts.includes(local))
+  const udp = createSocket('udp4').bind(0, '127.0.0.1')
+  t.teardown(() => void udp.close())
+  await once(udp, 'listening')
+  const names = [`${udp.address().port}/udp`]
+  t.same(readSockets(systemKernelFiles, process.pid, names), { open: [], loopback: names })
+})
+
+const NAMED = { networks: [{ networkId: 'net' }] }
+const replacing = (names: string[], failsIfClosed = false): TaskInit => ({
+  ...NAMED,
+  portWait: { limitMs: 30_000, inherited: { names, failsAtLoopback: true, failsIfClosed } },
+})
+
+t.test('undeclared ports cost one report, and no steady polling', async t => {
+  const { app, after } = rig(t, NAMED)
+  t.has(await after(0.5), { state: RUNNING })
+  app.reports = 0
+  await after(3)
+  app.sockets.push(PORT_80)
+  app.udp.push(PORT_22)
+  const sockets = { names: ['80/tcp', '22/udp'], isPrompt: true }
+  t.same((await after(1_200))?.container?.sockets, sockets)
+  t.has(app, { reports: 1, scans: 9 })
+})
+
+t.test('a replacement waits for as many ports as its predecessor had', async t => {
+  const { app, after } = rig(t, replacing(['80/tcp', '41234/tcp']))
+  app.sockets.push('00000000:B000')
+  t.has(await after(20), { state: STARTING, reason: 'awaiting-port' })
+  app.sockets.push(PORT_22)
+  t.has(await after(2), { state: RUNNING, error: '' })
+})
+
+t.test('a standby, and a version with fewer ports, run after the limit', async t => {
+  const fewer = rig(t, replacing(['22/tcp', '80/tcp'], true))
+  fewer.app.sockets = [PORT_22, '0100007F:0050']
+  for (const { after } of [fewer, rig(t, replacing(['80/tcp']))]) {
+    t.has(await after(29), { state: STARTING })
+    t.has(await after(3), { state: RUNNING, error: '' })
+  }
+})
+
+t.test('a health check overrides undeclared ports, unless they are at localhost', async t => {
+  const standby = rig(t, replacing(['80/tcp'], true), CHECKED)
+  standby.app.isWell = true
+  t.has(await standby.after(3), { state: RUNNING })
+  for (const config of [{}, CHECKED]) {
+    const { app, after } = rig(t, replacing(['80/tcp']), config)
+    Object.assign(app, { isWell: true, sockets: ['0100007F:0050'] })
+    t.match(await after(35), { reason: 'not-listening', error: /80.tcp only at localhost/ })
+  }
+})
+
+t.test('no other port stands in for a published UDP port', async t => {
+  const endpoint = { spec: { ports: [{ target: 80, protocol: PortProtocol.UDP }] } }
+  const { app, after } = rig(t, { ...replacing(['80/udp'], true), endpoint, networks: [] })
+  Object.assign(app, { sockets: [PORT_80], udp: [PORT_22] })
+  t.match(await after(32), { reason: 'not-listening', error: /^nothing listens on 80.udp/ })
+  app.udp = [PORT_80]
+  t.has(await after(2), { state: RUNNING, error: '' })
 })

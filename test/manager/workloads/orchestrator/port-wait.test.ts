@@ -8,6 +8,7 @@ import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.
 import { make } from '../../../../proto/codec.ts'
 import {
   EndpointState,
+  PortProtocol,
   type ServiceSpecInit,
   type Task,
   TaskState,
@@ -107,4 +108,44 @@ t.test('a waiting task is in DNS, but gets no requests from outside', async t =>
   t.has(entryOn(true, 'awaiting-port'), { state, weight: 1 })
   t.has(entryOn(true, 'not-listening'), { state, weight: 0 })
   t.has(entryOn(true, '', 2), { state, weight: 0 })
+})
+
+/** Starts a replica for each list of sockets, and returns what the first updated task inherits. */
+function inheritedFrom(
+  replicas: string[][],
+  more: Pick<ServiceSpecInit, 'endpoint' | 'update'> = {},
+  isPrompt = true,
+) {
+  const site = new Site()
+  const spec = { ...more, replicated: { replicas: replicas.length } }
+  site.deploy('web:1', spec)
+  site.tasks = site.tasks.map((task, at) => {
+    const container = { sockets: { names: replicas[at] ?? [], isPrompt } }
+    const status = make(v1.TaskStatus, { state: TaskState.RUNNING, runningAtMs: 1, container })
+    return { ...task, nodeId: 'n1', status }
+  })
+  return site.deploy('web:2', spec)?.inherited
+}
+
+t.test('undeclared ports are awaited, and required if nothing explains their absence', async t => {
+  const names = ['50051/tcp']
+  const lenient = { names, failsAtLoopback: true, failsIfClosed: false }
+  t.same(inheritedFrom([names, names]), { ...lenient, failsIfClosed: true })
+  t.same(inheritedFrom([names]), lenient, 'it may need the lock of its predecessor')
+  t.same(inheritedFrom([names, []]), lenient, 'it may become the standby')
+  t.same(inheritedFrom([names, ['41234/tcp']]), lenient, 'random ports')
+  t.same(inheritedFrom([names, names], {}, false), lenient, 'a slow start')
+  t.equal(inheritedFrom([[], []]), undefined, 'workers')
+  const update = { failureAction: UpdateFailureAction.FAILURE_CONTINUE }
+  t.same(inheritedFrom([names, names], { update }), { ...lenient, failsAtLoopback: false })
+})
+
+t.test('a UDP port is required while it is published, unless it is in a large range', async t => {
+  const udp = (...targets: number[]) => ({
+    endpoint: { ports: targets.map(target => ({ target, protocol: PortProtocol.UDP })) },
+  })
+  const names = ['5/udp']
+  t.same(inheritedFrom([names], udp(5, 6)), { names, failsAtLoopback: true, failsIfClosed: true })
+  t.equal(inheritedFrom([names], udp(6)), undefined)
+  t.equal(inheritedFrom([names], udp(1, 2, 3, 4, 5, 6, 7, 8, 9)), undefined)
 })
