@@ -11,6 +11,7 @@ import { routePortsOf } from '../routes/servers.ts'
 export const DRAIN_WAIT_MS = 2_000
 /** Maximum connection drain delay that a service can specify. */
 export const DRAIN_WAIT_MAX_MS = 3_600_000
+const LONG_GRACE_MS = 20_000
 
 /** The named volumes and host directories that the task can write to, as written in its spec. */
 export function writtenVolumes({ spec }: Pick<Task, 'spec'>): readonly string[] {
@@ -53,6 +54,12 @@ export function isMoving(task: Task): boolean {
   return task.move !== null && task.move.givenUp === ''
 }
 
+/** Returns the task's stop grace period if users may notice it as a delay, or else ''. */
+export function longGraceText({ spec }: Task): string {
+  const graceMs = spec?.container?.stopGraceMs ?? 0
+  return graceMs > LONG_GRACE_MS ? formatDuration(graceMs) : ''
+}
+
 /**
  * Explains why the shutdown of a task is or was delayed. Returns '' if there is nothing to explain.
  */
@@ -69,7 +76,9 @@ export function shutdownDelayText(task: Task): string {
   if (isTerminal(observedState(task))) return why.join('; ')
   if (leaving.withdrawnAtMs === 0)
     return ['leaving: waiting for every node to remove its endpoint', ...why].join('; ')
-  if (leaving.waitMs === 0) return why.join('; ')
+  const grace = longGraceText(task)
+  if (grace) why.unshift(`stopping: has up to ${grace} to exit after its stop signal`)
+  if (leaving.waitMs <= (grace ? DRAIN_WAIT_MS : 0)) return why.join('; ')
   const duration = `${leaving.endsWhenIdle ? 'up to ' : ''}${formatDuration(leaving.waitMs)}`
   return [`leaving: draining connections for ${duration}`, ...why].join('; ')
 }

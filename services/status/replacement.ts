@@ -2,7 +2,7 @@
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { crashText, hasCrashed } from '../model/crash.ts'
 import { nameOf, nodeNameOf } from '../model/object-names.ts'
-import { shutdownDelayText } from '../model/task-shutdown.ts'
+import { longGraceText, shutdownDelayText } from '../model/task-shutdown.ts'
 import { stopDeadlineMs } from '../model/task-withdrawal.ts'
 import {
   createdAtMs,
@@ -14,8 +14,10 @@ import {
   observedState,
   taskLabel,
 } from '../model/task.ts'
+import { demandOf } from '../resource/demand.ts'
+import { fits } from '../resource/resource.ts'
 import { formatDuration } from '../resource/parse.ts'
-import type { StatusState } from './problem.ts'
+import type { Finding, StatusState } from './problem.ts'
 import type { NodesById } from './replicas.ts'
 
 const STALL_MS = 20_000
@@ -53,18 +55,43 @@ export function retirementText(service: Service): string {
   return `keeps serving until ${service.retirement.waitsFor}; to remove it sooner, run: skein service rm ${nameOf(service)}`
 }
 
-/** Explains why a prepared task has not been started, while its predecessor is still stopping. */
+/** Lists the stopping tasks that a prepared task waits for, or that linger beside a started one. */
 export function predecessorNotes(state: StatusState, next: Task): readonly string[] {
-  if (next.desiredState !== TaskState.READY || next.serviceId === '') return []
+  if (next.serviceId === '') return []
+  const waits = next.desiredState === TaskState.READY
   const pruned = state.get('service', next.serviceId)?.predecessors ?? []
   return state
     .tasksOfService(next.serviceId)
     .filter(old => isSameSlot(old, next))
     .concat(pruned.flatMap(({ serviceId }) => state.tasksOfService(serviceId)))
     .filter(old => isVacating(old, state.get('node', old.nodeId)))
+    .filter(old => waits || longGraceText(old))
     .map(old => {
       const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
-      const head = `waiting for the old task on ${nodeNameOf(state, old.nodeId)} to stop (its stop grace period is ${grace})`
+      const subject = `the old task on ${nodeNameOf(state, old.nodeId)}`
+      if (!waits) return `${subject} is still stopping (its stop grace period is ${grace})`
+      const head = `waiting for ${subject} to stop (its stop grace period is ${grace})`
       return [head, old.status?.error, shutdownDelayText(old)].filter(Boolean).join('; ')
     })
+}
+
+/** Explains why a task reserves less than its revision specifies. */
+export function reservationNotes(state: StatusState, task: Task): readonly string[] {
+  const { spec, meta, watch, workingSpec } = state.get('service', task.serviceId) ?? {}
+  const working = task.specVersion === watch?.workingVersion ? workingSpec : null
+  const own = task.specVersion === meta?.specVersion ? spec : working
+  return own && !fits(demandOf(own.task), demandOf(task.spec))
+    ? ['keeps the lower reservations of the undone update, because no node had room for its own']
+    : []
+}
+
+export function reservationFinding(
+  state: StatusState,
+  tasks: readonly Task[],
+  name: string,
+): Finding | undefined {
+  const [note] = tasks.filter(isRunnable).flatMap(task => reservationNotes(state, task))
+  if (!note) return undefined
+  const remedy = `make room, then run: skein restart ${name}`
+  return { code: 'blocked', severity: 'warning', message: `has a task that ${note}`, remedy }
 }

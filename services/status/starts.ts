@@ -12,6 +12,7 @@ import {
   isTerminal,
   observedState,
 } from '../model/task.ts'
+import { formatDuration } from '../resource/parse.ts'
 import { routePortsOf } from '../routes/servers.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 
@@ -72,6 +73,13 @@ export function outageFinding(
     routePortsOf(routes).length > 0
       ? nowMs - sinceMs >= REPORT_AFTER_MS
       : slots.some(slot => hasLateReplacement(slot, nowMs))
+  const old = slots.map(awaitedTask).find(Boolean)
+  if (old && nowMs - sinceMs >= REPORT_AFTER_MS) {
+    const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
+    const message = `has no running task: waiting for the old task to stop (its stop grace period is ${grace})`
+    const severity = isDue ? 'critical' : 'warning'
+    return { code: 'replicas-missing', severity, message, remedy, sinceMs }
+  }
   if (!isDue) return undefined
   const task = tasks.findLast(isRunnable)
   const held = isRolloutHeld(service) ? service.rollout : null
@@ -79,6 +87,12 @@ export function outageFinding(
   const message = `has no running task${cause ? `: ${cause}` : ''}`
   const output = held ? [held.message] : []
   return { code: 'replicas-missing', severity: 'critical', message, remedy, sinceMs, output }
+}
+
+/** Returns the stopping task that the slot's next task has to wait for. */
+function awaitedTask(slot: readonly Task[]): Task | undefined {
+  if (slot.findLast(isDesired)?.desiredState !== TaskState.READY) return undefined
+  return slot.findLast(task => !isDesired(task) && observedState(task) === TaskState.RUNNING)
 }
 
 function hasLateReplacement(slot: readonly Task[], nowMs: number): boolean {

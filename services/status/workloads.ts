@@ -36,7 +36,7 @@ import { runsWorking } from '../model/serving-text.ts'
 import { hasFailedRevision } from '../model/working-revision.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
-import { stalledReplacement } from './replacement.ts'
+import { reservationFinding, stalledReplacement } from './replacement.ts'
 import { outageFinding, slowStartFinding, isSlowToStart } from './starts.ts'
 import { dataFinding, pauseFinding, waitFinding } from './updates.ts'
 import { sparedText } from '../model/group-health.ts'
@@ -149,7 +149,9 @@ function specificFinding(
     const outage = isDown && outageFinding(service, slots, remedy, nowMs)
     if (outage) return { ...outage, tasks: desired, ...counts }
     const delay =
-      waitFinding(service, tasks, nowMs) ?? slowStartFinding(service, reachable, remedy, nowMs)
+      waitFinding(service, tasks, nowMs) ??
+      slowStartFinding(service, reachable, remedy, nowMs) ??
+      reservationFinding(state, tasks, name)
     return delay && { ...delay, ...counts }
   }
   const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}`

@@ -1,7 +1,7 @@
 // The reasons to replace a task of the service "app".
 import type { SmallCluster } from './cluster.ts'
 import { FAULTS, HOST_FAULTS, START_FAULTS, type SuccessorFault } from './faults.ts'
-import type { ServiceShape } from './shapes.ts'
+import { SHAPES, type ServiceShape } from './shapes.ts'
 import type { ServiceSketch } from './sketch.ts'
 import type { ModelUser } from './user.ts'
 
@@ -25,6 +25,8 @@ export interface CauseScript {
   readonly startsCrowded?: boolean
   /** Whether no node may end with two replicas. */
   readonly keepsSpread?: boolean
+  /** Whether another service waits for room that it never had. */
+  readonly hasRival?: boolean
   readonly initial?: ServiceSketch
   appliesTo?(shape: ServiceShape): boolean
   /** Runs to its end before the case begins. */
@@ -58,6 +60,18 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
     deploys: 'app',
     begin: ({ user, fault }) => user.deploy('app', fault === 'sound' ? { revision: 2 } : {}, fault),
     undo: rollBack,
+  },
+  // Another service takes the room that the update releases.
+  shrink: {
+    faults: ['crashes-late'],
+    deploys: 'app',
+    hasRival: true,
+    initial: { cpus: 3, replicas: 3 },
+    appliesTo: shape => ['three', 'full', 'auto-rollback'].some(name => SHAPES[name] === shape),
+    async begin({ user, fault }) {
+      await user.deploy('other', { replicas: 1, cpus: 3 })
+      await user.deploy('app', { cpus: 1 }, fault)
+    },
   },
   rollback: {
     keepsSpread: true,

@@ -6,6 +6,7 @@ import { stateName } from '../../services/model/task.ts'
 import { CAUSES, type CaseStage, type CauseScript } from './causes.ts'
 import { type EndExpectation, checkEnd } from './checks/end.ts'
 import { type ReportViolation, isDrained, isUp, labelOf, stateOf } from './checks/facts.ts'
+import { slowStopCheck } from './checks/slow-stops.ts'
 import { startCheck } from './checks/starts.ts'
 import { StopCheck } from './checks/stops.ts'
 import { SmallCluster } from './cluster.ts'
@@ -162,9 +163,12 @@ class CaseRun {
   async #settle(quietMs: number, limitMs: number): Promise<boolean> {
     const cluster = this.#cluster
     const isFenced = this.#event.startsWith('lose') && this.#shape.mounts?.[0]?.volumeExclusive
+    const { restartDelayMs = 0 } = this.#shape
     const stopMs = isFenced ? FENCE_MS : (this.#shape.stopGraceMs ?? 0)
-    while (cluster.clock.now() - this.#actedAtMs < limitMs + stopMs) {
+    const checkWaits = slowStopCheck(cluster, this.#report)
+    while (cluster.clock.now() - this.#actedAtMs < limitMs + stopMs + 3 * restartDelayMs) {
       await cluster.run(5_000)
+      checkWaits()
       const isQuiet = cluster.clock.now() - this.#changedAtMs >= quietMs
       if (isQuiet && !cluster.processes().some(({ isStopping }) => isStopping)) return true
     }
@@ -187,13 +191,11 @@ class CaseRun {
       (isBound && (hasLostNode || (cause.needsRoom && event !== 'undo')))
     // The crash of a new task may pause an update.
     const converges = isSound && !lacksRoom && event !== 'crash-new'
-    // The watch may be over before a lost node's task has been replaced, and has crashed twice.
-    const outlastsWatch = this.#fault === 'crashes-late' && hasLostNode
     return {
       converges,
-      fallsBack: !isSound && !lacksRoom && !outlastsWatch && cause.deploys === 'app',
+      fallsBack: !isSound && !lacksRoom && cause.deploys === 'app',
       keepsSpread: converges && !hasLostNode && cause.keepsSpread === true,
-      broken: isSound || hasLostNode ? undefined : cause.deploys,
+      broken: isSound || hasLostNode || cause.hasRival ? undefined : cause.deploys,
     }
   }
 }

@@ -39,6 +39,11 @@ const KNOWN_BUGS = [
     'group-of-services/update/never-healthy/lose-new@3',
     'unexplained',
   ],
+  ['each restart waits for a slow stop', 'worker/update/crashes-late', 'waits-again'],
+  ['status hides the wait for a slow stop', 'worker/update/sound', 'silent-wait'],
+  ['the watch ends between two crashes', 'slow-restart/update/crashes-late', 'no-fallback'],
+  ['a fallback finds its room taken', 'three/shrink/crashes-late', 'no-fallback'],
+  ['unequal tasks are placed as equal', 'three/shrink/crashes-late/lose-old@1', 'overcommit'],
 ] as const
 const STRIDE = 47
 

@@ -16,6 +16,8 @@ export interface ServiceShape extends ServiceSketch {
   readonly isGroup?: boolean
   /** Services of the same stack, which get every change that "app" gets. */
   readonly peers?: readonly `app${number}`[]
+  /** Limits a shape whose cases take long. */
+  readonly onlyCause?: string
   /** The size of the cluster. Defaults to 3. */
   readonly nodes?: number
   /** No node has room for another task. */
@@ -39,6 +41,9 @@ export const SHAPES: Readonly<Record<string, ServiceShape>> = {
   three: { replicas: 3 },
   'three-start-first': { replicas: 3, startsFirst: true },
   'auto-rollback': { replicas: 2, rollsBack: true },
+  // A task finishes a long job before it exits.
+  worker: { stopGraceMs: 400_000, onlyCause: 'update' },
+  'slow-restart': { restartDelayMs: 60_000, onlyCause: 'update' },
   volume: LOCAL,
   'volume-start-first': { ...LOCAL, startsFirst: true },
   nfs: {

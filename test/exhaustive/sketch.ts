@@ -22,6 +22,7 @@ export interface ServiceSketch {
   readonly mounts?: readonly InitOf<typeof v1.Mount>[]
   readonly keepsVolumes?: boolean
   readonly stopGraceMs?: number
+  readonly restartDelayMs?: number
   /** The reservation. A node has 4 CPUs. */
   readonly cpus?: number
   readonly hostPort?: number
@@ -54,7 +55,7 @@ export function specOf(name: string, sketch: ServiceSketch): ServiceSpec {
         mounts: sketch.mounts ?? [],
         stopGraceMs: sketch.stopGraceMs ?? 2_000,
       },
-      restart: { condition, maxAttempts, delayMs: 5_000 },
+      restart: { condition, maxAttempts, delayMs: sketch.restartDelayMs ?? 5_000 },
       resources: { reservations: { nanoCpus: (sketch.cpus ?? 0) * 1e9 } },
       placement: {
         constraints: sketch.constraints ?? [],

@@ -13,6 +13,7 @@ export function baseCases(): readonly string[] {
   return Object.entries(SHAPES).flatMap(([shapeName, shape]) =>
     Object.entries(CAUSES)
       .filter(([, cause]) => cause.appliesTo?.(shape) ?? true)
+      .filter(([name]) => (shape.onlyCause ?? name) === name)
       .flatMap(([name, { faults = ['sound'] }]) =>
         faults.map(fault => `${shapeName}/${name}/${fault}`),
       ),

@@ -220,8 +220,9 @@ export class Invariants {
       this.#deps.fail(
         `${name}: its desired state fell from ${before.desiredState} to ${after.desiredState}`,
       )
-    // A task adopts new constraints that its node satisfies.
-    const [had, has] = [before, after].map(({ spec }) => ({ ...spec, placement: null }))
+    // A task adopts new constraints that its node satisfies. A pending one may reserve less.
+    const open = { placement: null, ...(was < TaskState.ASSIGNED && { resources: null }) }
+    const [had, has] = [before, after].map(({ spec }) => ({ ...spec, ...open }))
     if (!same(had, has)) this.#deps.fail(`${name}: its spec changed`)
     if (before.nodeId !== '' && before.nodeId !== after.nodeId)
       this.#deps.fail(`${name}: it moved from ${before.nodeId} to ${after.nodeId}`)

@@ -27,6 +27,7 @@ import {
 import { nameOf } from '../../../services/model/object-names.ts'
 import { pauseLink, renewPause } from '../../git/stack-changes.ts'
 import { stackOf } from '../../workloads/stack/labels.ts'
+import { requireNoRemoval } from '../../workloads/stack/removal.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
@@ -115,6 +116,7 @@ export async function updateService(
   const { id, dataWarnings, notices } = await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
     checkSequence('service', service, request.specVersion)
+    if (service.stopped) requireNoRemoval(tx, stackOf(service) ?? '')
     const nowMs = deps.clock.now()
     const peers = mayBeInGroup(service) ? groupOf(tx.list('service'), service.id)?.services : []
     const next = requested

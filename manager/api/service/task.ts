@@ -11,7 +11,7 @@ import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { evictionNotes } from '../../workloads/scheduler/priority/notes.ts'
-import { predecessorNotes } from '../../../services/status/replacement.ts'
+import { predecessorNotes, reservationNotes } from '../../../services/status/replacement.ts'
 import { sparedText } from '../../../services/model/group-health.ts'
 
 export async function getTask(
@@ -59,6 +59,7 @@ export async function explainTask(
           ...lostHomeNotes(tx, task, deps.clock.now()),
           ...missingDataNotes(tx, task),
           ...predecessorNotes(tx, task),
+          ...reservationNotes(tx, task),
           ...[sparedText(tx, task)].filter(Boolean),
           ...tx
             .tasksOfSlot(task.serviceId, task.slot)

@@ -31,7 +31,7 @@ import { deleteSources } from '../../workloads/stack/source.ts'
 import { endPolicy, volumesWithPolicy } from '../../workloads/stack/volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { backupSecrets } from '../../data/volumes/backup/secrets.ts'
-import { deleteService } from '../../workloads/revisions/history.ts'
+import { beginRemoval } from '../../workloads/stack/removal.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { requireBuiltImages, resolveImages } from '../service/resolve-images.ts'
 import { requireImages } from '../git/images.ts'
@@ -256,7 +256,7 @@ export async function listStacks(deps: ControlDeps): Promise<{ stacks: StackSumm
 }
 
 /**
- * Removes the stack's services immediately. Its networks, secrets and configs are removed once the
+ * Removes the stack's services in order. Its networks, secrets and configs are removed once the
  * last task that uses them has stopped, and then the stack itself is removed.
  * @throws StatusError NotFound; FailedPrecondition if a service outside the stack uses one of the
  * stack's objects
@@ -285,7 +285,7 @@ function removeFrom(tx: Tx, name: string, id: string): Omit<RemoveStackResponse,
     throw new StatusError('NotFound', `stack ${name} not found`)
   }
   requireUnusedByOthers(tx, name, leaving)
-  for (const service of services) deleteService(tx, service.id)
+  leaving.push(...beginRemoval(tx, services))
   if (stack) for (const { id: gone } of revisionsOf(tx, stack.id)) tx.delete('revision', gone)
   deleteSources(tx, name)
   for (const volume of volumesWithPolicy(tx, name)) endPolicy(tx, volume)

@@ -29,7 +29,7 @@ import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
 import { reconcile } from './reconcile.ts'
 import { isDataHome } from './slot/local-data.ts'
 import { NO_CHANGES, isSettled } from './settled.ts'
-import { hasLiveDependents, hasUnmetDependencies } from './stopped.ts'
+import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
@@ -224,7 +224,7 @@ export function orchestrator(
             literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
               isHeldForRollback(tx.byName('volume', name)[0]),
             ),
-          hasLiveDependents: () => hasLiveDependents(tx, service),
+          dependentsStopMs: () => dependentsStopMs(tx, service),
           hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
           troubledUntilMs: troubleFinder(tx, service, service.updateStatus?.startedAtMs ?? 0),
           isWrittenByOthers: source =>

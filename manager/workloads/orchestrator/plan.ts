@@ -46,8 +46,8 @@ export interface ReconcileInput {
   isUnfencedWriter?(task: Task): boolean
   /** Whether a host without a running daemon may send requests to the task. */
   hasStaleSender?(task: Task): boolean
-  /** Whether a stopped service must wait for the tasks of the services that depend on it. */
-  hasLiveDependents?(): boolean
+  /** How long a stopped service's dependents may take to stop, or undefined once they have. */
+  dependentsStopMs?(): number | undefined
   hasUnmetDependencies?(): boolean
   /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */
   troubledUntilMs?(): number | undefined

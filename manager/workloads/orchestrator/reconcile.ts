@@ -11,6 +11,7 @@ import { slotsOf } from './slots.ts'
 import { awaitsStart, stopSlots } from './stopped.ts'
 import { adoptConstraints } from './update/constraints.ts'
 import { withMigrations } from './update/migration.ts'
+import { fitReturningTask } from './update/return-room.ts'
 import { chooseRevisions } from './update/slot-revision.ts'
 import { stepUpdate } from './update/step.ts'
 import { advanceWatch } from './update/verdict.ts'
@@ -54,6 +55,7 @@ function runService(draft: PlanDraft, global: boolean): void {
   // created in the next reconciliation.
   if (draft.rolledBack) return
   const waitsFor = decideSlots(draft, slots, chooseRevisions(draft, slots, update?.turns))
+  for (const slot of slots) fitReturningTask(draft, slot)
   if (update) reportWait(draft, update.waitsFor || waitsFor)
   advanceWatch(draft)
 }

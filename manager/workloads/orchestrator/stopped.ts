@@ -5,6 +5,7 @@ import { type Node, RolloutStage, type Service } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isGlobal } from '../../../services/model/service.ts'
+import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
 import { isActive, isRunnable, isVacating } from '../../../services/model/task.ts'
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { referencedService } from '../../state/name-binding.ts'
@@ -25,9 +26,9 @@ export function stopSlots(draft: PlanDraft): void {
     tasks.some(isRunnable),
   )
   if (slots.length === 0) return
-  const isEarly =
-    slots.some(slot => awaitsVolumeReport(draft, slot)) || draft.situation.hasLiveDependents?.()
-  if (isEarly && waitsForTurn(draft)) return
+  const stopMs = draft.situation.dependentsStopMs?.()
+  const isEarly = slots.some(slot => awaitsVolumeReport(draft, slot)) || stopMs !== undefined
+  if (isEarly && waitsForTurn(draft, stopMs)) return
   for (const slot of slots) {
     for (const task of slot.tasks.filter(isRunnable)) draft.stop(task, { cause: 'request' })
     for (const task of slot.tasks)
@@ -47,22 +48,36 @@ export function awaitsStart(draft: PlanDraft): boolean {
 }
 
 /** Schedules another check and returns true, unless the service has waited long enough. */
-function waitsForTurn(draft: PlanDraft): boolean {
+function waitsForTurn(draft: PlanDraft, extraMs = 0): boolean {
   const waitedMs = draft.nowMs - (draft.situation.service.meta?.updatedAtMs ?? 0)
-  if (waitedMs >= ORDER_LIMIT_MS || waitedMs < -CLOCK_TOLERANCE_MS) return false
+  if (waitedMs >= ORDER_LIMIT_MS + extraMs || waitedMs < -CLOCK_TOLERANCE_MS) return false
   draft.due(draft.nowMs + RECHECK_MS)
   return true
 }
 
-/** Whether a stopped service that depends on `service` still has tasks that can be waited for. */
-export function hasLiveDependents(tx: ReadTx, service: Service): boolean {
-  const dependsOnIt = ({ spec }: Service): boolean =>
-    spec?.rollout?.dependsOn.some(each => each.service === nameOf(service)) ?? false
-  return tx
-    .list('service')
-    .filter(other => other.stopped && dependsOnIt(other))
-    .flatMap(({ id }) => tx.tasksOfService(id))
-    .some(task => isActive(task) || isVacating(task, tx.get('node', task.nodeId)))
+/**
+ * Returns how long the stopped services that depend on `service`, even indirectly, may take to stop
+ * one after another. Returns undefined if they have no task left that can be waited for.
+ */
+export function dependentsStopMs(tx: ReadTx, service: Service): number | undefined {
+  const stopped = tx.list('service').filter(other => other.stopped && other.id !== service.id)
+  const chain = new Set([service])
+  for (const each of chain)
+    for (const other of stopped) if (dependsOn(other, each)) chain.add(other)
+  chain.delete(service)
+  let [totalMs, isLive] = [0, false]
+  for (const { id, spec } of chain) {
+    const tasks = tx.tasksOfService(id)
+    isLive ||= tasks.some(task => isActive(task) || isVacating(task, tx.get('node', task.nodeId)))
+    totalMs += tasks
+      .map(task => drainWaitMs(task, spec) + (task.spec?.container?.stopGraceMs ?? 0))
+      .reduce((a, b) => Math.max(a, b), 0)
+  }
+  return isLive ? totalMs : undefined
+}
+
+export function dependsOn({ spec }: Service, other: Service): boolean {
+  return spec?.rollout?.dependsOn.some(each => each.service === nameOf(other)) ?? false
 }
 
 export function hasUnmetDependencies(

@@ -9,9 +9,11 @@ import { rankingKey } from './ranking.ts'
  * be placed individually.
  */
 export function groupKey(task: Task, networks: NetworksById): string | undefined {
+  // A task that falls back may reserve less than the others of its revision.
+  const { nanoCpus, memoryBytes } = task.spec?.resources?.reservations ?? {}
   return isAlone(task)
     ? undefined
-    : `${task.serviceId}/${task.specVersion}${ownInputs(task, networks)}`
+    : `${task.serviceId}/${task.specVersion}/${nanoCpus}/${memoryBytes}${ownInputs(task, networks)}`
 }
 
 /**

@@ -244,6 +244,7 @@ export class PendingQueue {
 }
 
 function hasSameNeeds(a: Task, b: Task): boolean {
+  if (!equal(a.spec?.resources, b.spec?.resources)) return false
   return equal(a.storage, b.storage) && isStandby(a) === isStandby(b)
 }
 

@@ -59,6 +59,7 @@ import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
 import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
+import { finishRemoval } from './removal.ts'
 import { deployRenames } from './renames.ts'
 import { holderWarnings } from '../../data/volumes/holders/placement.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
@@ -87,6 +88,7 @@ export function deployInto(
   declared: DeclaredStack,
   applySettings: ApplyBackupSettings,
 ): StackDeployResult {
+  finishRemoval(tx, tx.byName('stack', declared.name)[0])
   const services = declared.isRollback
     ? declared.services.map(each => ({ ...each, spec: withRelocatedPaths(tx, each.spec) }))
     : declared.services

@@ -3,10 +3,11 @@ import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import type { Revision, Service, Stack } from '../../../proto/index.ts'
-import { isTerminal, observedState } from '../../../services/model/task.ts'
+import { isActive } from '../../../services/model/task.ts'
 import { isProvisional, isUndecided } from '../../../services/model/deploy-outcome.ts'
 import { revisionsOf } from './history.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
+import { advanceRemoval } from './removal.ts'
 import { removeRetired } from './retiring.ts'
 import { trafficHandovers } from '../../nodes/routes/retiring.ts'
 import { releasePredecessors } from './takeover.ts'
@@ -55,6 +56,7 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
             clock.now(),
             mayRollBack(revisionsOf(tx, id).at(-1)),
           )
+          advanceRemoval(tx, tx.get('stack', id))
           removeUnused(tx, used, [id])
         },
       }
@@ -79,5 +81,5 @@ function mayRollBack(revision: Revision | undefined): boolean {
 function mayFree(change: StoreChange): boolean {
   if (change.kind === 'service') return true
   if (change.kind === 'revision') return !change.after || mayRollBack(change.before)
-  return change.kind === 'task' && (!change.after || isTerminal(observedState(change.after)))
+  return change.kind === 'task' && (!change.after || !isActive(change.after))
 }

@@ -31,7 +31,7 @@ export interface InUse {
 export function inUse(tx: ReadTx): InUse {
   const ids = new Set<string>()
   for (const service of tx.list('service')) for (const id of referredBy(service)) ids.add(id)
-  for (const { id, retiring } of tx.list('service')) if (retiring) ids.add(id)
+  for (const { id, retiring, stopped } of tx.list('service')) if (retiring || stopped) ids.add(id)
   for (const { spec } of tx.list('container')) for (const id of certificatesOf(spec)) ids.add(id)
   for (const { spec, stack } of tx.list('revision')) {
     for (const each of [spec, ...(stack?.services ?? [])])

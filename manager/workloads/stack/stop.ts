@@ -14,6 +14,7 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { transition } from '../rollout/machine.ts'
 import { withResumedRuns } from '../schedules/runs.ts'
 import { partsOf, stackOf } from './labels.ts'
+import { requireNoRemoval } from './removal.ts'
 
 /** @throws StatusError FailedPrecondition while a hook runs, because a hook is never repeated */
 export function stopServices(tx: Tx, stack: string): void {
@@ -43,6 +44,7 @@ export function startableServices(tx: ReadTx, stack: string): readonly Service[]
  * @throws StatusError FailedPrecondition if a task would start without its anonymous volumes
  */
 export function startServices(tx: Tx, stack: string, nowMs: number): readonly StackStep[] {
+  requireNoRemoval(tx, stack)
   const services = startableServices(tx, stack).filter(({ stopped }) => stopped)
   for (const { stopped: _, ...service } of services) {
     requireKeptVolumes(tx, service)

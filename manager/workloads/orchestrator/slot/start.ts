@@ -3,14 +3,14 @@ import { type Task, TaskState } from '../../../../proto/index.ts'
 import { isEngineDown } from '../../../../services/model/node.ts'
 import { overlapConflict } from '../../../../services/model/overlap.ts'
 import { stopDeadlineMs } from '../../../../services/model/task-withdrawal.ts'
-import { createdAtMs, holdsResources, isDesired } from '../../../../services/model/task.ts'
+import { byAge, createdAtMs, holdsResources, isDesired } from '../../../../services/model/task.ts'
 import { isWrittenOff, orderOf } from '../../../gate/handover.ts'
 import { isFromFuture } from '../draft.ts'
 import { isStopped } from '../slots.ts'
 import type { SlotMember, SlotState } from './state.ts'
 import { awaitsUnfencedWriter } from './lost-node.ts'
 
-/** How long a task waits for a stopping task with which it may overlap. */
+/** How long a slot waits for a stopping task with which its next task may overlap. */
 const OVERLAP_AFTER_MS = 60_000
 
 /** @param kept the members that the decision has not stopped */
@@ -45,14 +45,23 @@ function awaitsStop({ draft, gate, slot }: SlotState, task: Task, overlaps: bool
     .filter(other => !isDesired(other) && holdsResources(other))
     .filter(other => other.nodeId === task.nodeId || !isWrittenOff(other, draft.node(other.nodeId)))
   if (stopping.some(other => overlapConflict(gate.spec, other, task))) return true
-  // A node cannot stop a task without its engine, so waiting would only stall the slot.
-  const awaited = stopping.filter(other => !isEngineDown(draft.node(other.nodeId)))
+  // A node cannot stop a task without its engine, so waiting would only stall the slot. Waiting is
+  // also pointless once a newer task has run beside the stopping one.
+  const awaited = stopping
+    .filter(other => !isEngineDown(draft.node(other.nodeId)))
+    .filter(other => !slot.tasks.some(next => byAge(other, next) < 0 && hasStarted(next)))
   if (overlaps || awaited.length === 0) return false
   if (isFromFuture(draft, task)) return true
   // A new leader restarts the timeout, because its clock may be ahead of the previous leader's.
   const ledSinceMs = draft.nowMs - (draft.situation.ledForMs ?? Infinity)
-  const times = [createdAtMs(task), task.startAfterMs, ledSinceMs, ...awaited.map(stopDeadlineMs)]
+  // The timeout belongs to the stopping task, unless that has no record of when it began to stop.
+  const sinceMs = awaited.every(({ leaving }) => leaving) ? 0 : createdAtMs(task)
+  const times = [sinceMs, ledSinceMs, ...awaited.map(stopDeadlineMs)]
   const limitMs = Math.max(...times) + OVERLAP_AFTER_MS
   if (draft.nowMs < limitMs) draft.due(limitMs)
   return draft.nowMs < limitMs
+}
+
+function hasStarted({ status }: Task): boolean {
+  return Boolean(status?.runningAtMs) || status?.state === TaskState.FAILED
 }

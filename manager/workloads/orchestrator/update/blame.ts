@@ -1,8 +1,8 @@
 // Which failures of new tasks count against an update.
-import type { Task } from '../../../../proto/index.ts'
+import { type Task, TaskState } from '../../../../proto/index.ts'
 import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
-import type { PlanDraft } from '../draft.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { onLostNode, type PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
 import { blameFor, NODE_REPORT_MS } from '../../rollout/watch/excuses.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
@@ -33,12 +33,27 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
 /** Whether a task of the new revision has failed through its own fault soon after starting. */
 export function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   if (!isFailure(task) || appliedAtMs(task) < (draft.service.watch?.startedAtMs ?? 0)) return false
-  // Workers may exit with code 0 to be recycled, but clients depend on a server.
-  const isServer = task.routePorts.length + publishedTcpPorts(task).length > 0
-  if (!(hasCrashed(task) || isServer) || runTimeMs(task, draft.nowMs) >= WATCH_MS) return false
+  if (!(hasCrashed(task) || isServer(task)) || runTimeMs(task, draft.nowMs) >= WATCH_MS)
+    return false
   return isOfNewRevision(draft, task) && !isExcused(draft, slot, task)
 }
 
 export function isOfNewRevision(draft: PlanDraft, task: Task): boolean {
   return task.specVersion > (draft.service.watch?.workingVersion ?? 0) && !draft.isDirty(task)
+}
+
+/** Whether the new revision should run, but none of its tasks has run for a minute or finished. */
+export function isUnproven(draft: PlanDraft): boolean {
+  // No number of crashes would fail the revision.
+  if ((draft.updateConfig?.maxFailureRatio ?? 0) >= 1) return false
+  const tasks = draft.tasks.filter(task => isOfNewRevision(draft, task))
+  const isProof = (task: Task): boolean =>
+    (runTimeMs(task, draft.nowMs) >= WATCH_MS && !onLostNode(draft, task)) ||
+    (observedState(task) === TaskState.COMPLETE && !isServer(task))
+  return tasks.some(isDesired) && !tasks.some(isProof)
+}
+
+/** Workers may exit with code 0 to be recycled, but clients depend on a server. */
+function isServer(task: Task): boolean {
+  return task.routePorts.length + publishedTcpPorts(task).length > 0
 }

@@ -10,10 +10,10 @@ import { appliedAtMs, isDesired, observedState } from '../../../../services/mode
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
 import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
-import type { PlanDraft } from '../draft.ts'
+import { onLostNode, type PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
 import { runTimeMs } from '../../rollout/working.ts'
-import { isCrash, isOfNewRevision } from './blame.ts'
+import { isCrash, isOfNewRevision, isUnproven } from './blame.ts'
 import type { SlotProgress } from './progress.ts'
 
 export interface RevisionFailure {
@@ -32,8 +32,8 @@ export function revisionFailure(
   if (updateConfig?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return undefined
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
-  if (!service.watch || isRollback(service) || nowMs >= (watchEndMs(service) ?? Infinity))
-    return undefined
+  if (!service.watch || isRollback(service)) return undefined
+  if (nowMs >= (watchEndMs(service) ?? Infinity) && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
@@ -128,11 +128,13 @@ export function advanceWatch(draft: PlanDraft): void {
     completedAtMs = nowMs
   }
   completedAtMs = Math.max(completedAtMs, restartAfterExcuseMs(draft))
+  const lacksProof = isUnproven(draft)
+  if (lacksProof) completedAtMs = Math.max(completedAtMs, runningSinceMs(draft))
   if (completedAtMs !== watch.completedAtMs)
     draft.setService({ ...service, watch: { ...watch, completedAtMs } })
   if (nowMs < completedAtMs + WATCH_MS) draft.due(completedAtMs + WATCH_MS)
   // A node that returns resumes a global update, whose excused failures must stay excused.
-  else if (!isUpdating(service)) draft.setService({ ...service, ...NO_WATCH })
+  else if (!isUpdating(service) && !lacksProof) draft.setService({ ...service, ...NO_WATCH })
 }
 
 /**
@@ -149,4 +151,12 @@ function restartAfterExcuseMs(draft: PlanDraft): number {
   return draft.tasks
     .filter(task => isDesired(task) && task.crashCount > 0)
     .reduce((atMs, task) => Math.max(atMs, task.startAfterMs, task.status?.runningAtMs ?? 0), 0)
+}
+
+/** Returns when the longest-running task of the new revision started, or 0 if none is running. */
+function runningSinceMs(draft: PlanDraft): number {
+  const times = draft.tasks
+    .filter(task => isRunning(task) && isOfNewRevision(draft, task) && !onLostNode(draft, task))
+    .map(task => Math.max(task.status?.runningAtMs ?? 0, task.refreshedAtMs))
+  return times.length > 0 ? times.reduce((a, b) => Math.min(a, b)) : 0
 }

@@ -154,6 +154,41 @@ t.test('services stop before their dependencies, and start after them', async t 
   t.same(running(), ['shop_web.1'], 'but not forever')
 })
 
+/** A worker that needs the database through an API, and exits only when `finish` is called. */
+async function aBusyShop(t: Test) {
+  const worker = spec('worker', {
+    task: { container: { image: 'worker:1', stopGraceMs: 10 * MINUTE } },
+    rollout: { dependsOn: [{ ...NEEDS_DB, service: 'shop_api' }] },
+  })
+  const specs = [spec('db'), spec('api', { rollout: { dependsOn: [NEEDS_DB] } }), worker]
+  const shop = await aShop(t, [...specs, spec('web')])
+  const [busy] = shop.up('worker')
+  const agent = shop.w.agent(busy?.nodeId ?? '')
+  const report = agent.report.bind(agent)
+  agent.report = (task, state) => (task.id === busy?.id ? undefined : report(task, state))
+  return { ...shop, finish: () => shop.settled(busy && report(busy, TaskState.SHUTDOWN)) }
+}
+
+for (const method of ['stopStack', 'removeStack'] as const)
+  t.test(`${method} keeps dependencies for the grace period of their dependents`, async t => {
+    const { w, control, settled, running, finish } = await aBusyShop(t)
+    await settled(control[method](SHOP, LOCAL), 3 * MINUTE)
+    t.same(running(), ['shop_api.1', 'shop_db.1', 'shop_worker.1'])
+    await finish()
+    t.strictSame(running(), [])
+    const left = w.store.view(tx => [tx.list('service').length, tx.list('stack').length])
+    t.same(left, method === 'stopStack' ? [4, 1] : [0, 0])
+  })
+
+t.test('a stack that is being removed can be deployed again, but not started', async t => {
+  const { control, settled, running, finish, start, deploy } = await aBusyShop(t)
+  await settled(control.removeStack(SHOP, LOCAL))
+  await t.rejects(start(), /is being removed/)
+  await settled(deploy([spec('db')]))
+  await finish()
+  t.same(running(), ['shop_db.1'])
+})
+
 t.test('a schedule does not run during a stop, and does not catch up afterwards', async t => {
   const schedule = { cron: '* * * * *', catchUp: v1.CatchUp.CATCH_UP_LAST }
   const { stop, start, w, service, control } = await aShop(t, [spec('job', { ...ONCE, schedule })])

@@ -1,0 +1,34 @@
+// An update that lowers a reservation releases the difference, and other tasks may take it.
+// @see docs/design/fallback.md#which-revision-a-slot-runs
+import { isRollback } from '../../../../services/model/update.ts'
+import { demandOf } from '../../../../services/resource/demand.ts'
+import { commonResources, fits } from '../../../../services/resource/resource.ts'
+import type { PlanDraft } from '../draft.ts'
+import { fitsNowhere, hasWaited } from '../slot/room.ts'
+import { isRunning, isUnschedulable, type TaskSlot, wanted } from '../slots.ts'
+
+/** Gives a returning task that fits nowhere the CPU and memory reservations that its slot has. */
+export function fitReturningTask(draft: PlanDraft, stored: TaskSlot): void {
+  if (!stored.tasks.some(isUnschedulable)) return
+  const slot = draft.reread(stored)
+  const [task, others] = [wanted(slot).at(-1), wanted(slot).slice(0, -1)]
+  const resources = task?.spec?.resources
+  if (!task?.spec || !resources?.reservations || !isUnschedulable(task)) return
+  if (task.specVersion !== draft.serviceOf(slot).meta?.specVersion) return
+  // A stack's rollback deploys the earlier spec again.
+  const hasRun = slot.tasks.some(each => each.status?.runningAtMs && !draft.isDirty(each))
+  if (!hasRun && !draft.runsWorking(slot) && !isRollback(draft.service)) return
+  // Only an automatic rollback discards the spec that it replaces.
+  const isAutomatic =
+    draft.runsWorking(slot) || (isRollback(draft.service) && !draft.service.previousSpec)
+  // A user's rollback waits for room while the slot serves.
+  if (!isAutomatic && others.some(isRunning)) return
+  const full = resources.reservations
+  const last = slot.tasks.findLast(each => each !== task && each.nodeId !== '') ?? task
+  const reservations = { ...commonResources(full, demandOf(last.spec)), generic: full.generic }
+  if (fits(full, reservations) || !hasWaited(draft, task) || !fitsNowhere(draft, slot, task)) return
+  const spec = { ...task.spec, resources: { ...resources, reservations } }
+  const probe = { ...task, id: `${task.id}/lowered`, spec }
+  if (draft.roomFor(task, others) === 'none' && draft.roomFor(probe, others) !== 'none')
+    draft.setSpec(task, spec)
+}
