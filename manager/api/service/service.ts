@@ -44,6 +44,7 @@ import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admissio
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
+import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
 
@@ -78,6 +79,7 @@ export async function createService(
     if (service.spec) checkJoined(tx, service.spec)
     if (service.spec) checkOrder(tx, service.spec)
     const changed = new Map([[id, undefined]])
+    checkTwinDatabase(tx, id)
     checkNewPaths(tx, changed)
     checkServiceWriters(tx, changed)
     checkBackedUpVolumes(tx, changed)
@@ -128,6 +130,7 @@ export async function updateService(
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (requested) checkChangedSources(tx, service)
     const changed = new Map([[service.id, service]])
+    checkTwinDatabase(tx, service.id, service)
     if (requested) checkNewPaths(tx, changed)
     checkServiceWriters(tx, changed)
     checkBackedUpVolumes(tx, changed)

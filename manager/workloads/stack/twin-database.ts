@@ -1,0 +1,53 @@
+// `docker stack deploy` sends one service at a time, so a renamed service looks like a new one.
+import type { Service } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { objectError } from '../../../runtime/errors.ts'
+import { commonDatabaseMount } from '../../../services/model/databases.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { hasSameRepository, isServer } from './data-checks.ts'
+
+/**
+ * Checks a service that has just been written, unless it already ran on the same database.
+ * @throws StatusError FailedPrecondition if another service runs the same server on its data
+ */
+export function checkTwinDatabase(tx: ReadTx, id: string, before?: Service): void {
+  const service = tx.get('service', id)
+  const own = service && databaseOf(service)
+  if (!service || !own || (before && equal(databaseOf(before), own))) return
+  const twin = tx
+    .list('service')
+    .find(it => it.id !== id && equal(databaseOf(it), own) && hasSameRepository(it, service))
+  if (!twin) return
+  // The caller may not be allowed to view the other service.
+  const name = twin.owner === service.owner ? `service ${nameOf(twin)}` : 'another service'
+  throw objectError(
+    'FailedPrecondition',
+    `service ${nameOf(service)}`,
+    `${name} already runs the database in ${own.source}, and a second server would corrupt it; if you renamed the service, deploy with --prune, or remove the old one first`,
+  )
+}
+
+interface DatabaseServer {
+  readonly source: string
+  /** What tells a server apart from a backup sidecar, or from one with other files. */
+  readonly settings: unknown
+}
+
+function databaseOf(service: Service): DatabaseServer | undefined {
+  const task = service.spec?.task ?? null
+  const mount = commonDatabaseMount({ spec: task })
+  if (!mount || !task?.container || !isServer(service)) return undefined
+  if (mount.volumeExclusive || mount.source.includes('.Service.')) return undefined
+  const { command, args, env } = task.container
+  const argv = [...command, ...args]
+  // PostgreSQL's flags only tune it, whereas those of other servers often name their files.
+  const isTuned = mount.target.includes('postgresql') && /^(?:postgres|-c)$/.test(argv[0] ?? '')
+  const settings = [
+    mount.volumeSubpath,
+    isTuned ? [] : argv,
+    env.findLast(entry => entry.startsWith('PGDATA=')),
+    task.placement?.constraints ?? [],
+  ]
+  return { source: mount.source, settings }
+}
