@@ -52,7 +52,7 @@ export class ModelAgent {
     const [ours, theirs] = duplexPair<ManagerMessage, AgentMessage>()
     this.#stream = ours
     ours.onMessage(message => this.#receive(message))
-    const description = { ...aDescription(this.id), logFormat: LOG_FORMAT }
+    const description = { ...aDescription(this.id), logFormat: LOG_FORMAT, hasWatchdog: true }
     this.#send({ hello: { description, protocol: 1, takesPatches: true } })
     return theirs
   }

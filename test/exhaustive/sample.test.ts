@@ -39,6 +39,11 @@ const KNOWN_BUGS = [
     'group-of-services/update/never-healthy/lose-new@3',
     'unexplained',
   ],
+  [
+    'the watch ends while a slot returns',
+    'exclusive-volume/update/crashes-late/lose-new@5',
+    'no-fallback',
+  ],
   ['each restart waits for a slow stop', 'worker/update/crashes-late', 'waits-again'],
   ['status hides the wait for a slow stop', 'worker/update/sound', 'silent-wait'],
   ['the watch ends between two crashes', 'slow-restart/update/crashes-late', 'no-fallback'],

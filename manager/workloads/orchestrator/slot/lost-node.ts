@@ -10,6 +10,9 @@ import { CLOCK_TOLERANCE_MS } from '../../../loops/past-times.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, mayBeRunning, type TaskSlot } from '../slots.ts'
 import { hasTakenData } from './local-data.ts'
+import { hasExclusiveVolume } from '../../../../services/model/fencing.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
+import { mayUseVolumes } from '../../../data/volumes/exclusive.ts'
 import { hasWritableMount } from '../../../data/unfenced.ts'
 
 /** How long a node that has returned is given to report that a task stopped meanwhile. */
@@ -54,6 +57,14 @@ export function awaitsUnfencedWriter(draft: PlanDraft, slot: TaskSlot, task: Tas
   const isWriter = (other: Task) =>
     other.id !== task.id && draft.situation.isUnfencedWriter?.(other)
   return hasWritableMount(task) && [...slot.tasks, ...slot.leaving].some(isWriter)
+}
+
+/** Whether a task on a lost node still holds the slot's exclusive volume. */
+export function awaitsFence(draft: PlanDraft, slot: TaskSlot): boolean {
+  return slot.tasks.some(task => {
+    const node = draft.node(task.nodeId)
+    return hasExclusiveVolume(task) && isLostNode(node) && mayUseVolumes(task, node)
+  })
 }
 
 /** Whether the task may have started or stopped without its node having reported that yet. */

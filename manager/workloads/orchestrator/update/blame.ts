@@ -50,7 +50,7 @@ export function isUnproven(draft: PlanDraft): boolean {
   const isProof = (task: Task): boolean =>
     (runTimeMs(task, draft.nowMs) >= WATCH_MS && !onLostNode(draft, task)) ||
     (observedState(task) === TaskState.COMPLETE && !isServer(task))
-  return tasks.some(isDesired) && !tasks.some(isProof)
+  return (tasks.some(isDesired) || draft.isReturning) && !tasks.some(isProof)
 }
 
 /** Workers may exit with code 0 to be recycled, but clients depend on a server. */

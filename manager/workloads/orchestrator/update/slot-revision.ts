@@ -18,7 +18,7 @@ import {
   workingService,
 } from '../../../../services/model/working-revision.ts'
 import { type NewTask, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
-import { awaitsReturn, awaitsUnfencedWriter } from '../slot/lost-node.ts'
+import { awaitsFence, awaitsReturn, awaitsUnfencedWriter } from '../slot/lost-node.ts'
 import { hasWaited } from '../slot/room.ts'
 import {
   isRunning,
@@ -134,7 +134,7 @@ function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
   const live = wanted(slot)
   if (!cannotBePrepared(last) || live.some(task => task !== last && canStay(draft, task)))
     return false
-  if (awaitsUnfencedWriter(draft, slot, last)) return false
+  if (awaitsUnfencedWriter(draft, slot, last) || awaitsFence(draft, slot)) return false
   const old = slot.tasks.findLast(task => task.nodeId !== '' && runs(draft, task, working))
   if (!old || !(old.status?.runningAtMs || isFailure(old))) return false
   if (!willBeReplaced(old, slot.tasks) || !hasWaited(draft, last)) return false
