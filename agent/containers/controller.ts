@@ -1,30 +1,31 @@
 import type { ContainerSpec, NetworkAttachment, Task } from '../../proto/index.ts'
-import { hasCode, messageOf, toStatusError, failAs } from '../../runtime/errors.ts'
+import { failAs, hasCode, messageOf, toStatusError } from '../../runtime/errors.ts'
 import { hasProcess } from '../../services/model/task.ts'
 import { type ContainerInspectData, graceMsOf } from '../executor/docker/adapter.ts'
+import { observedVolumes } from '../executor/docker/anonymous-volumes.ts'
 import type { TaskDeps } from '../executor/docker/controller-deps.ts'
-import { createContainer } from '../executor/docker/create.ts'
 import { containerSpec } from '../executor/docker/convert.ts'
-import { LAST_LINES, containerStatus, healthOf, runFailure } from '../executor/docker/failure.ts'
-import { createdVolumeBody } from '../executor/docker/mounts.ts'
-import { resolvFile, RESOLV_CONF } from '../executor/docker/payloads.ts'
+import { createContainer } from '../executor/docker/create.ts'
+import { containerStatus, healthOf, LAST_LINES, runFailure } from '../executor/docker/failure.ts'
+import { withOomCause } from '../executor/docker/inspector.ts'
 import { chosenMacs } from '../executor/docker/macs.ts'
+import { createdVolumeBody } from '../executor/docker/mounts.ts'
+import { RESOLV_CONF, resolvFile } from '../executor/docker/payloads.ts'
 import { boundPorts, hasVisibleSockets, routablePorts } from '../executor/docker/ports.ts'
 import { requireNativeSubpaths } from '../executor/docker/subpath-body.ts'
 import { setAsideSuffix } from '../executor/docker/summary.ts'
 import { requireTaskData } from '../executor/docker/task-mounts.ts'
-import { prepareNetworks, NETWORKS_TIMEOUT_MS } from '../executor/docker/task-networks.ts'
+import { NETWORKS_TIMEOUT_MS, prepareNetworks } from '../executor/docker/task-networks.ts'
+import { PortWatch } from '../executor/port-watch.ts'
 import { ABSENT, type Controller, type Observation } from '../executor/types.ts'
 import { engineResolvConf } from '../network/dns/resolv-conf.ts'
 import { configOf, runBody } from './body.ts'
 import { ContainerConnections, mountedFile } from './connections.ts'
 import { CrashLoopDetector } from './crash-loop.ts'
-import { laterNetworks } from './endpoints.ts'
-import { filesToCopy, withCopiedFiles, provideWritableCopy, writtenPaths } from './host-files.ts'
 import { recordDisks, removeDiskRecord } from './disks.ts'
-import { PortWatch } from '../executor/port-watch.ts'
-import { withOomCause } from '../executor/docker/inspector.ts'
-import { observedVolumes } from '../executor/docker/anonymous-volumes.ts'
+import { laterNetworks } from './endpoints.ts'
+import { filesToCopy, provideWritableCopy, sharedCopies, withCopiedFiles } from './host-files.ts'
+import { repeatUploads } from './uploads.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -140,7 +141,7 @@ export class ContainerController implements Controller {
     const resolv = resolvConf === undefined ? [] : [resolvFile(resolvConf)]
     await requireTaskData(this.#deps, task)
     await recordDisks(this.#deps, task).catch(failAs('mount'))
-    const writable = copies.filter(({ target }) => writtenPaths(task).includes(target))
+    const writable = await sharedCopies(this.#deps, task, copies)
     const kept = await Promise.all(writable.map(file => provideWritableCopy(this.#deps, file)))
     const readOnly = copies.filter(file => !writable.includes(file))
     const files = await this.#deps.files.writeToDisk(task.id, [...resolv, ...readOnly])
@@ -151,6 +152,14 @@ export class ContainerController implements Controller {
       await adapter.createVolume(createdVolumeBody(volume)).catch(failAs('mount'))
     this.#id = await this.#create(image === spec.image ? body : { ...body, Image: image }, spec)
     await this.#deps.files.grant(this.#id, files).catch(failAs('mount'))
+    this.#warnings = [
+      ...this.#warnings,
+      ...readOnly.map(
+        ({ target }) =>
+          `${target} was copied to the container's node; recreate the container after you edit the file`,
+      ),
+    ]
+    await repeatUploads(adapter, task, this.#id).catch(failAs('mount'))
     const later = laterNetworks(configOf(task), this.#id, { networking, apiVersion })
     for (const { network, body: connect } of later)
       await adapter.connect(network, connect).catch(failAs('network'))

@@ -7,11 +7,11 @@ import type { Task } from '../../proto/index.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { asObject, type JsonObject } from '../../runtime/json.ts'
-import { normalPath, boundPaths } from '../../services/model/host-path.ts'
+import { runBinds } from '../../services/docker/containers/run-binds.ts'
+import { boundPaths, normalPath } from '../../services/model/host-path.ts'
+import type { TaskDeps } from '../executor/docker/controller-deps.ts'
 import type { FileMount } from '../executor/files.ts'
 import type { TaskFile } from '../executor/task-file.ts'
-import { runBinds } from '../../services/docker/containers/run-binds.ts'
-import type { TaskDeps } from '../executor/docker/controller-deps.ts'
 import { configOf } from './body.ts'
 
 /** Containers that are created together must not replace each other's copy. */
@@ -68,11 +68,27 @@ export async function provideWritableCopy(
   file: TaskFile,
 ): Promise<FileMount> {
   const { target, data } = file
-  const hash = createHash('sha256').update(`${target}\0`).update(data).digest('hex')
-  // The agent's own directory is removed when the node leaves the cluster.
-  const source = posix.join(stateDir, '../file-copies', hash, posix.basename(target))
+  const source = writableCopyPath(stateDir, file)
   await copying(async () => {
     if ((await hostFiles.kind(source)) === '') await privateFiles.write(source, data, file)
   })
   return { source, target }
+}
+
+/** Returns the files that this container writes to, or that others on the node have written to. */
+export async function sharedCopies(
+  { hostFiles, stateDir }: Pick<TaskDeps, 'hostFiles' | 'stateDir'>,
+  task: Task,
+  files: readonly TaskFile[],
+): Promise<readonly TaskFile[]> {
+  const kinds = await Promise.all(
+    files.map(file => hostFiles.kind(writableCopyPath(stateDir, file))),
+  )
+  return files.filter(({ target }, at) => kinds[at] !== '' || writtenPaths(task).includes(target))
+}
+
+function writableCopyPath(stateDir: string, { target, data }: TaskFile): string {
+  const hash = createHash('sha256').update(`${target}\0`).update(data).digest('hex')
+  // The agent's own directory is removed when the node leaves the cluster.
+  return posix.join(stateDir, '../file-copies', hash, posix.basename(target))
 }

@@ -30,12 +30,15 @@ export function volumeRows(
     [...new Set(copies.map(({ nodeId }) => names.of(nodeId)))].toSorted(naturalCompare)
   const references = (copies: Volume['copies']): readonly string[] =>
     copies.map(({ nodeId }) => referenceTo(nodeId, nodes)).toSorted(naturalCompare)
+  // The copies that a global service mounts have no owner.
+  const isUsed = ({ id }: Volume, { nodeId, unclaimed }: Volume['copies'][number]): boolean =>
+    !unclaimed || (byId.get(id)?.nodeIds.includes(nodeId) ?? false)
   return volumes
     .map(volume => ({
       volume,
       name: nameOf(volume),
-      nodes: hosts(volume.copies.filter(copy => !copy.unclaimed)),
-      unusedNodes: references(volume.copies.filter(copy => copy.unclaimed)),
+      nodes: hosts(volume.copies.filter(copy => isUsed(volume, copy))),
+      unusedNodes: references(volume.copies.filter(copy => !isUsed(volume, copy))),
       services: byId.get(volume.id)?.services ?? [],
       containers: byId.get(volume.id)?.containers ?? [],
     }))

@@ -142,6 +142,7 @@ export const STANDALONE_CONTAINER_SPEC = message<P.StandaloneContainerSpec>({
     ...list(host<P.HostFile>(({ path }) => `host path ${path}`)),
     ...secret<readonly P.HostFile[]>([]),
   },
+  uploads: secret<P.Uploads>(undefined as never),
   ports: operational(PORTS),
   routes: ROUTES,
   portRanges: operational(list(message<P.PortRange>(plain('place first last')))),

@@ -4,9 +4,9 @@
 import t from 'tap'
 import { make } from '../../proto/codec.ts'
 import { MountType, v1 } from '../../proto/index.ts'
+import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { aNode } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
-import { LOG_FORMAT } from '../../proto/log-format.ts'
 
 t.test('lists volumes with their nodes and consumers, and settles conflicting copies', async t => {
   const { skein, store } = await realControl(t)
@@ -41,6 +41,11 @@ t.test('lists volumes with their nodes and consumers, and settles conflicting co
     (await skein('volume', 'settle', 'new', '--node', 'h1')).stderr,
     /has no data for volume new/,
   )
+  await store.update(tx => {
+    const spec = tx.resolve('service', 'db').spec?.task ?? null
+    tx.create('task', { ...make(v1.Task, { id: 'global', serviceName: 'db', nodeId: 'h1' }), spec })
+  })
+  t.match((await skein('volume', 'ls')).stdout, /\ndata +local +host-h1, host-h2 +-/)
 })
 
 t.test('shows whether each failover policy could be carried out', async t => {

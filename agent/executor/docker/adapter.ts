@@ -3,22 +3,22 @@ import type Dockerode from 'dockerode'
 import { Registry } from 'prom-client'
 import type { LogsQuery } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { hasCode, StatusError } from '../../../runtime/errors.ts'
 import { RESOURCE_LIMITS } from '../../../runtime/resource-limits.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
-import type { InspectedImage } from '../../../services/docker/images/content.ts'
 import { writeRestartPolicy } from '../../../services/docker/containers/restart-policy.ts'
+import type { InspectedImage } from '../../../services/docker/images/content.ts'
+import { splitFrames } from '../../../services/docker/output-frames.ts'
+import { NETWORK_ID_LABEL } from '../../network/engine-network.ts'
 import type { LocalEngineVolume } from '../../volumes/engine-volumes.ts'
 import type { FileLink } from '../files.ts'
 import type { ContainerSummary } from '../types.ts'
 import type { ConnectBody, VolumeBody } from './body.ts'
-import { NETWORK_ID_LABEL } from '../../network/engine-network.ts'
-import { splitFrames } from '../../../services/docker/output-frames.ts'
-import { type Engine, del, get, post, put } from './engine.ts'
 import { ConcurrencyLimiter } from './concurrency-limiter.ts'
+import { del, type Engine, get, post, put } from './engine.ts'
 import { type Hook, runHooks, succeeds } from './hooks.ts'
-import { linkArchive } from './links.ts'
 import { CLUSTER, TASK_ID } from './labels.ts'
+import { linkArchive } from './links.ts'
 import { type ContainerListEntry, summaryOf } from './summary.ts'
 
 /**
@@ -96,6 +96,15 @@ export class EngineAdapter {
     if (links.length === 0) return
     const options = { query: { path: '/' }, archive: await linkArchive(links) }
     await this.#engine.call(put('link files', `/containers/${id}/archive`, options))
+  }
+
+  /** Extracts a tar archive into a directory of the container. */
+  async extract(
+    id: string,
+    query: { path: string; copyUIDGID?: boolean },
+    archive: Buffer,
+  ): Promise<void> {
+    await this.#engine.call(put('copy files', `/containers/${id}/archive`, { query, archive }))
   }
 
   async connect(network: string, body: ConnectBody): Promise<void> {

@@ -1,10 +1,10 @@
 import { Command } from 'commander'
 import type { Volume, VolumeBackup } from '../../../proto/index.ts'
-import type { CommandContext } from '../../context.ts'
 import { humanSize } from '../../../services/format/size.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
-import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
 import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
+import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
+import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import type { CommandContext } from '../../context.ts'
 import { matchExact, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
@@ -43,7 +43,7 @@ export function command(context: CommandContext): Command {
       for (const row of shown)
         if (row.nodes.length === 0 && row.unusedNodes.length > 1)
           context.stderr.write(
-            `volume ${row.name} has data on ${row.unusedNodes.join(' and ')}; to choose which copy to use, run: skein volume settle ${row.name} --node NODE\n`,
+            `volume ${row.name} has data on ${row.unusedNodes.join(' and ')}; to choose which copy to use (unless each node or replica needs its own), run: skein volume settle ${row.name} --node NODE\n`,
           )
     })
 }

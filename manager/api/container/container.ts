@@ -11,34 +11,36 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { newId } from '../../../runtime/random.ts'
 import { canonicalConfig } from '../../../services/fields/docker-create.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { validateStandaloneContainer } from '../../../services/spec/validate.ts'
-import { checkContainer, checkName } from '../../workloads/admission/container.ts'
-import { resolveTaskReferences } from '../../workloads/admission/references.ts'
 import { portsForNewContainer } from '../../allocator/container-ports.ts'
-import { taskOf } from '../../workloads/containers/reconcile.ts'
-import { removeTasks } from '../../workloads/containers/recreate.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
-import { requireEngineVolume } from '../../data/volumes/directories/limits.ts'
 import { pathsOfContainer } from '../../data/paths/task-paths.ts'
+import { requireEngineVolume } from '../../data/volumes/directories/limits.ts'
+import { discoverVolumes } from '../../data/volumes/discovery.ts'
+import { checkExclusiveLabel } from '../../data/volumes/exclusive.ts'
+import { checkContainerWriters } from '../../data/volumes/exclusive-writers.ts'
+import { containerVolumes } from '../../data/volumes/mounted.ts'
 import { findContainer, type ResolvedContainer } from '../../state/resolve-container.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { createdOrder } from '../../state/task-order.ts'
-import { checkExclusiveLabel } from '../../data/volumes/exclusive.ts'
-import { discoverVolumes } from '../../data/volumes/discovery.ts'
-import { containerVolumes } from '../../data/volumes/mounted.ts'
+import { checkContainer, checkName } from '../../workloads/admission/container.ts'
+import { resolveTaskReferences } from '../../workloads/admission/references.ts'
+import { checkContainerRoutes } from '../../workloads/admission/route-checks.ts'
+import { resolveContainerRoutes } from '../../workloads/admission/routes.ts'
+import { taskOf } from '../../workloads/containers/reconcile.ts'
+import { removeTasks } from '../../workloads/containers/recreate.ts'
 import type { ControlDeps } from '../deps.ts'
-import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
+import { failedPrecondition, readCommitted, requireSpec } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
 import { recordAnonymousVolumes } from './anonymous-volumes.ts'
 import { recordReplacement, requireUnreservedName, storeEditStep } from './edit.ts'
-import { checkContainerRoutes } from '../../workloads/admission/route-checks.ts'
-import { resolveContainerRoutes } from '../../workloads/admission/routes.ts'
-import { checkContainerWriters } from '../../data/volumes/exclusive-writers.ts'
+import { currentFiles, withUpload } from './files.ts'
 
 /**
  * Maximum long-poll duration. A much longer poll would exceed the timeout that followers apply to
@@ -128,8 +130,8 @@ function stateOf(
 }
 
 /**
- * Changes a container's name or restart policy, or pins it to its node. The caller is responsible
- * for updating the container in the engine.
+ * Changes a container's name, restart policy or stored files, or pins it to its node. The caller is
+ * responsible for updating the container in the engine.
  */
 export async function updateContainer(
   deps: ControlDeps,
@@ -147,13 +149,16 @@ export async function updateContainer(
       checkName(tx, name, container.id)
       requireUnreservedName(tx, name, container.id)
     }
-    const pinTo = request.pinToNode ? (task?.nodeId ?? '') : ''
+    const uploaded = withUpload(spec, request.upload)
+    const pinTo = request.pinToNode || !uploaded ? (task?.nodeId ?? '') : ''
     const changed = {
-      ...spec,
+      ...(uploaded ?? spec),
+      files: currentFiles(spec, caller.person ? undefined : request.originals),
       task: withNodeConstraint(spec.task, pinTo),
       annotations: { labels: {}, ...spec.annotations, name },
       restartPolicy: request.restartPolicy || spec.restartPolicy,
     }
+    if (request.originals && equal(changed, spec)) return container.id
     validateStandaloneContainer(changed)
     tx.update('container', { ...container, spec: changed }, { spec: true })
     if (task && (task.serviceName !== name || pinTo !== ''))

@@ -78,7 +78,9 @@ export async function listVolumes(
       const use = uses.get(specName(spec))
       if (!use) return []
       const services = [...use.services, ...use.tasks]
-      return [{ volumeId: id, services, containers: [...use.containers] }]
+      return [
+        { volumeId: id, services, containers: [...use.containers], nodeIds: [...use.nodeIds] },
+      ]
     })
     return { volumes, users }
   })

@@ -17,9 +17,9 @@ import {
   observedState,
 } from '../../../services/model/task.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
-import type { StoreChange, ReadTx } from '../../state/store/types.ts'
+import type { LoopWriter } from '../../loops/writer.ts'
+import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import type { NodeLoopDeps } from '../volumes/node-orders.ts'
 import { copiesLeftAsEmpty, isSurveyCurrent } from './placement.ts'
 import { surveyPaths } from './survey.ts'
@@ -250,7 +250,7 @@ function writerNodes(tx: ReadTx, task: Task): readonly Node[] {
  */
 function surplus(idle: readonly HostPath[]): readonly HostPath[] {
   const rank = ({ copies }: HostPath): number =>
-    Number(copies.some(copy => copy.projectPaths.length > 0 || copy.outdatedFor))
+    Number(copies.some(copy => copy.projectPaths.length > 0 || copy.outdatedFor || copy.fileDigest))
   return idle
     .toSorted((a, b) => rank(b) - rank(a) || (b.meta?.version ?? 0) - (a.meta?.version ?? 0))
     .slice(IDLE_MAX)

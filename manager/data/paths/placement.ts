@@ -2,16 +2,17 @@
 // it may run.
 import { NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
+import { nodeStateName } from '../../../services/model/enum-names.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
 import { missingDataAdvice, replaceAdvice } from '../../../services/model/missing-data.ts'
+import { acceptsTasks, isLostNode } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { createdAtMs } from '../../../services/model/task.ts'
-import { nodeStateName } from '../../../services/model/enum-names.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
-import { homeOf, homeOnNode, ownCopy, type PathHome, type PathConsumer } from './home.ts'
+import { homeOf, homeOnNode, ownCopy, type PathConsumer, type PathHome } from './home.ts'
 import type { PathIndex } from './path-index.ts'
+import { homeOfFile } from './stored-files.ts'
 import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
-import { acceptsTasks, isLostNode } from '../../../services/model/node.ts'
 import { lastWriteMs, nodesOfOtherWriters, type WriterContext } from './writers.ts'
 
 /**
@@ -51,9 +52,16 @@ export function pathLimits(
         ? { path: bound.path, nodeIds: [], reason: `checking which nodes have path ${bound.path}` }
         : (withAdvice(limitOf(bound.path, home, context), task, context) ?? [])),
   )
+  const consumer = consumerOf(task, context)
+  for (const file of task.engine?.files ?? []) {
+    const { path } = file
+    const nodeIds = homeOfFile(task, file, context.paths.copies(path), consumer)
+    if (nodeIds.length === 0) continue
+    const reason = `${describeLocation(`writable file ${path}`, nodeIds, context)} (if no container writes to it, mount it with :ro)`
+    limits.push({ path, nodeIds, reason })
+  }
   let open = task.nodeId === '' ? within : [task.nodeId]
   for (const { nodeIds } of limits) open = intersectIds(open, nodeIds)
-  const consumer = consumerOf(task, context)
   const narrow = (path: string, preferred: readonly string[], isThere: boolean): void => {
     const nodeIds = intersectIds(open, preferred).filter(id => consumer.allows(id))
     if (nodeIds.length === 0) return

@@ -1,11 +1,12 @@
 // Records the node on which a path is used, in the same transaction that assigns the task.
 import { make } from '../../../proto/codec.ts'
 import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
-import { type BoundPath, isVolatile } from '../../../services/model/host-path.ts'
-import { volumeOfBind } from '../volumes/directories/mounts.ts'
 import { directoryOn, withBindVolumes } from '../../../services/model/bound-volume.ts'
+import { type BoundPath, isVolatile } from '../../../services/model/host-path.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { volumeOfBind } from '../volumes/directories/mounts.ts'
 import { isPortable, ownCopy, siblingsAt } from './home.ts'
+import { withFileCopy } from './stored-files.ts'
 import { isPerNode, pathsOfContainer, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 
 const { MISSING } = v1.PathCopy.State
@@ -43,6 +44,11 @@ export function recordPaths(tx: Tx, assigned: Task, nodeId: string): readonly st
   const created = paths.filter(isNew).map(({ path }) => path)
   for (const { path } of claimed)
     changeCopies(tx, path, copies => withUser(copies, userOf(task), nodeId))
+  for (const { path } of claimed)
+    if (task.engine?.files.some(file => file.path === path))
+      changeCopies(tx, path, copies =>
+        copies.map(copy => (copy.nodeId === nodeId ? withFileCopy(copy, task, path) : copy)),
+      )
   return created
 }
 

@@ -4,11 +4,12 @@ import { make } from '../../../proto/codec.ts'
 import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
-import { isStandalone, isDesired } from '../../../services/model/task.ts'
-import { withHostDirectories } from '../volumes/directories/mounts.ts'
+import { isDesired, isStandalone } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { withHostDirectories } from '../volumes/directories/mounts.ts'
 import { isPortable } from './home.ts'
 import { claimedPaths, withUser } from './record.ts'
+import { withFileCopy } from './stored-files.ts'
 import { pathsOfService, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 
 const { MISSING, EMPTY, CONTENT, NETWORK } = v1.PathCopy.State
@@ -74,7 +75,7 @@ function updateObservedCopy(tx: ReadTx, path: string, copy: PathCopy): PathCopy 
   const isCleared = copy.outdatedFor && (state === MISSING || state === EMPTY)
   const now = withCurrentUsers(tx, path, isCleared ? { ...copy, outdatedFor: '' } : copy)
   if (now.users.length > 0) return { ...now, existed: now.existed || state !== MISSING }
-  if (state === MISSING) return undefined
+  if (state === MISSING && !now.fileDigest) return undefined
   return { ...now, existed: false, ...(state === EMPTY && { formerUsers: [] }) }
 }
 
@@ -96,12 +97,14 @@ function withCurrentUsers(tx: ReadTx, path: string, copy: PathCopy): PathCopy {
   const containers = tx
     .tasksOnNode(copy.nodeId)
     .filter(task => isStandalone(task) && isDesired(task) && writesTo(task, path))
-    .map(userOf)
   const services = copy.users.filter(user => !user.startsWith('/') && stillMounts(tx, user, path))
-  const users = new Set([...services, ...containers])
+  const users = new Set([...services, ...containers.map(userOf)])
   const gone = copy.users.filter(user => !users.has(user))
   const formerUsers = [...new Set([...copy.formerUsers, ...gone])].slice(-FORMER_USERS_MAX)
-  return { ...copy, users: [...users], formerUsers }
+  // Copies of files that were made under a 0.4 leader are not recorded yet.
+  const [writer] = containers
+  const marked = writer && !copy.fileDigest ? withFileCopy(copy, writer, path) : copy
+  return { ...marked, users: [...users], formerUsers }
 }
 
 function stillMounts(tx: ReadTx, user: string, path: string): boolean {

@@ -1,14 +1,14 @@
 // Finds the tasks that mount a volume. The result is checked before the volume is moved or removed,
 // and is shown to users.
 import type { Mount, Node, Task } from '../../../proto/index.ts'
+import { volumeOfMount } from '../../../services/model/bound-volume.ts'
+import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../../services/model/task.ts'
+import { hasFallenBack } from '../../../services/model/working-revision.ts'
 import { expandTask } from '../../../services/template/expand.ts'
-import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { mountedVolumes, serviceVolumes, volumesOfContainer } from './mounted.ts'
-import { hasFallenBack } from '../../../services/model/working-revision.ts'
-import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
 
 /** Returns the non-terminated tasks that use the node's copy of the volume. */
 export function tasksUsing(tx: ReadTx, volume: string, nodeId: string): readonly Task[] {
@@ -57,6 +57,7 @@ export interface VolumeUse {
    */
   readonly tasks: Set<string>
   readonly containers: Set<string>
+  readonly nodeIds: Set<string>
 }
 
 /** Returns the services, tasks and containers that use each volume, by volume name. */
@@ -69,6 +70,7 @@ export function volumeUses(tx: ReadTx): ReadonlyMap<string, VolumeUse> {
       services: new Set<string>(),
       tasks: new Set<string>(),
       containers: new Set<string>(),
+      nodeIds: new Set<string>(),
     }
     uses.set(volume, use)
     return use
@@ -81,6 +83,7 @@ export function volumeUses(tx: ReadTx): ReadonlyMap<string, VolumeUse> {
     if (isLive(task))
       for (const volume of namesOf(task, tx.get('node', task.nodeId))) {
         const use = of(volume)
+        if (task.nodeId !== '' && task.awaitsMove === '') use.nodeIds.add(task.nodeId)
         if (isStandalone(task)) use.containers.add(taskName(task))
         else if (!use.services.has(task.serviceName)) use.tasks.add(taskName(task))
       }

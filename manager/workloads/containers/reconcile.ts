@@ -9,23 +9,22 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { hasExclusiveVolume, wasFenced } from '../../../services/model/fencing.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
-import { isMoving } from '../../../services/model/task-shutdown.ts'
+import { acceptsTasks, isEngineDown } from '../../../services/model/node.ts'
 import { specName } from '../../../services/model/object-names.ts'
+import { platformCheck } from '../../../services/model/platform.ts'
 import {
-  OWNER_LABEL,
-  hasProcess,
-  isTerminal,
-  isDesired,
-  observedState,
   appliedAtMs,
   diedWithoutEngine,
+  hasProcess,
+  isDesired,
+  isTerminal,
+  OWNER_LABEL,
+  observedState,
 } from '../../../services/model/task.ts'
-import { platformCheck } from '../../../services/model/platform.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
-import { delayOf } from '../orchestrator/move.ts'
+import { isMoving } from '../../../services/model/task-shutdown.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
-import { isEngineDown } from '../../../services/model/node.ts'
+import { delayOf } from '../orchestrator/move.ts'
 
 // Reconciles standalone containers. A task represents the container on its node from creation to
 // removal, while the engine runs the container and applies its restart policy. Managers only
@@ -217,6 +216,7 @@ export function taskOf(
       start: before !== undefined && startsAgain(before),
       restartPolicy: spec?.restartPolicy ?? '',
       clientNodeId: spec?.clientNodeId ?? '',
+      ...(spec?.uploads && { uploads: spec.uploads }),
     },
   }
 }

@@ -2,21 +2,17 @@
 // and collects the small files to store with the container.
 import type { Node, Task } from '../../../../proto/index.ts'
 import { isTooOld, PREVIOUS_FORMAT } from '../../../../proto/log-format.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
 import type { PlacementRequirement } from '../../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../../services/docker/containers/read-run.ts'
+import { FILE_MAX_BYTES } from '../../../../services/docker/containers/stored-files.ts'
 import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/model/host-path.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { pathsRequest } from '../../../../services/model/paths-request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { findOnNodes } from '../engines/request.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 
-/**
- * Maximum size of a file that is stored with the container. Larger files are assumed to be data
- * rather than configuration.
- */
-const FILE_MAX_BYTES = 128 * 1024
 /**
  * Warning for containers that bind-mount the socket file. After a daemon restart, the mount still
  * refers to the old, closed socket. This assumes that all hosts in the cluster are installed the

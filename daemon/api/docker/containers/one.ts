@@ -1,23 +1,24 @@
 // Handles requests for a single container by forwarding them to its node. Changes that affect the
 // cluster state are also sent to the managers.
-import { StatusError, ignoreCodes } from '../../../../runtime/errors.ts'
+import { ignoreCodes, StatusError } from '../../../../runtime/errors.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
+import { clientBody } from '../../../../services/docker/containers/client-body.ts'
 import { inspectedContainer } from '../../../../services/docker/containers/inspect.ts'
 import { isRemovedNode, lostContainer } from '../../../../services/docker/containers/lost.ts'
-import type { Json } from '../../../../services/docker/json.ts'
 import { readRun } from '../../../../services/docker/containers/read-run.ts'
 import { readRestartPolicy } from '../../../../services/docker/containers/restart-policy.ts'
 import { type CreateBodyObject, objectOf } from '../../../../services/docker/containers/run-body.ts'
-import { clientBody } from '../../../../services/docker/containers/client-body.ts'
+import type { Json } from '../../../../services/docker/json.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { atLeast } from '../../../../services/docker/api-compat.ts'
-import { type HttpResponse, done, ok } from '../../http/response.ts'
-import { requestNode, isUp, errorOfResponse, withQuery } from '../engines/request.ts'
+import { done, type HttpResponse, ok } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { forward } from '../engines/forward.ts'
+import { errorOfResponse, isUp, requestNode, withQuery } from '../engines/request.ts'
 import { withShownIds } from '../images/ids.ts'
 import { type DockerRoute, route } from '../router.ts'
-import { locateManagedContainer, locateContainer } from './owner.ts'
+import { putArchive } from './files.ts'
+import { locateContainer, locateManagedContainer } from './owner.ts'
 import { startContainer } from './start.ts'
 
 /**
@@ -38,7 +39,6 @@ const FORWARDED: readonly (readonly [string, string])[] = [
   ['POST', 'stop'],
   ['POST', 'unpause'],
   ['POST', 'wait'],
-  ['PUT', 'archive'],
 ]
 
 export function oneContainerRoutes(backend: Backend): readonly DockerRoute[] {
@@ -49,6 +49,7 @@ export function oneContainerRoutes(backend: Backend): readonly DockerRoute[] {
     ),
     route('POST', '/containers/{id+}/rename', call => rename(backend, call)),
     route('POST', '/containers/{id+}/update', call => update(backend, call)),
+    route('PUT', '/containers/{id+}/archive', call => putArchive(backend, call)),
     ...FORWARDED.map(([method, action]) =>
       route(method, `/containers/{id+}/${action}`, async call => {
         const { node, id } = await locateContainer(backend, call, call.id)

@@ -2,9 +2,9 @@
 // Containers whose data is probably related therefore prefer the same node.
 import type { Task } from '../../../../proto/index.ts'
 import { memoized } from '../../../../runtime/collections.ts'
+import { COMPOSE_LABEL } from '../../../../services/model/compose-project.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { createdAtMs, hasProcess, isStandalone } from '../../../../services/model/task.ts'
-import { COMPOSE_LABEL } from '../../../../services/model/compose-project.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
 import { pathsOfTask } from '../../../data/paths/task-paths.ts'
 import { hasAnonymousVolumes, mountedVolumes, mountTargets } from '../../../data/volumes/mounted.ts'
@@ -19,7 +19,9 @@ const SUCCESSION_MS = 600_000
 
 /** Returns the nodes to try first for a standalone container, in order of preference. */
 export function companionNodes(task: Task, view: ClusterView, nowMs: number): readonly string[] {
-  if (!isStandalone(task) || !hasData(task)) return []
+  // Only on the client's node does a container see edits to its bind-mounted files.
+  const hasFiles = (task.engine?.files.length ?? 0) > 0
+  if (!isStandalone(task) || !(hasFiles || hasData(task))) return []
   const project = projectOf(task)
   const clientNodeId = task.engine?.clientNodeId ?? ''
   // Measured usage is not considered, so that a brief peak cannot separate a project's data.
@@ -31,18 +33,19 @@ export function companionNodes(task: Task, view: ClusterView, nowMs: number): re
         .containers()
         .some(other => view.nodeOf(other.id)?.id === nodeId && isReplica(other, task))
     // The container's bind mounts refer to directories on the client's node.
-    if (bindsData(task)) return [clientNodeId].filter(hasNoReplica)
+    if (bindsData(task) || hasFiles) return [clientNodeId].filter(hasNoReplica)
     const isRelated = (other: Task): boolean =>
       projectOf(other) === undefined &&
       other.engine?.clientNodeId === clientNodeId &&
       (nowMs - createdAtMs(other) < SUCCESSION_MS || !hasProcess(other))
     return newestWithData(view, isRelated).filter(hasCapacity).filter(hasNoReplica)
   }
+  if (!hasData(task)) return [clientNodeId]
   return [
     ...newestWithData(view, other => projectOf(other) === project),
     ...nodesOfVolumes(project, view),
     // A later container in the project may bind-mount a directory on the client's node.
-    ...[clientNodeId].filter(nodeId => bindsData(task) || hasCapacity(nodeId)),
+    ...[clientNodeId].filter(nodeId => bindsData(task) || hasFiles || hasCapacity(nodeId)),
   ]
 }
 

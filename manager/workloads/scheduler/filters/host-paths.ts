@@ -34,7 +34,7 @@ export function hostPathFilter(task: Task, view: ClusterView): Filter | undefine
 }
 
 export function hasHostPaths(task: Task): boolean {
-  return pathsOfTask(task).length > 0
+  return pathsOfTask(task).length > 0 || (task.engine?.files.length ?? 0) > 0
 }
 
 /**

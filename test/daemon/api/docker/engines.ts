@@ -7,8 +7,9 @@ import type { EngineHttpRequest } from '../../../../daemon/engine/http.ts'
 import { make } from '../../../../proto/codec.ts'
 import { NodeState, TaskState, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
+import type { HostFiles } from '../../../../runtime/host-files.ts'
 import { aNode } from '../../../manager/api/fixture.ts'
-import { dockerApi, type DockerApi } from './fixture.ts'
+import { type DockerApi, dockerApi } from './fixture.ts'
 
 export const ID = 'c0ffee'.padEnd(64, '0')
 
@@ -31,6 +32,7 @@ export async function rig(
   t: Test,
   engines: Readonly<Record<string, Engine>>,
   isServed = (): boolean => true,
+  hostFiles: Partial<HostFiles> = {},
 ) {
   const asked: string[] = []
   const calls: EngineCalls = {
@@ -58,7 +60,7 @@ export async function rig(
       return { status, headers, output: Readable.from([Buffer.from(plain)]) }
     },
   }
-  const api = await dockerApi(t, { engines: calls, isServed })
+  const api = await dockerApi(t, { engines: calls, isServed, hostFiles })
   await api.store.update(tx => {
     tx.create('node', aNode('w1'))
     tx.create('node', aNode('w2', { state: NodeState.DOWN }))

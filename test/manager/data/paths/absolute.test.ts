@@ -3,11 +3,11 @@
 // Method: run the leader's loops in virtual time, with three nodes that each have their own disk.
 import t from 'tap'
 import { createContainer, removeContainer } from '../../../../manager/api/container/container.ts'
+import { drainNode } from '../../../../manager/api/node/drain.ts'
 import { make } from '../../../../proto/codec.ts'
 import { StackChange, v1 } from '../../../../proto/index.ts'
 import { SECOND } from '../../world.ts'
 import { aPathWorld, constrained, NODES, type PathWorld, planOf, service } from './path-world.ts'
-import { drainNode } from '../../../../manager/api/node/drain.ts'
 
 const DB = service('db', ['/opt/db:/data'])
 const THREE = 'deploy: { replicas: 3 }'
@@ -273,6 +273,7 @@ async function run(
   name: string,
   bind: string,
   clientNodeId: string,
+  content?: string,
 ): Promise<string> {
   const spec = make(v1.StandaloneContainerSpec, {
     annotations: { name },
@@ -280,6 +281,8 @@ async function run(
     restartPolicy: 'always',
     engineConfig: Buffer.from(JSON.stringify({ Image: 'web:1', HostConfig: { Binds: [bind] } })),
     clientNodeId,
+    files:
+      content === undefined ? [] : [{ path: bind.split(':')[0] ?? '', data: Buffer.from(content) }],
   })
   await p.during(createContainer(p.deps, { spec }))
   await p.world.run(SECOND / 2)
@@ -323,6 +326,28 @@ t.test(
     t.same([1, 2, 3].flatMap(at => q.where(`r${at}`)).toSorted(), NODES)
   },
 )
+
+t.test('a writable file has one home, which outlives its containers', async t => {
+  const p = await aPathWorld(t, { 'n2 /a': 'file', 'n2 /b': 'file', 'n2 /db': 'file' })
+  t.equal(await run(p, 'app', '/a:/f', 'n2', 'text'), 'n2')
+  t.equal(await run(p, 'worker', '/a:/f', 'n2', 'text'), 'n2')
+  t.equal(await run(p, 'db', '/db:/f', 'n2', 'SQLite\0'), 'n2')
+  const copied = await run(p, 'member', '/b:/f', 'n2', 'text')
+  t.match(copied, /^n[13]$/, 'members with their own configuration are spread')
+  await removeContainer(p.deps, { id: 'member', force: true })
+  await p.world.run(SECOND)
+  t.equal(await run(p, 'reader', '/b:/g:ro', 'n2', 'text'), copied)
+  t.equal(await run(p, 'again', '/b:/h', 'n2', 'text'), copied)
+  await p.lose('n2')
+  t.match(await run(p, 'late', '/a:/f', 'n2', 'text'), 'writable file /a is on node n2')
+})
+
+t.test('a container prefers the original of a read-only file, but survives its node', async t => {
+  const p = await aPathWorld(t, { 'n3 /a': 'file' })
+  t.equal(await run(p, 'proxy', '/a:/f:ro', 'n3', 'text'), 'n3')
+  await p.lose('n3')
+  t.match(await run(p, 'other', '/a:/g:ro', 'n3', 'text'), /^n[12]$/)
+})
 
 t.test('the number of unused path records is bounded', async t => {
   const p = await aPathWorld(t)

@@ -1,0 +1,38 @@
+// Keeps the files from which a standalone container is recreated up to date.
+import type { OriginalFiles, StandaloneContainerSpec, Upload } from '../../../proto/index.ts'
+import { UPLOADS_MAX_BYTES } from '../../../services/docker/containers/stored-files.ts'
+import { isWithin, normalPath } from '../../../services/model/host-path.ts'
+import { specName } from '../../../services/model/object-names.ts'
+import { mountTargets } from '../../data/volumes/mounted.ts'
+import { failedPrecondition } from '../sequence.ts'
+
+/** Returns undefined if the upload is too large, so that the container cannot be recreated. */
+export function withUpload(
+  spec: StandaloneContainerSpec,
+  upload: Upload | undefined,
+): StandaloneContainerSpec | undefined {
+  if (!upload) return spec
+  const archives = [...(spec.uploads?.archives ?? []), upload]
+  const bytes = archives.reduce((sum, { path, tar }) => sum + path.length + tar.length, 0)
+  if (upload.tar.length > 0 && bytes <= UPLOADS_MAX_BYTES) return { ...spec, uploads: { archives } }
+  const isMounted = mountTargets(spec.engineConfig).some(target =>
+    isWithin(normalPath(upload.path), normalPath(target)),
+  )
+  return isMounted ? spec : undefined
+}
+
+/** @throws StatusError FailedPrecondition if the container mounts an outdated copy */
+export function currentFiles(
+  spec: StandaloneContainerSpec,
+  originals: OriginalFiles | undefined,
+): StandaloneContainerSpec['files'] {
+  return spec.files.map(stored => {
+    const { path, data } = stored
+    const original = originals?.files.find(file => file.path === path)
+    if (!original || Buffer.compare(original.data, data) === 0) return stored
+    if (!originals?.copiedPaths.includes(path)) return original
+    throw failedPrecondition(
+      `${path} has changed, but container ${specName(spec)} mounts an older copy on another node; recreate the container, for example with: docker compose up -d --force-recreate SERVICE`,
+    )
+  })
+}
