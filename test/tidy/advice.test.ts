@@ -78,6 +78,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'node drain': 'it repeats the command that failed',
   'node rm': 'the message does not name a node; test/e2e/wal.slow.test.ts removes one',
   'proxy update': 'users fill in the options to change',
+  restart: 'users must first make room on a node',
   'service resume':
     'it needs the loops of a manager; test/manager/workloads/rollout/pause.test.ts resumes updates',
   'service rm': 'it removes the service instead of fixing a problem',
