@@ -61,8 +61,11 @@ export async function maintainEtcd(t: Test, lab: string, project: object): Promi
       t.match(why.stdout, `skein service replace ${service}`, 'why names the command')
       await inMember(
         survivor,
-        `etcdctl member remove $(etcdctl member list | grep ${name} | cut -d, -f1)
-        etcdctl member add ${name} --peer-urls ${peerUrl(name)}`,
+        `etcdctl member remove $(etcdctl member list | grep ${name} | cut -d, -f1)`,
+      )
+      // etcd's leader drops a membership change until it has applied the previous one.
+      await stack.until(`${name} is added`, () =>
+        inMember(survivor, `etcdctl member add ${name} --peer-urls ${peerUrl(name)}`),
       )
       await stack.skein(`service replace --yes ${lost.name}`)
     },
