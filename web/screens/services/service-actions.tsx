@@ -132,7 +132,10 @@ export function Remove({
         then?.()
       }}
     >
-      <p>All tasks will be stopped. Volumes, networks, secrets and configs are not removed.</p>
+      <p>
+        All tasks will be stopped. Named volumes, networks, secrets and configs are not removed.
+        Anonymous volumes are deleted, unless a stack keeps them.
+      </p>
       <DeployNotice objects={views.map(({ service }) => service)} />
     </RemoveAction>
   )
