@@ -1,5 +1,6 @@
 // The services whose outage would make a good revision fail. Many Compose files declare none.
 import { type Service, type Task, type TaskSpec, TaskState } from '../../../../proto/index.ts'
+import { memoized } from '../../../../runtime/collections.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
@@ -22,17 +23,16 @@ const CRASHES_MAX = 5
 
 export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
   const { task, rollout } = service.spec ?? {}
-  const words = new Set(wordListOf(task))
-  const networks = new Set(task?.networks.map(({ target }) => target))
   const isImplied = (other: Service): boolean => {
-    const spec = other.spec?.task ?? null
-    const shared = spec?.networks.filter(({ target }) => networks.has(target)) ?? []
-    // Two services that a release breaks together must not excuse each other.
-    if (shared.length === 0 || (other.watch && hasSameImage(spec, task))) return false
+    const evidence = evidenceOfUse(service, other)
+    if (evidence === 0) return false
     if (other.spec?.rollout?.dependsOn.some(each => each.service === nameOf(service))) return false
-    const names = [nameOf(other), ...shared.flatMap(({ aliases }) => aliases)]
-    const hasData = hasKeptVolumes(other) || !writtenVolumes({ spec }).every(isSystemPath)
-    return names.some(name => words.has(name)) || (hasData && other.owner === service.owner)
+    if (!other.watch) return true
+    // Two services that a release breaks together must not excuse each other.
+    if (hasSameImage(other.spec?.task ?? null, task)) return false
+    const { startedAtMs } = other.watch
+    const isBroken = (each: Task): boolean => hasCrashed(each) && appliedAtMs(each) >= startedAtMs
+    return evidence > evidenceOfUse(other, service) || !tx.tasksOfService(other.id).some(isBroken)
   }
   const declared = (rollout?.dependsOn.map(each => each.service) ?? [])
     .concat(joinedService(task?.container) ?? [])
@@ -40,6 +40,21 @@ export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[]
   return [...new Set([...declared, ...tx.list('service').filter(isImplied)])].filter(
     ({ id, spec }) => id !== service.id && spec !== null && !isJob(spec),
   )
+}
+
+const wordsOf = memoized(({ spec }: Service) => new Set(wordListOf(spec?.task)))
+
+/** Returns 2 if the client names the server, 1 if the server has its stack's data, or else 0. */
+function evidenceOfUse(client: Service, server: Service): number {
+  const spec = server.spec?.task ?? null
+  const shared = (spec?.networks ?? []).filter(({ target }) =>
+    client.spec?.task?.networks.some(each => each.target === target),
+  )
+  if (shared.length === 0) return 0
+  const names = [nameOf(server), ...shared.flatMap(({ aliases }) => aliases)]
+  if (names.some(name => wordsOf(client).has(name))) return 2
+  const hasData = hasKeptVolumes(server) || !writtenVolumes({ spec }).every(isSystemPath)
+  return Number(hasData && server.owner === client.owner)
 }
 
 /** Returns what could be a host name in the task's environment and command. */

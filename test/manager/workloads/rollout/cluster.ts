@@ -30,7 +30,7 @@ export async function aCluster(t: Test, nodes: readonly string[] = ['n1', 'n2', 
     rollout: ServiceSpecInit['rollout'],
     more: ServiceSpecInit = {},
   ): Promise<void> => {
-    const spec = aSpec(name, { ...more, task: { container: { image } }, rollout })
+    const spec = aSpec(name, { task: { container: { image } }, ...more, rollout })
     const known = service(name)
     if (known)
       await control.updateService({ id: known.id, specVersion: 0, spec, rollback: false }, caller)

@@ -71,6 +71,27 @@ t.test("a dependency's node that rejects queries excuses nothing", async t => {
   t.equal(state(), UpdateState.UPDATE_PAUSED)
 })
 
+t.test('services that name each other do not excuse a release that breaks both', async t => {
+  const { w, deploy, images, service } = await aSite(t)
+  const network = { annotations: { name: 'net' }, driver: 'overlay' }
+  await w.store.update(tx => tx.create('network', make(v1.Network, { id: 'net', spec: network })))
+  for (const tag of [1, 2]) {
+    for (const name of ['web', 'api']) {
+      const container = { image: `${name}:${tag}`, env: ['PEERS=web,api'] }
+      await deploy(name, container.image, null, {
+        task: { container, networks: [{ target: 'net' }] },
+      })
+    }
+    await w.run(20 * SECOND)
+  }
+  for (const _ of [1, 2, 3]) {
+    for (const task of ['web', 'api'].flatMap(name => w.running(service(name).id)))
+      if (task.spec?.container?.image.endsWith(':2')) w.agent('n1').report(task, TaskState.FAILED)
+    await w.run(13 * SECOND)
+  }
+  t.same([...images('web'), ...images('api')], ['web:1', 'api:1'])
+})
+
 const GLOBAL = { replicated: null, global: {} }
 
 t.test('a global update that has skipped every node keeps its working revision', async t => {
