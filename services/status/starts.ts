@@ -92,7 +92,8 @@ export function outageFinding(
 /** Returns the stopping task that the slot's next task has to wait for. */
 function awaitedTask(slot: readonly Task[]): Task | undefined {
   if (slot.findLast(isDesired)?.desiredState !== TaskState.READY) return undefined
-  return slot.findLast(task => !isDesired(task) && observedState(task) === TaskState.RUNNING)
+  const started: readonly TaskState[] = [TaskState.STARTING, TaskState.RUNNING]
+  return slot.findLast(task => !isDesired(task) && started.includes(observedState(task)))
 }
 
 function hasLateReplacement(slot: readonly Task[], nowMs: number): boolean {

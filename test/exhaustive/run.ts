@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Task } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import { stateName } from '../../services/model/task.ts'
+import { isDesired, stateName } from '../../services/model/task.ts'
 import { CAUSES, type CaseStage, type CauseScript } from './causes.ts'
 import { type EndExpectation, checkEnd } from './checks/end.ts'
 import { type ReportViolation, isDrained, isUp, labelOf, stateOf } from './checks/facts.ts'
@@ -162,14 +162,20 @@ class CaseRun {
   /** Runs until nothing has changed for `quietMs`. Returns false if the limit comes first. */
   async #settle(quietMs: number, limitMs: number): Promise<boolean> {
     const cluster = this.#cluster
-    const isFenced = this.#event.startsWith('lose') && this.#shape.mounts?.[0]?.volumeExclusive
+    const { mounts, keepsVolumes } = this.#shape
+    const awaitsNode =
+      this.#event.startsWith('lose') && (mounts?.[0]?.volumeExclusive || keepsVolumes)
     const { restartDelayMs = 0 } = this.#shape
-    const stopMs = isFenced ? FENCE_MS : (this.#shape.stopGraceMs ?? 0)
+    const stopMs = awaitsNode ? FENCE_MS : (this.#shape.stopGraceMs ?? 0)
     const checkWaits = slowStopCheck(cluster, this.#report)
     while (cluster.clock.now() - this.#actedAtMs < limitMs + stopMs + 3 * restartDelayMs) {
       await cluster.run(5_000)
       checkWaits()
-      const isQuiet = cluster.clock.now() - this.#changedAtMs >= quietMs
+      const nowMs = cluster.clock.now()
+      const awaitsRestart = cluster
+        .tasks('app')
+        .some(task => isDesired(task) && task.startAfterMs > nowMs)
+      const isQuiet = nowMs - this.#changedAtMs >= quietMs && !awaitsRestart
       if (isQuiet && !cluster.processes().some(({ isStopping }) => isStopping)) return true
     }
     return false
