@@ -18,7 +18,7 @@ import { builtPackages } from '../support/packages.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 const INSTALL_LIMIT_MS = 500_000
-const page = new ManualPage('docs/start/install.md')
+const PAGE = 'docs/start/install.md'
 
 const isCheckout = existsSync(join(ROOT, '.git'))
 t.test(
@@ -27,6 +27,7 @@ t.test(
   async t => {
     const dir = mkdtempSync(join(tmpdir(), 'skein-install-'))
     t.teardown(() => rmSync(dir, { recursive: true }))
+    const page = new ManualPage(PAGE)
     const command = page.typed('npm install git+URL').replace('URL', `file://${dir}/skein.git`)
     const script = `git clone --quiet --bare "$1" "$2/skein.git"
       mkdir "$2/empty"; cd "$2/empty"; ${command}; ${page.typed('node_modules/.bin/skein')} --version`
@@ -57,6 +58,7 @@ for (const { version, suite, engine } of SYSTEMS)
   })
 
 async function checkInstallation(t: Test, host: DebianHost): Promise<void> {
+  const page = new ManualPage(PAGE)
   await host.run('echo \'APT::Install-Recommends "true";\' > /etc/apt/apt.conf.d/zz-default')
   await host.run(page.typed('apt install ./skein_*.deb'))
   for (const program of ['dockerd', 'docker', 'haproxy', 'rsync', 'restic'])
@@ -68,6 +70,7 @@ async function checkInstallation(t: Test, host: DebianHost): Promise<void> {
 }
 
 async function checkLiveRestore(t: Test, host: DebianHost): Promise<void> {
+  const page = new ManualPage(PAGE)
   const h1 = host.host
   const setting = (): Promise<string> => h1.docker('info', '--format', '{{.LiveRestoreEnabled}}')
   t.equal(await setting(), 'false')

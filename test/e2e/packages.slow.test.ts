@@ -91,6 +91,7 @@ const ofTarball = t.test(
   'the tarball installer reports missing tools, and the daemon uses the bundled Node.js',
   async t => {
     const host = forTarball
+    await host.run('apt-get install -y xz-utils')
     const install = page.typed('tar -xf skein-*.tar.xz && cd skein-*/ && ./install.sh')
     const refused = await host.run(`${install} || true`)
     t.match(refused, /not found: libatomic\.so\.1 ip bridge nft .*modprobe/, 'all in one message')
