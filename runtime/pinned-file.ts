@@ -19,6 +19,8 @@ export interface FileFacts extends FileOwner {
   readonly size: number
   /** The modification time in microseconds. */
   readonly modifiedUs: number
+  /** When the inode last changed, in microseconds. Programs cannot set this time. */
+  readonly changedUs: number
   /** A version string that changes whenever the file's inode, content, mode or owner changes. */
   readonly version: string
 }
@@ -255,6 +257,7 @@ function factsOf(stat: BigIntStats): FileFacts {
     gid: Number(stat.gid),
     size: Number(stat.size),
     modifiedUs: Number(stat.mtimeNs / 1_000n),
+    changedUs: Number(stat.ctimeNs / 1_000n),
     version: `${stat.ino}:${stat.size}:${stat.mtimeNs}:${stat.ctimeNs}`,
   }
 }

@@ -40,6 +40,8 @@ export interface Observation {
   readonly ports: readonly Port[]
   /** The names of the container's anonymous volumes by mount target. Unset if it has none. */
   readonly anonymousVolumes?: Readonly<Record<string, string>>
+  /** True if those volumes must be kept even though the managers have not requested it. */
+  readonly hasVolumeData?: boolean
   /**
    * True if the container's networks differ from the task's. Applies only to standalone containers.
    */

@@ -12,7 +12,8 @@ export function volumeReport(
   if (status?.anonymousVolumes) return status.anonymousVolumes
   if (engine) return seen.anonymousVolumes ? { names: seen.anonymousVolumes } : null
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
-  return storage?.keepsVolumes && hasStarted ? { names: seen.anonymousVolumes ?? {} } : null
+  const isKept = storage?.keepsVolumes || seen.hasVolumeData
+  return isKept && hasStarted ? { names: seen.anonymousVolumes ?? {} } : null
 }
 
 /** Whether a report is due. A starting task without volumes reports with its next state. */

@@ -3,6 +3,8 @@ import { type Task, TaskState } from '../../proto/index.ts'
 import { isRenewedSpec } from '../../services/model/kept-volumes.ts'
 import { byAge, isDesired, isSameSlot, observedState } from '../../services/model/task.ts'
 import type { ReadTx, Tx } from './store/types.ts'
+import { isJob } from '../../services/model/service.ts'
+import { mayWrite } from './store/log-format.ts'
 
 /** Maximum number of slots whose volumes are kept. It bounds the size of the service. */
 export const KEPT_SLOTS_MAX = 1_000
@@ -16,8 +18,9 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   const names = task.status?.anonymousVolumes?.names
   if (!names || Object.keys(names).length === 0) return
   const service = tx.get('service', task.serviceId)
-  const kept = service?.keptVolumes
-  if (!kept) return
+  if (!service?.spec || isJob(service.spec) || !mayWrite(tx, 'keptVolumes')) return
+  // A node reports volumes without being asked once they have data.
+  const kept = service.keptVolumes ?? { slots: [], renewal: 0 }
   const { slot, nodeId } = task
   const known = kept.slots.find(each => isSameSlot(each, task))
   const predatesRenewal = !isRenewedSpec(service, task.spec)
@@ -33,6 +36,14 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   const slots = [...others, { slot, nodeId, predatesRenewal, volumes: { ...earlier, ...names } }]
   if (slots.length > KEPT_SLOTS_MAX || JSON.stringify(slots).length > RECORD_CHARS_MAX) return
   tx.update('service', { ...service, keptVolumes: { ...kept, slots } })
+}
+
+/** Records the reports that a 0.4 leader stored, but ignored because it had not requested them. */
+export function recordIgnoredReports(tx: Tx, serviceId: string): void {
+  const hasRecords = Boolean(tx.get('service', serviceId)?.keptVolumes?.slots.length)
+  for (const task of tx.tasksOfService(serviceId))
+    if (isServing(task) && !(hasRecords && task.storage?.keepsVolumes))
+      recordKeptVolumes(tx, task, task)
 }
 
 /**

@@ -45,12 +45,17 @@ export function isCommand({ spec, oneOffSource }: Task): boolean {
   return Boolean(oneOffSource) || spec?.container?.labels[COMMAND_LABEL] !== undefined
 }
 
+export function runsDatabase({ spec }: Pick<Task, 'spec'>): boolean {
+  const { image = '', command = [], args = [] } = spec?.container ?? {}
+  const [program = ''] = [...command, ...args]
+  return [image, program].some(name => DATABASE_NAME.test(name))
+}
+
 /** Returns a mount in which all replicas on a node would open the same database. */
 export function commonDatabaseMount({ spec }: Pick<Task, 'spec'>): Mount | undefined {
   if (!spec?.container?.mounts.length) return undefined
-  const { image, command, args, env, dir, mounts } = spec.container
-  const [program = ''] = [...command, ...args]
-  const isDatabase = [image, program].some(name => DATABASE_NAME.test(name))
+  const { command, args, env, dir, mounts } = spec.container
+  const isDatabase = runsDatabase({ spec })
   const words = [...command, ...args, ...env, dir].flatMap(text => text.split(/\s+/))
   const variable = words.filter(word => /[{$]/.test(word))
   return mounts.find(

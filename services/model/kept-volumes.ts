@@ -1,5 +1,5 @@
-// The anonymous volumes of a service that was deployed from a compose file belong to its slots. As
-// in Compose, a slot's next container mounts the volumes of the previous one.
+// The anonymous volumes of a long-running service belong to its slots. As in Compose, a slot's next
+// container mounts the volumes of the previous one.
 // @see docs/design/volumes.md#anonymous-volumes
 import { make } from '../../proto/codec.ts'
 import {

@@ -101,6 +101,16 @@ t.test("the command shares the service's anonymous volume, but not its names", a
   t.match(await runProcess(h1, read, {}), { stdout: 'new\n' })
 })
 
+t.test('a service outside a stack keeps what it has stored in an anonymous volume', async t => {
+  const options = ['--name', 'lone', '--stop-signal', 'SIGKILL', '--mount', 'type=volume,dst=/kept']
+  const script = 'echo start >> /kept/log; exec sleep 1000'
+  await skein('service', 'create', ...options, 'skein/tools:1', 'sh', '-c', script)
+  await skein('service', 'update', '--force', 'lone')
+  const read = cluster.command('exec', 'lone', 'cat', '/kept/log')
+  t.match(await runProcess(h1, read, {}), { stdout: 'start\nstart\n' })
+  await skein('service', 'rm', 'lone')
+})
+
 t.test('binary data passes through unchanged, also over HTTPS', async t => {
   await cluster.untilHttpsListens(h2)
   const token = await skein('token', 'create', '--role', 'operator', 'laptop')

@@ -12,7 +12,6 @@ import {
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData, EngineAdapter } from './adapter.ts'
 import { type DataMarkDeps, isUnmarked } from '../../volumes/marks.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 
 const GENERATED_NAME = /^[0-9a-f]{64}$/
 
@@ -61,7 +60,6 @@ export async function mayHaveKeptVolumes(
   deps: DataMarkDeps,
   inspect: ContainerInspectData,
 ): Promise<boolean> {
-  if (!(STACK_LABEL in inspect.Config.Labels)) return false
   for (const name of Object.values(observedVolumes({ spec: null }, inspect).anonymousVolumes ?? {}))
     if (!(await isUnmarked(deps, name))) return true
   return false

@@ -17,6 +17,7 @@ import type { Random } from '../../../runtime/random.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { MemoryKeeper } from '../../memory/keeper.ts'
+import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 
 export interface ControllerDeps extends ContainerCreateDeps {
   readonly images: TaskImages
@@ -37,6 +38,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   /** Used to read the kernel's TCP connection tables. */
   readonly fs: Fs
   readonly kernelFiles: KernelFiles
+  readonly pinDirectory: PinDirectory
   readonly log: Log
   /**
    * IDs of tasks in which a process was OOM-killed. An entry is deleted when the task's container

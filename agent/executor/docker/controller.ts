@@ -42,6 +42,7 @@ import { PortWatch } from '../port-watch.ts'
 import { SocketSurvey } from '../socket-survey.ts'
 import { StartupProbe } from './startup-probe.ts'
 import { ContainerPreparer } from './preparer.ts'
+import { VolumeWriteWatch } from './volume-writes.ts'
 
 /**
  * How long to wait for a server to accept its pending connections before the stop signal is sent.
@@ -95,11 +96,13 @@ export class DockerController implements Controller {
   #isNew: boolean
   /** True until the anonymous volumes that the task keeps have been marked. */
   #needsMarks: boolean
+  readonly #writes: VolumeWriteWatch
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = withUnboundMounts(task)
     this.#objects = objects
     this.#needsMarks = task.storage?.keepsVolumes ?? false
+    this.#writes = new VolumeWriteWatch(task, deps)
     this.#deps = deps
     this.#name = containerName(task)
     this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
@@ -113,7 +116,7 @@ export class DockerController implements Controller {
   }
 
   async observe(isQuiet = false): Promise<Observation> {
-    const seen = await this.#observe(isQuiet)
+    const seen = await this.#writes.annotate(await this.#observe(isQuiet))
     const isVisible = seen.phase === 'running' && !this.#stopping && this.#hasVisibleSockets
     return this.#sockets.annotate(this.#ports.annotate(seen, isVisible), isVisible)
   }
@@ -169,6 +172,7 @@ export class DockerController implements Controller {
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
       ...observedVolumes(this.#task, inspect),
     }
+    if (observed.anonymousVolumes) this.#writes.inspected(inspect)
     if (this.#needsMarks) await this.#markVolumes(observed)
     const isPolled =
       this.#ports.hasPorts && this.#hasVisibleSockets && observed.health === 'healthy'

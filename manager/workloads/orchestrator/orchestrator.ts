@@ -51,6 +51,7 @@ import { failedPeer } from '../rollout/peers.ts'
 import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
+import { recordIgnoredReports } from '../../state/kept-volumes.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -199,6 +200,7 @@ export function orchestrator(
         placer.begin()
       },
       change: (tx, id, reservation, load) => {
+        recordIgnoredReports(tx, id)
         const service = tx.get('service', id)
         if (!service || awaitsAllocator(service, tx)) return undefined
         const grouped: Record<string, boolean> = {}

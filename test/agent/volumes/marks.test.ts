@@ -12,7 +12,6 @@ import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { directoryNode } from './two-nodes.ts'
 import { recordDisks, requireRecordedDisks } from '../../../agent/containers/disks.ts'
 import { mayHaveKeptVolumes } from '../../../agent/executor/docker/anonymous-volumes.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { VolumeOrders } from '../../../agent/volumes/orders.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
 
@@ -122,7 +121,7 @@ t.test('a stray container is removed with its volumes only if none is kept', asy
   const { node, markOf } = rig(t)
   const { name } = await node.volumes.create({ ...DB, name: 'a'.repeat(64) })
   const stray = {
-    Config: { Labels: { [STACK_LABEL]: 'shop' } },
+    Config: { Labels: {} },
     Mounts: [{ Destination: '/data', Name: name }],
   }
   t.notOk(await mayHaveKeptVolumes(node, stray as never))

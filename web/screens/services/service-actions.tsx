@@ -134,7 +134,8 @@ export function Remove({
     >
       <p>
         All tasks will be stopped. Named volumes, networks, secrets and configs are not removed.
-        Anonymous volumes are deleted, unless a stack keeps them.
+        Anonymous volumes with data stay on their nodes until you prune volumes, but a new service
+        does not use them. Those of jobs are deleted.
       </p>
       <DeployNotice objects={views.map(({ service }) => service)} />
     </RemoveAction>

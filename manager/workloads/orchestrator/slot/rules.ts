@@ -131,10 +131,12 @@ function noRoom({ task }: SlotMember, state: SlotState): Verdict | undefined {
 /** The predecessor has reported anonymous volumes since the successor's container was planned. */
 function noData(member: SlotMember, state: SlotState): Verdict | undefined {
   const { task } = member
+  const kept = keptVolumesOf(state.draft.service, task, task.spec)
+  const predatesData = kept && !task.storage?.keepsVolumes && !task.status?.anonymousVolumes
+  if (predatesData && !member.cause && !isRunning(task)) return discard(member, state)
   if (task.desiredState !== TaskState.READY || !holdsResources(task)) return undefined
   // The next successor stays pending instead, and reports why.
   if (awaitsUnfencedWriter(state.draft, state.slot, task)) return discard(member, state)
-  const kept = keptVolumesOf(state.draft.service, task, task.spec)
   const lacksData =
     kept?.nodeId === task.nodeId && !equal(kept.volumes, task.storage?.inheritedVolumes)
   return lacksData ? discard(member, state) : undefined

@@ -90,7 +90,7 @@ t.test('the first deploy adopts the volume of a running task before it updates i
   await control.createService({ spec: { ...db(1), annotations } }, caller)
   await w.run(8 * SECOND)
   const [first, original] = [task(), data()]
-  t.equal(first.storage, null, "service create keeps Swarm's behaviour")
+  t.equal(first.storage, null, 'the task has stored nothing yet')
   await w.store.update(tx => {
     const node = tx.resolve('node', first.nodeId)
     const description = node.description && { ...node.description, logFormat: LOG_FORMAT }

@@ -1,0 +1,92 @@
+// Goal: a service that no deploy created keeps its anonymous volumes once they have data.
+// Method: run the leader's loops with in-memory agents, which report a volume after a write.
+import t, { type Test } from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import { TaskState, UpdateOrder, v1 } from '../../../../proto/index.ts'
+import { aSpec, caller } from '../../api/fixture.ts'
+import { SECOND } from '../../world.ts'
+import { volumeCluster } from './volume-cluster.ts'
+
+async function created(t: Test, order = UpdateOrder.START_FIRST) {
+  const cluster = await volumeCluster(t)
+  const { w, control, task, volumeOf, data } = cluster
+  await control.createService({ spec: aSpec('shop_db', { update: { order } }) }, caller)
+  await w.run(8 * SECOND)
+  const [first, original] = [task(), data()]
+  const agent = w.agent(first.nodeId)
+  const report = { anonymousVolumes: { names: { '/data': volumeOf(first) } } }
+  const writeAt = (from: TaskState): void => {
+    const { details } = agent
+    agent.details = (each, state) =>
+      each.id === first.id && state >= from ? report : details(each, state)
+  }
+  const restart = async (): Promise<void> => {
+    await w.update(first.serviceId, spec => ({
+      ...spec,
+      task: spec.task && { ...spec.task, forceUpdate: 1 },
+    }))
+    await w.run(20 * SECOND)
+  }
+  const expectKept = (): void => {
+    t.not(task().id, first.id)
+    t.same([data(), cluster.losses()], [original, []])
+  }
+  return { ...cluster, first, agent, report, writeAt, restart, expectKept }
+}
+
+t.test('a write restarts nothing, and survives a restart', async t => {
+  const c = await created(t)
+  c.writeAt(TaskState.RUNNING)
+  c.agent.report(c.first, TaskState.RUNNING)
+  await c.w.run(8 * SECOND)
+  t.equal(c.task().id, c.first.id)
+  await c.restart()
+  c.expectKept()
+})
+
+t.test('a write just before a crash survives', async t => {
+  const c = await created(t)
+  c.writeAt(TaskState.FAILED)
+  c.agent.report(c.first, TaskState.FAILED)
+  await c.w.run(20 * SECOND)
+  c.expectKept()
+})
+
+t.test('a write at shutdown survives a stop-first update', async t => {
+  const c = await created(t, UpdateOrder.STOP_FIRST)
+  c.writeAt(TaskState.SHUTDOWN)
+  await c.restart()
+  c.expectKept()
+})
+
+t.test('a successor that is still starting is exchanged', async t => {
+  const c = await created(t)
+  for (const agent of c.w.agents.values())
+    agent.outcome = ({ id, storage }) =>
+      id === c.first.id || storage?.inheritedVolumes['/data']
+        ? TaskState.RUNNING
+        : TaskState.STARTING
+  await c.restart()
+  c.writeAt(TaskState.RUNNING)
+  c.agent.report(c.first, TaskState.RUNNING)
+  await c.w.run(30 * SECOND)
+  c.expectKept()
+})
+
+t.test('an event reports a first write after the successor has taken over', async t => {
+  const c = await created(t)
+  c.writeAt(TaskState.SHUTDOWN)
+  await c.restart()
+  const agent = c.w.agent(c.task().nodeId)
+  agent.report(agent.tasks.get(c.task().id) ?? c.task(), TaskState.RUNNING)
+  await c.w.run(SECOND)
+  t.match(c.losses(), [{ message: `of-${c.first.id}` }])
+})
+
+t.test('a report that a 0.4 leader stored is used', async t => {
+  const c = await created(t)
+  const status = make(v1.TaskStatus, { ...c.first.status, ...c.report })
+  await c.w.store.update(tx => tx.update('task', { ...c.first, status }))
+  await c.restart()
+  c.expectKept()
+})
