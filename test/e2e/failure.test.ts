@@ -34,11 +34,14 @@ const containers = async (host: Host): Promise<string> => {
   )
   return lines.split('\n').toSorted().join('\n')
 }
+const countContainers = async (): Promise<number> =>
+  (await Promise.all(hosts.map(containers))).join('\n').split('\n').filter(Boolean).length
 const other = (host: Host): Host => {
   const found = hosts.find(candidate => candidate !== host)
   if (!found) throw new Error('there is only one host')
   return found
 }
+/** A host that was marked down must also have stopped the containers of its replaced tasks. */
 const settled = (via: Host): Promise<unknown> =>
   until(
     async () => {
@@ -46,7 +49,8 @@ const settled = (via: Host): Promise<unknown> =>
       const ready = rows.every(
         row => row['Status'] === 'Ready' && row['ManagerStatus'] !== 'Unreachable',
       )
-      return ready && (await cluster.running(via, SERVICE)).length === 6
+      const running = await cluster.running(via, SERVICE)
+      return ready && running.length === 6 && (await countContainers()) === 6
     },
     60_000,
     async () =>
@@ -156,13 +160,7 @@ t.test(
     await victim.start()
     await cluster.startDaemon(victim)
     await settled(leader)
-    const counts = await Promise.all(
-      hosts.map(async host => (await containers(host)).split('\n').filter(Boolean).length),
-    )
-    t.equal(
-      counts.reduce((sum, count) => sum + count, 0),
-      6,
-    )
+    t.equal(await containers(victim), '')
   },
 )
 
@@ -204,6 +202,9 @@ t.test(
   async t => {
     const leader = await cluster.leader()
     if (!leader) throw new Error('no leader')
+    // The earlier faults may have moved every task to the leader.
+    await cluster.run(leader, 'rebalance', SERVICE)
+    await settled(leader)
     const worker = await until(
       async () => {
         for (const host of hosts)
