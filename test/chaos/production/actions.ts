@@ -17,7 +17,7 @@ import {
 import { greetingOf } from './project.ts'
 import { push, syncCommit } from './push-actions.ts'
 import { releaseBug } from './release-actions.ts'
-import { mistypeImage, removeLabel } from './replacement-actions.ts'
+import { mistypeImage, mistypePort, removeLabel, scaleDatabase } from './replacement-actions.ts'
 import type { Site } from './site.ts'
 import { type Team, WAIT } from './team.ts'
 
@@ -188,6 +188,10 @@ const HANDLERS: {
   },
 
   'mistype-image': mistypeImage,
+
+  'mistype-port': mistypePort,
+
+  'scale-database': scaleDatabase,
 
   'remove-label': removeLabel,
 

@@ -71,6 +71,8 @@ const PARAMETERS: {
   scale: () => ({}),
   'mistype-constraint': () => ({}),
   'mistype-image': app => hasVolume(app) && app.replicas === 1 && {},
+  'mistype-port': app => app.hasRoute && !hasData(app) && {},
+  'scale-database': ({ program }) => program === 'postgres' && {},
   'remove-label': app => (app.storage === 'volume' || !hasData(app)) && {},
   autoscale: ({ storage, config, hasRoute }) =>
     hasRoute && storage === 'none' && config !== 'writable' && {},

@@ -52,6 +52,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   scale: {},
   'mistype-constraint': {},
   'mistype-image': {},
+  'mistype-port': {},
+  'scale-database': {},
   'remove-label': {},
   autoscale: {},
   evict: {},

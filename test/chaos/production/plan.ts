@@ -75,6 +75,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'scale' }
   | { readonly do: 'mistype-constraint' }
   | { readonly do: 'mistype-image' }
+  | { readonly do: 'mistype-port' }
+  | { readonly do: 'scale-database' }
   | { readonly do: 'remove-label' }
   | { readonly do: 'autoscale' }
   | { readonly do: 'evict' }

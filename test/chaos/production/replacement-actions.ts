@@ -1,7 +1,7 @@
 // The actions after which a healthy container must keep running until its successor is ready.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StepContext } from './actions.ts'
-import { hasData, NODES, serviceOf } from './plan.ts'
+import { containerPortOf, hasData, hostNameOf, NODES, serviceOf } from './plan.ts'
 import { WAIT } from './team.ts'
 
 const UNNOTICED_SECONDS = 20
@@ -18,6 +18,23 @@ export async function mistypeImage({ site, team, app }: StepContext): Promise<bo
   const current = await site.run(site.manager, `skein service inspect -f '${format}' ${service}`)
   if (!current.includes(image)) return code !== 0
   return (await team.skein(`service rollback ${WAIT} ${service}`)).code === 0 && code !== 0
+}
+
+/** Points a route to a port on which nothing listens, and corrects it. */
+export async function mistypePort({ team, episode, app }: StepContext): Promise<boolean> {
+  const route = async (port: number, wait: string): Promise<boolean> => {
+    const flag = `--route-add ${hostNameOf(app)}:${port}`
+    return (await team.skein(`service update ${wait} ${flag} ${serviceOf(app)}`)).code === 0
+  }
+  episode.changed.add(app.id)
+  const isAccepted = await route(8808, `--timeout ${UNNOTICED_SECONDS}s`)
+  return (await route(containerPortOf(app), WAIT)) && !isAccepted
+}
+
+/** Adds a replica that would use the same data, and removes it. The first one must keep running. */
+export async function scaleDatabase({ team, app }: StepContext): Promise<boolean> {
+  await team.skein(`service scale --timeout ${UNNOTICED_SECONDS}s ${serviceOf(app)}=2`)
+  return (await team.skein(`service scale ${WAIT} ${serviceOf(app)}=1`)).code === 0
 }
 
 /**
