@@ -13,11 +13,11 @@ import {
   type NetworkEngine,
   removeStaleEngineNetworks,
 } from './engine-network.ts'
-import { type Devices, readDevices, readRoutes } from './kernel/apply.ts'
+import { type Devices, readDevices } from './kernel/apply.ts'
 import { flagPorts } from './kernel/bridge-ports.ts'
 import { convergeKernel } from './kernel/converge.ts'
 import { heldDevices } from './kernel/held.ts'
-import { hostAddresses, overlapError, underlayMtu } from './kernel/host.ts'
+import { hostAddresses, underlayMtu } from './kernel/host.ts'
 import type { NetworkMetrics, SyncKind } from './metrics.ts'
 import type { Firewall } from './nft/firewall.ts'
 import { nftTables } from './nft/tables.ts'
@@ -28,6 +28,7 @@ import { holdPorts, type PortHolder } from './ports/hold.ts'
 import type { CommandOutputCache } from './readings.ts'
 import type { Repairs } from './repairs.ts'
 import type { NetworkState } from './types.ts'
+import { usablePlan, type UsablePlanDeps } from './usable-plan.ts'
 import { WIREGUARD_DEVICE } from './wireguard/config.ts'
 import { ensureTunnel } from './wireguard/seal.ts'
 import type { Tunnel } from './wireguard/tunnel.ts'
@@ -45,7 +46,7 @@ const DRIFT_DUE_MS = DRIFT_CHECK_MS - 10
  */
 const FULL_PASS_MS = 60_000
 
-export interface PassDeps {
+export interface PassDeps extends UsablePlanDeps {
   readonly clock: Clock
   readonly log: Log
   /** Command runner with an output cache. The firewall and the tunnel must share this instance. */
@@ -59,8 +60,6 @@ export interface PassDeps {
   readonly metrics: NetworkMetrics
   readonly repairs: Repairs
   readonly tunnel: Tunnel
-  /** The node's name, for use in user-facing messages. */
-  readonly nodeName: string
   /** Called when an engine call that a pass did not wait for has returned. */
   readonly engineResponded?: () => void
 }
@@ -149,7 +148,8 @@ export class NetworkPass {
     const { clock, commands, dns, engine, firewall, holder, metrics, nodeName } = this.#deps
     this.#compared = undefined
     const devices = await readDevices(commands)
-    const { plan, kept } = await holdPorts(holder, nodeName, await this.#plan(state, devices))
+    const usable = await usablePlan(this.#deps, state, devices)
+    const { plan, kept } = await holdPorts(holder, nodeName, usable, state.hostPorts)
     const { networks, refused: rejected } = plan
     const problems = [...plan.warnings, ...kept, ...[...rejected.values()].map(messageOf)]
 
@@ -212,6 +212,7 @@ export class NetworkPass {
       return { failed, ok: failed.length === 0 }
     })
 
+    await this.#deps.ingressRecord.save(programmed)
     const failed = new Map([...kernel.failed, ...ensured.failures, ...unsealed])
     const { isBusy } = this.#engine
     if (!isBusy || listed.problem === undefined) this.#engineNames = ensured.names
@@ -310,25 +311,6 @@ export class NetworkPass {
     const networks = [...result.ready.values()].map(({ plan }) => plan)
     const { problems } = await this.#routes.ensure(state, networks)
     return problems.length === 0 && (await flagPorts(this.#deps.commands, networks))
-  }
-
-  async #plan(state: NetworkState, devices: Devices): Promise<DataPlanePlan> {
-    if (state.networks.size === 0) return planNetworks(state, 0)
-    const linkMtu = underlayMtu(devices, state.address)
-    const plan = planNetworks(state, linkMtu, hostAddresses(devices))
-    const fresh = plan.networks.filter(network => !devices.links.has(network.bridge))
-    if (fresh.length === 0) return plan
-    const routes = await readRoutes(this.#deps.commands)
-    const rejected = new Map(plan.refused)
-    for (const network of fresh) {
-      const error = overlapError(network, routes, this.#deps.nodeName)
-      if (error !== undefined) rejected.set(network.id, error)
-    }
-    if (rejected.size === 0) return plan
-    // Plan again, so that no published port leads to a task on a rejected network.
-    const networks = new Map([...state.networks].filter(([id]) => !rejected.has(id)))
-    const usable = planNetworks({ ...state, networks }, linkMtu, hostAddresses(devices))
-    return { ...plan, refused: rejected, networks: usable.networks }
   }
 
   /**

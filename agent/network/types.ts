@@ -3,6 +3,7 @@ import type {
   NetworkQuestion,
   NetworkTable,
   NodePeer,
+  Port,
   Task,
 } from '../../proto/index.ts'
 import type { UnreachableEndpoint } from '../reachability/types.ts'
@@ -28,6 +29,8 @@ export interface NetworkState {
   readonly authPorts?: ReadonlyMap<string, readonly number[]> | undefined
   /** IDs of the local tasks to whose ingress address the engine may forward ports of the host. */
   readonly openToHost?: ReadonlySet<string>
+  /** The ports that the engine binds for the services' tasks on this node. */
+  readonly hostPorts?: readonly Port[]
 }
 
 /**

@@ -16,16 +16,16 @@ const NO_ENDPOINTS: readonly EndpointEntry[] = []
 /**
  * Passes the route table and its servers to the proxy, and tracks which assignment revision the
  * proxy has in force. The table contains private keys, so the agent keeps it only in memory. After
- * a restart, the proxy is therefore left as it is until the managers have sent a complete set.
+ * a restart, the proxy therefore keeps its routes until the managers have sent a complete set.
  */
 export class ProxyFeed {
-  readonly #proxy: Pick<NodeProxy, 'update' | 'appliedRevision'>
+  readonly #proxy: Pick<NodeProxy, 'update' | 'steer' | 'appliedRevision'>
   readonly #marks = new RevisionMarks()
   #state: ProxyState | undefined
   #digest = ''
   #authPorts: NetworkState['authPorts']
 
-  constructor(proxy: Pick<NodeProxy, 'update' | 'appliedRevision'>) {
+  constructor(proxy: Pick<NodeProxy, 'update' | 'steer' | 'appliedRevision'>) {
     this.#proxy = proxy
   }
 
@@ -60,7 +60,9 @@ export class ProxyFeed {
 
   /** Updates the servers after a change in what this node can reach. */
   refresh(tables: AgentEndpointTables, reach: ReachSnapshot): void {
-    if (this.#state) this.#update(this.#state.table, tables, reach)
+    if (this.#state) return this.#update(this.#state.table, tables, reach)
+    const ingress = ingressTables(tables.networks)
+    this.#proxy.steer?.(ingress.flatMap(each => effectiveEndpoints(each, reach, [], ingress)))
   }
 
   progress(): RevisionProgress {

@@ -24,6 +24,8 @@ export interface NodeProxy {
    * stopped.
    */
   update(state: ProxyState): void
+  /** Before the first update, makes a running proxy avoid the endpoints that are unreachable. */
+  steer?(endpoints: readonly EndpointEntry[]): void
   /**
    * Returns the latest revision that is in force and saved in the proxy's files. If no proxy is
    * running, that is the latest revision received, because the node then forwards no requests.

@@ -1,8 +1,10 @@
 import {
   type Assignments,
   type KnownTables,
+  type Port,
   PublishMode,
   type Task,
+  TaskState,
   type UnreachablePeer,
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
@@ -56,6 +58,7 @@ export class TableKeeper {
   #fallbackTables: AgentEndpointTables | undefined
   #cancelFallback: (() => void) | undefined
   #openToHost: ReadonlySet<string> = new Set()
+  readonly #hostPorts = new Map<string, readonly Port[]>()
   #stopped = false
   /** The store version that the endpoint tables reflect, or 0 if it is unknown. */
   #version = 0
@@ -163,20 +166,30 @@ export class TableKeeper {
 
   taskAdded(task: Task): void {
     this.#macs.note(task)
+    this.#setHostPorts(task.id, hostPortsOf(task))
     if (!isOpenToHost(task)) return
     this.#openToHost = new Set([...this.#openToHost, task.id])
     if (this.#addresses) this.#program()
   }
 
-  /** Reconfigures the networks if the task's container has new MAC addresses. */
+  /** Reconfigures the networks if the task's container has new MAC addresses or host ports. */
   taskChanged(task: Task): void {
+    this.#setHostPorts(task.id, hostPortsOf(task))
     if (this.#macs.note(task)) this.#program()
   }
 
   taskRemoved(id: string): void {
     this.#macs.forget(id)
+    this.#setHostPorts(id, [])
     if (this.#openToHost.has(id))
       this.#openToHost = new Set([...this.#openToHost].filter(each => each !== id))
+  }
+
+  #setHostPorts(taskId: string, ports: readonly Port[]): void {
+    if (equal(ports, this.#hostPorts.get(taskId) ?? [])) return
+    if (ports.length > 0) this.#hostPorts.set(taskId, ports)
+    else this.#hostPorts.delete(taskId)
+    if (this.#addresses && !this.#stopped) this.#program()
   }
 
   #currentAddresses(): Pick<NetworkState, 'address' | 'natAddress'> {
@@ -206,9 +219,16 @@ export class TableKeeper {
     const effective = this.#effective.of(this.#usedTables.networks, this.#reach)
     const tables = { ...effective, networks: this.#macs.applyTo(effective.networks), peers }
     this.#addresses = this.#currentAddresses()
-    const access = { authPorts: this.#feed?.authPorts, openToHost: this.#openToHost }
+    const hostPorts = [...this.#hostPorts.values()].flat()
+    const access = { hostPorts, authPorts: this.#feed?.authPorts, openToHost: this.#openToHost }
     networks.update({ nodeId, ...this.#addresses, revision, ...tables, ...access })
   }
+}
+
+function hostPortsOf({ serviceId, endpoint, status }: Task): readonly Port[] {
+  const isStarted = status?.state === TaskState.STARTING || status?.state === TaskState.RUNNING
+  if (serviceId === '' || !isStarted) return []
+  return endpoint?.ports.filter(({ mode }) => mode === PublishMode.HOST) ?? []
 }
 
 /** Only the engine knows all host ports of a standalone container. */

@@ -1,4 +1,5 @@
 // Wires the agent's networking to the real kernel, sockets and Docker Engine.
+import { join } from 'node:path'
 import type Dockerode from 'dockerode'
 import type { Registry } from 'prom-client'
 import { Forwarder } from '../../agent/network/dns/forward.ts'
@@ -6,6 +7,7 @@ import { DnsServer } from '../../agent/network/dns/server.ts'
 import { systemDnsSockets } from '../../agent/network/dns/sockets.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
 import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts'
+import { IngressRecord } from '../../agent/network/ingress-record.ts'
 import { Firewall } from '../../agent/network/nft/firewall.ts'
 import { systemSendSyn } from '../../agent/network/paths/stranded.ts'
 import { PortHolder, systemPortSockets } from '../../agent/network/ports/hold.ts'
@@ -20,7 +22,7 @@ import type { NodeDeps } from './options.ts'
 import type { NodeListeners } from '../../services/net/reserved-ports.ts'
 
 export function agentNetworks(
-  options: NodeDeps & { readonly registry: Registry },
+  options: NodeDeps & { readonly registry: Registry; readonly stateDir: string },
   docker: Dockerode,
   keys: WireguardKeys,
   listeners: () => NodeListeners,
@@ -60,6 +62,7 @@ export function agentNetworks(
       new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
       listeners,
     ),
+    ingressRecord: new IngressRecord(fs, join(options.stateDir, 'ingress')),
     sendSyn: systemSendSyn,
     tunnel: new Tunnel(commands, keys),
     dns,

@@ -116,7 +116,7 @@ export class AgentRuntime {
     this.#metrics = metrics
     metrics.watchDisks(registry, config.dataDir, path => nodeFs.freeBytes(path))
     this.#networks = agentNetworks(
-      options,
+      { ...options, stateDir: agentDir(config.dataDir) },
       this.#docker,
       this.#keys,
       () => this.#host.listeners(),

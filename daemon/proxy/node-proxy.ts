@@ -52,12 +52,19 @@ export function nodeProxy(deps: NodeProxyDeps): NodeProxy {
       if (haproxy) haproxy.update(state)
       else revisionWithoutProxy = state.revision
     },
+    steer: endpoints => haproxy?.steer(endpoints),
     appliedRevision: () => Math.max(revisionWithoutProxy, haproxy?.appliedRevision() ?? 0),
     condition() {
       const condition = haproxy?.condition()
       if (!condition) return null
       const addresses = reachableAddresses(interfaces())
-      return { ...condition, addresses, floatingProblem: floating.problem() }
+      const floatingVia = floating.via()
+      return {
+        ...condition,
+        addresses,
+        floatingProblem: floating.problem(),
+        ...(floatingVia !== undefined && { floatingVia }),
+      }
     },
     answer: async question => haproxy?.answer(question) ?? make(v1.ProxyAnswer, {}),
     async stop() {

@@ -2,6 +2,7 @@
 // @see docs/design/replacement.md#the-gate
 import {
   type Node,
+  PublishMode,
   type ServiceSpec,
   type Task,
   TaskState,
@@ -17,6 +18,7 @@ import {
 } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { overlapConflict } from '../../services/model/overlap.ts'
+import { portsConflict } from '../../services/model/port.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { observedState, taskLabel } from '../../services/model/task.ts'
 import type { TaskStop } from './stop.ts'
@@ -57,7 +59,9 @@ export function orderOf(handover: Handover, context: GateContext): HandoverOrder
   const { cause, predecessor, successor } = handover
   const conflict = overlapConflict(context.spec, predecessor, successor)
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
-  const isAsked = cause === 'update' && context.updateOrder !== UpdateOrder.START_FIRST
+  const startsFirst =
+    context.updateOrder === UpdateOrder.START_FIRST || leavesHostMode(handover, context)
+  const isAsked = cause === 'update' && !startsFirst
   // A node cannot stop a task without its engine, so that order would only stall the update.
   const isFeasible = !isEngineDown(context.node(predecessor.nodeId))
   if (isAsked && isFeasible && successor.desiredState === TaskState.READY)
@@ -66,6 +70,21 @@ export function orderOf(handover: Handover, context: GateContext): HandoverOrder
   return context.awaitsSidecar(handover)
     ? { overlaps: false, reason: 'its sidecar opens the port, and joins one task at a time' }
     : { overlaps: true }
+}
+
+/**
+ * Whether the successor publishes a host port of its predecessor in the mesh. The other replicas
+ * cannot serve that port during a gap, because they are not in the mesh yet. A sole replica keeps
+ * its order, because it may rely on running alone.
+ */
+function leavesHostMode({ predecessor, successor }: Handover, { spec }: GateContext): boolean {
+  if (spec?.replicated?.replicas === 1) return false
+  const next = successor.endpoint?.spec?.ports ?? []
+  return (predecessor.endpoint?.ports ?? []).some(
+    old =>
+      old.mode === PublishMode.HOST &&
+      next.some(port => port.mode !== PublishMode.HOST && portsConflict(old, port)),
+  )
 }
 
 /** Returns how to stop the predecessor, or why it keeps running. */

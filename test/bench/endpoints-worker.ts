@@ -7,6 +7,7 @@ import { Registry } from 'prom-client'
 import { Forwarder } from '../../agent/network/dns/forward.ts'
 import { DnsServer } from '../../agent/network/dns/server.ts'
 import type { DnsSockets } from '../../agent/network/dns/sockets.ts'
+import { IngressRecord } from '../../agent/network/ingress-record.ts'
 import { Firewall } from '../../agent/network/nft/firewall.ts'
 import { PortHolder } from '../../agent/network/ports/hold.ts'
 import { NetworkMetrics } from '../../agent/network/metrics.ts'
@@ -104,6 +105,7 @@ const pass = new NetworkPass({
   ),
   dns,
   metrics,
+  ingressRecord: new IngressRecord(new MemoryFs(), '/ingress'),
   repairs: new Repairs(clock),
   tunnel: new Tunnel(commands, { current: async () => '' }),
   nodeName: 'n0',

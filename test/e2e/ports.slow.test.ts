@@ -85,7 +85,7 @@ t.test(
     t.equal((await h2.exec(['curl', '-s', 'http://127.0.0.1:7004/'])).code, 7)
     const bound = `published=7010,target=80,mode=host,host_ip=${h2.address}`
     const words = ['--constraint', 'node.hostname==h2', '--publish', bound, IMAGE, 'web', '80']
-    await cluster.run(h1, 'service', 'create', '--name', 'bound', ...words)
+    await cluster.run(h1, 'service', 'create', '--name', 'bound', '--stop-signal=SIGKILL', ...words)
     await until(
       async () =>
         (await client.exec(['curl', '-sm', '5', `http://${h2.address}:7010/`])).code === 0,
@@ -98,6 +98,25 @@ t.test(
       (await cluster.skein(h1, ...taken)).stderr,
       /port '7003' is already in use by service 'flow'/,
     )
+    const fetch = `curl -sfm 5 -o /dev/null ${h2.address}:7010 || echo failed`
+    const done = `${h1.dir}/left-host-mode`
+    const load = client.exec(['sh', '-c', `until [ -e ${done} ]; do ${fetch}; sleep 0.1; done`])
+    const change = `--publish-rm ${bound} --publish-add 7010:80 --update-order start-first`
+    try {
+      await cluster.run(
+        h1,
+        'service',
+        'update',
+        ...change.split(' '),
+        '--update-monitor',
+        '200ms',
+        'bound',
+      )
+    } finally {
+      await client.exec(['touch', done])
+    }
+    t.equal((await load).stdout, '', 'the port keeps serving while it leaves host mode')
+    t.match(await asked(client, `${h2.address}:7010`), client.address)
     await cluster.run(h1, 'service', 'rm', 'bound')
   },
 )

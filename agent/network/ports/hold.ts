@@ -1,7 +1,7 @@
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
 import { createServer, type Socket } from 'node:net'
 import { messageOf } from '../../../runtime/errors.ts'
-import { hostAddressesOverlap } from '../../../services/model/port.ts'
+import { hostAddressesOverlap, portKey } from '../../../services/model/port.ts'
 import { isRelayed, portName, type MeshPort, type RelayedPort } from '../plan/balance.ts'
 import type { DataPlanePlan } from '../plan/plan.ts'
 import type { Relay } from './relay.ts'
@@ -13,7 +13,7 @@ import {
   reservedPorts,
 } from '../../../services/net/reserved-ports.ts'
 import { protocolFromName } from '../../../services/format/ports.ts'
-import { PortProtocol } from '../../../proto/index.ts'
+import { type Port, PortProtocol } from '../../../proto/index.ts'
 
 // The agent binds each published port to reserve it, because the firewall redirects the port's
 // packets even if a host process is listening on it. A process that tries to bind the port later
@@ -219,16 +219,26 @@ function settle(
 
 /**
  * Binds the plan's published ports, and removes from the plan any port that is in use by another
- * process.
+ * process. A port that is leaving host mode stays, so that the mesh serves it before the old task
+ * stops: Skein's rules precede the engine's.
  * @returns `kept`: a message for each removed port
  */
 export async function holdPorts(
   holder: PortHolder,
   nodeName: string,
   plan: DataPlanePlan,
+  hostPorts: readonly Port[] = [],
 ): Promise<{ readonly plan: DataPlanePlan; readonly kept: readonly string[] }> {
   const ports = plan.networks.find(({ ingress }) => ingress)?.ingress?.ports ?? []
-  const rejected = await holder.hold(ports)
+  const rejected = new Map(await holder.hold(ports))
+  for (const port of ports) {
+    const isBoundByTask = hostPorts.some(
+      each =>
+        portKey(each) === `${port.published}/${port.protocol}` && hostAddressesOverlap(each, port),
+    )
+    if (isBoundByTask && port.backends.length > 0 && !isRelayed(port))
+      rejected.delete(portName(port))
+  }
   if (rejected.size === 0) return { plan, kept: [] }
   const networks = plan.networks.map(network => {
     if (network.ingress === undefined) return network

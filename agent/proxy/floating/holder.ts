@@ -1,13 +1,18 @@
 // Adds the floating address to this host while the leader assigns it here, and announces it.
+import { isIPv4 } from 'node:net'
 import type { ProxyFrame } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import { Loop, type LoopContext } from '../../../runtime/loop.ts'
 import type { Commands } from '../../tools/commands.ts'
-import { type AddressedLink, devicesWith, placeAddress } from './placement.ts'
+import { type AddressedLink, devicesWith, ownAddress, placeAddress } from './placement.ts'
+import { type FloatingRules, floatingRules, REMOVE_RULES } from './rules.ts'
 
 /** The interval between checks of the link, and between the holder's announcements. */
 const PERIOD_MS = 2_000
+/** The previous holder keeps the address until it has had no connection for this long. */
+const IDLE_MS = 3_000
 const TIMEOUT_MS = 10_000
 const NO_ARPING = 'arping is not installed (apt install iputils-arping, or dnf install iputils)'
 
@@ -24,14 +29,24 @@ export interface FloatingHost {
 export interface FloatingHolderDeps extends FloatingHost, LoopContext {
   /** Whether the agent has a session, so that its assignment is current. */
   isConnected(): boolean
-  /** Called when problem() has changed. */
+  /** Called when problem() or via() has changed. */
   changed(): void
+}
+
+interface FloatingOrder {
+  readonly address: string
+  readonly holds: boolean
+  /** The previous holder's own address, or ''. */
+  readonly previous: string
 }
 
 export class FloatingHolder {
   readonly #deps: FloatingHolderDeps
   readonly #loop: Loop
-  #wanted: { readonly address: string; readonly holds: boolean } | undefined
+  #wanted: FloatingOrder | undefined
+  #via: string | undefined
+  #idleSinceMs: number | undefined
+  #rulesFailure = ''
   #problem = ''
   #hasArping = false
 
@@ -43,9 +58,11 @@ export class FloatingHolder {
   /** Until the first call, an address from before a restart is left in place. */
   update(frame: ProxyFrame): void {
     const address = frame.serves ? frame.floatingAddress : ''
-    const holds = frame.holdsFloatingAddress
-    if (this.#wanted?.address === address && this.#wanted.holds === holds) return
-    this.#wanted = { address, holds }
+    const { holdsFloatingAddress: holds, floatingPrevious = '' } = frame
+    const wanted = { address, holds, previous: isIPv4(floatingPrevious) ? floatingPrevious : '' }
+    if (equal(wanted, this.#wanted)) return
+    this.#wanted = wanted
+    this.#idleSinceMs = undefined
     this.#loop.trigger()
   }
 
@@ -54,17 +71,22 @@ export class FloatingHolder {
     return this.#problem
   }
 
+  /** See ProxyCondition.floating_via. */
+  via(): string | undefined {
+    return this.#via
+  }
+
   /** Leaves the address in place. */
   stop(): Promise<void> {
     return this.#loop.stop()
   }
 
   async #pass(): Promise<void> {
-    const { address = '', holds = false } = this.#wanted ?? {}
-    const problem = await this.#reconcile(address, holds).catch((error: unknown) =>
-      messageOf(error),
-    )
-    if (address !== '' || problem !== '') this.#loop.triggerIn(PERIOD_MS)
+    const [wanted, via] = [this.#wanted, this.#via]
+    if (!wanted) return
+    const problem = await this.#reconcile(wanted).catch((error: unknown) => messageOf(error))
+    if (via !== this.#via) this.#deps.changed()
+    if (wanted.address !== '' || problem !== '') this.#loop.triggerIn(PERIOD_MS)
     if (problem === this.#problem) return
     this.#problem = problem
     if (problem !== '') this.#deps.log.warn('cannot hold the floating address', { problem })
@@ -72,18 +94,51 @@ export class FloatingHolder {
   }
 
   /** @returns the problem, or '' */
-  async #reconcile(address: string, holds: boolean): Promise<string> {
+  async #reconcile({ address, holds, previous }: FloatingOrder): Promise<string> {
     const deps = this.#deps
-    if (!holds || (await recorded(deps)) !== address) await releaseFloatingAddress(deps)
+    if ((await recorded(deps)) !== address) await releaseFloatingAddress(deps)
     if (address === '') return ''
     const links = await readLinks(deps)
     const { device, problem } = placeAddress(links, address, await recorded(deps))
-    if (holds && device !== undefined) await this.#hold(links, address, device)
+    const own = ownAddress(
+      links.find(({ ifname }) => ifname === device),
+      address,
+    )
+    const keeps = holds || (own === previous && (await this.#isFinishing(address)))
+    // A holder that is cut off may have been replaced, so it must not draw clients back.
+    const isAnnouncing = holds && deps.isConnected()
+    if (!keeps) await releaseFloatingAddress(deps)
+    if (keeps && device !== undefined && own !== undefined) {
+      await this.#loadRules({ address, device, own, isAnnouncing, previous: holds ? previous : '' })
+      if (holds) await this.#hold(links, address, device)
+    } else this.#via = ''
     if (problem !== '') return problem
     if (!(await this.#findArping())) return NO_ARPING
-    // A holder that is cut off may have been replaced, so it must not draw clients back.
-    if (holds && device !== undefined && deps.isConnected()) await this.#announce(address, device)
+    if (isAnnouncing && device !== undefined && this.#wanted?.holds)
+      await this.#announce(address, device)
     return ''
+  }
+
+  /** Whether this host still has the address, and recently had a connection to it. */
+  async #isFinishing(address: string): Promise<boolean> {
+    if ((await recorded(this.#deps)) === '') return false
+    const list = ['conntrack', '-L', '-p', 'tcp', '--state', 'ESTABLISHED', '-d', address]
+    const isIdle = (await run(this.#deps, list).catch(() => '')) === ''
+    const nowMs = this.#deps.clock.monotonic()
+    this.#idleSinceMs = isIdle ? (this.#idleSinceMs ?? nowMs) : undefined
+    return nowMs - (this.#idleSinceMs ?? nowMs) < IDLE_MS
+  }
+
+  /** The address also works without the rules, but its connections are then reset when it moves. */
+  async #loadRules(rules: FloatingRules): Promise<void> {
+    const error = await run(this.#deps, ['nft', '-f', '-'], floatingRules(rules)).then(
+      () => '',
+      messageOf,
+    )
+    if (error !== '' && error !== this.#rulesFailure)
+      this.#deps.log.warn('cannot hand over connections to the floating address', { error })
+    this.#rulesFailure = error
+    this.#via = error === '' ? rules.own : ''
   }
 
   async #hold(links: readonly AddressedLink[], address: string, device: string): Promise<void> {
@@ -120,6 +175,8 @@ export async function releaseFloatingAddress(host: FloatingHost): Promise<void> 
   if (address === '') return
   for (const device of devicesWith(await readLinks(host), address))
     await change(host, 'del', address, device)
+  // A kernel that rejects this has not accepted the rules either.
+  await run(host, ['nft', '-f', '-'], REMOVE_RULES).catch(() => undefined)
   await host.fs.remove(host.recordPath)
 }
 
@@ -142,8 +199,12 @@ function change(
   return run(host, ['ip', 'address', verb, `${address}/32`, 'dev', device])
 }
 
-async function run({ commands }: FloatingHost, argv: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await commands.run(argv, undefined, TIMEOUT_MS)
+async function run(
+  { commands }: FloatingHost,
+  argv: readonly string[],
+  input?: string,
+): Promise<string> {
+  const { code, stdout, stderr } = await commands.run(argv, input, TIMEOUT_MS)
   if (code === 0) return stdout
   throw new StatusError('Internal', `${argv.join(' ')} failed: ${stderr.trim()}`)
 }

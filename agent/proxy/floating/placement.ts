@@ -36,7 +36,7 @@ export function placeAddress(
     ),
   )
   if (owner) return unable(`${address} is already configured on ${owner.ifname}`)
-  const onLink = links.filter(link => usesArp(link) && hasSubnetOf(link, address))
+  const onLink = links.filter(link => usesArp(link) && ownAddress(link, address) !== undefined)
   const link = onLink.find(hasCarrier) ?? onLink[0]
   if (!link) return unable(`no interface is in a subnet that contains ${address}`)
   // The address stays during an outage of the link, unless the leader assigns it to another node.
@@ -51,8 +51,9 @@ const usesArp = ({ ifname, flags }: AddressedLink): boolean =>
   !isSkeinDevice(ifname) &&
   !/^(docker0|br-[0-9a-f]{12})$/.test(ifname)
 
-const hasSubnetOf = (link: AddressedLink, address: string): boolean =>
-  link.addr_info.some(
+/** Returns the link's own address in the subnet that contains `address`. */
+export const ownAddress = (link: AddressedLink | undefined, address: string): string | undefined =>
+  link?.addr_info.find(
     ({ local, prefixlen }) =>
       prefixlen < 32 && contains(parseCidr(`${local}/${prefixlen}`), address),
-  )
+  )?.local

@@ -1,5 +1,6 @@
 // Keeps HAProxy running with the wanted plan: starts it, reloads it, and restarts it if it hangs.
 import { join } from 'node:path'
+import type { EndpointEntry } from '../../../proto/index.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
@@ -92,6 +93,10 @@ export class HaproxyInstance {
 
   async recordCounters(backends?: readonly string[]): Promise<void> {
     await this.#worker?.recordCounters(backends)
+  }
+
+  async steer(endpoints: readonly EndpointEntry[]): Promise<void> {
+    await this.#worker?.steer(endpoints)
   }
 
   readOldWorkers(): Promise<readonly HaproxyStatRow[]> {

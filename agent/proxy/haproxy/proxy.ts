@@ -40,6 +40,7 @@ export class HaproxyProxy implements NodeProxy {
   /** Counters must be read in order, and not while a backend passes to another route. */
   readonly #mutex = pLimit(1)
   #state: ProxyState | undefined
+  #steered: ProxyState['endpoints'] | undefined
   /** The latest usable installation. A running HAProxy is still managed if its binary is removed. */
   #usable: UsableInstallation | undefined
   #instance: HaproxyInstance | undefined
@@ -64,6 +65,11 @@ export class HaproxyProxy implements NodeProxy {
     if (state.table.frame.serves) this.#mayExist = true
     if (this.#mayExist) this.#loop.trigger()
     else this.#publish(state.revision, null)
+  }
+
+  steer(endpoints: ProxyState['endpoints']): void {
+    this.#steered = endpoints
+    this.#loop.trigger()
   }
 
   appliedRevision(): number {
@@ -128,6 +134,7 @@ export class HaproxyProxy implements NodeProxy {
     const condition = await this.#withPasswordChecker(conditionOf(installation, status), state)
     this.#publish(isSettled ? state?.revision : undefined, condition)
     this.#loop.triggerIn(CHECK_INTERVAL_MS)
+    if (status?.kind === 'unmanaged' && this.#steered) await this.#instance?.steer(this.#steered)
     await this.#sampleCounters()
   }
 

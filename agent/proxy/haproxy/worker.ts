@@ -1,5 +1,6 @@
 // Changes the contents of one HAProxy worker process through the runtime socket.
 import { join } from 'node:path'
+import type { EndpointEntry } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { type CertificateOutcome, certificateRemovals, loadCertificates } from './certificates.ts'
@@ -12,7 +13,8 @@ import { HaproxyConnection, type HaproxyConnectionDeps } from './socket/connecti
 import { diffContents, type HaproxyContents } from './socket/diff.ts'
 import { readBackends, readCertificates, readMaps, readWorkerId } from './socket/read-back.ts'
 import { readStats } from './socket/stats.ts'
-import { type HaproxyPlan, RUNTIME_SOCKET } from './types.ts'
+import { steerCommands } from './steer.ts'
+import { CONFIG_FILE, type HaproxyPlan, RUNTIME_SOCKET } from './types.ts'
 
 /** The interval at which HAProxy and its files are compared with the plan. */
 export const READ_BACK_MS = 60_000
@@ -30,6 +32,7 @@ export class HaproxyWorker {
   /** Undefined while it is unknown what the worker contains. */
   #contents: HaproxyContents | undefined
   #readBackMs = 0
+  #steered: readonly EndpointEntry[] | undefined
   #last: { readonly wanted: HaproxyPlan; readonly applied: HaproxyPlan } | undefined
   #rejected: CertificateOutcome['rejected'] = new Map()
 
@@ -63,6 +66,14 @@ export class HaproxyWorker {
     this.#contents = applied
     this.#last = { wanted, applied }
     return applied
+  }
+
+  /** Only for use before the first apply(), which reads the result back. */
+  async steer(endpoints: readonly EndpointEntry[]): Promise<void> {
+    if (endpoints === this.#steered) return
+    const commands = steerCommands(this.#deps.directory.content(CONFIG_FILE) ?? '', endpoints)
+    if (commands.length > 0) await this.#connect(connection => connection.send(commands))
+    this.#steered = endpoints
   }
 
   /** Returns the certificates that the worker serves. */

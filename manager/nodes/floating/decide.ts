@@ -6,7 +6,7 @@ import {
   NodeAvailability,
   NodeState,
 } from '../../../proto/index.ts'
-import { nodeAddress, isAgentUp } from '../../../services/model/node.ts'
+import { nodeAddress, isAgentUp, isStaleHost } from '../../../services/model/node.ts'
 
 export interface FloatingView {
   /** The configured address, or '' if there is none. */
@@ -22,8 +22,22 @@ export function assignFloating(view: FloatingView): FloatingAssignment | null {
   const { address, current } = view
   if (address === '') return null
   const nodeId = chooseHolder(view)?.id ?? ''
-  if (current?.address === address && current.nodeId === nodeId) return current
-  return { address, nodeId, epoch: (current?.epoch ?? 0) + 1 }
+  const next = { address, nodeId, epoch: (current?.epoch ?? 0) + 1 }
+  if (current?.address !== address) return next
+  const stays = current.nodeId === nodeId
+  const previousNodeId = stays ? current.previousNodeId : current.nodeId
+  const previous = view.serving.find(node => node.id === previousNodeId && mayHaveConnections(node))
+  if (stays) return previous || !previousNodeId ? current : { ...next, epoch: current.epoch }
+  const previousAddress = previous?.description?.proxy?.floatingVia
+  if (!previousAddress || nodeId === '') return next
+  return { ...next, previousNodeId: previous.id, previousAddress }
+}
+
+/** The clients of a host that is gone are better served by a reset. */
+function mayHaveConnections(node: Node): boolean {
+  const proxy = node.description?.proxy
+  if (proxy?.floatingVia === '' || proxy?.floatingProblem) return false
+  return node.status?.state !== NodeState.DOWN || isStaleHost(node)
 }
 
 function chooseHolder({ address, current, nodes, serving }: FloatingView): Node | undefined {

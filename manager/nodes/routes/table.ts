@@ -52,6 +52,9 @@ function frameOf(tx: ReadTx, hasRoutes: boolean): ProxyFrame {
     idleTimeoutMs: idleTimeoutMs || IDLE_TIMEOUT_MS,
     challenges: cluster ? [clusterProbe(cluster.id), ...challenges] : challenges,
     floatingAddress: cluster?.floating?.address ?? '',
+    ...(cluster?.floating?.previousAddress && {
+      floatingPrevious: cluster.floating.previousAddress,
+    }),
   })
 }
 

@@ -5,6 +5,7 @@ import { Forwarder } from '../../../agent/network/dns/forward.ts'
 import { DnsServer } from '../../../agent/network/dns/server.ts'
 import type { DnsSockets } from '../../../agent/network/dns/sockets.ts'
 import { HostFirewall } from '../../../agent/network/host-firewall/host-firewall.ts'
+import { IngressRecord } from '../../../agent/network/ingress-record.ts'
 import { Firewall } from '../../../agent/network/nft/firewall.ts'
 import { PortHolder } from '../../../agent/network/ports/hold.ts'
 import { Relay } from '../../../agent/network/ports/relay.ts'
@@ -44,7 +45,7 @@ export class World {
   readonly dnsServers = new Map<string, (query: Uint8Array) => Promise<Uint8Array>>()
   readonly networks: OverlayNetworks
 
-  constructor() {
+  constructor(fs = new MemoryFs()) {
     const { clock, log, engine } = this
     const commands = new CommandOutputCache(this.kernel)
     const random = seededRandom(1)
@@ -105,6 +106,7 @@ export class World {
         },
         new Relay({ registry: new Registry(), clock, relayed: result => metrics.relayed(result) }),
       ),
+      ingressRecord: new IngressRecord(fs, '/ingress'),
       sendSyn: () => () => undefined,
       tunnel: new Tunnel(commands, this.keys),
       nodeName: 'h1',

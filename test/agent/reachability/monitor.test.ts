@@ -13,6 +13,8 @@ import { type InitOf, make } from '../../../proto/codec.ts'
 import {
   type EndpointEntry,
   EndpointState,
+  PublishMode,
+  TaskState,
   type UnreachablePeer,
   v1,
 } from '../../../proto/index.ts'
@@ -41,6 +43,7 @@ class ProbingNode {
   isStarved = false
   reported: readonly UnreachablePeer[] = []
   proxy: ProxyState | undefined
+  steered: readonly EndpointEntry[] = []
   #revision = 0
 
   constructor(size = 3, fs = new MemoryFs()) {
@@ -71,6 +74,7 @@ class ProbingNode {
       reportUnreachable: peers => (this.reported = peers),
       proxy: {
         update: state => (this.proxy = state),
+        steer: endpoints => (this.steered = endpoints),
         appliedRevision: () => this.proxy?.revision ?? 0,
         condition: () => null,
         answer: async () => make(v1.ProxyAnswer, {}),
@@ -305,4 +309,24 @@ t.test('prefers an unreplaced task to unreachable ones, even with a session', as
   t.strictSame(await used(), ['t2', 't2'], 'requests for a sole replica are still held')
   node.assign(rows).dropped.clear()
   t.strictSame(await used(), ['t2', 't2'])
+})
+
+t.test('a restarted agent steers its proxy without the managers', async t => {
+  const fs = new MemoryFs()
+  await new ProbingNode(3, fs).assign().run(2_000)
+  const node = new ProbingNode(3, fs).use()
+  await node.keeper.start()
+  node.cut(3)
+  await node.run(5_000)
+  t.equal(readyIn(node.steered), 't1,t2')
+})
+
+t.test('the network layer receives the host ports of started tasks', async t => {
+  const { keeper, networks } = new ProbingNode().assign()
+  const endpoint = { ports: [{ published: 80, mode: PublishMode.HOST }, { published: 81 }] }
+  const seen = [TaskState.READY, TaskState.RUNNING, TaskState.SHUTDOWN].map(state => {
+    keeper.taskChanged(make(v1.Task, { id: 't', serviceId: 'web', endpoint, status: { state } }))
+    return networks.states.at(-1)?.hostPorts?.map(({ published }) => published)
+  })
+  t.strictSame(seen, [[], [80], []])
 })

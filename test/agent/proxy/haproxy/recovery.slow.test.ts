@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { RESPONSE_TIMEOUT_MS } from '../../../../agent/proxy/haproxy/socket/connection.ts'
 import { READ_BACK_MS } from '../../../../agent/proxy/haproxy/worker.ts'
+import { EndpointState } from '../../../../proto/index.ts'
 import { HAPROXY_VERSIONS } from '../../../lab/haproxy.ts'
 import { certificateEntry, routeEntry } from '../states.ts'
 import { DrivenProxy } from './driven-proxy.ts'
@@ -61,6 +62,21 @@ for (const version of HAPROXY_VERSIONS) {
     t.equal(proxy.proxy.condition(), null)
     t.strictSame(readdirSync(proxy.dir), [])
     await proxy.until('the port', async () => (await post(proxy, 'web.test')) === 'ECONNREFUSED')
+  })
+
+  await t.test(`${version}: an agent without routes avoids lost tasks`, OPTIONS, async t => {
+    const proxy = await DrivenProxy.create(t, version)
+    const { endpoint } = await startTask(t, 'web', 'one')
+    const far = { ...endpoint, taskId: 'far', address: proxy.address }
+    const isAvoided = async (): Promise<boolean> =>
+      (await proxy.command('show servers state')).includes(` ${far.address} 0 1 `)
+    await proxy.apply({ ...SITE, endpoints: [endpoint, far] })
+    await proxy.proxy.stop()
+    proxy.startAgent().steer([endpoint, { ...far, state: EndpointState.ENDPOINT_UNCONFIRMED }])
+    await proxy.until('maintenance mode', isAvoided)
+    t.equal(await post(proxy, 'web.test'), '200 one')
+    await proxy.apply({ ...SITE, endpoints: [endpoint, far] })
+    t.equal(await isAvoided(), false)
   })
 
   await t.test(`${version}: drift and crashes are repaired`, OPTIONS, async t => {

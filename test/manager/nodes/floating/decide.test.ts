@@ -81,3 +81,19 @@ t.test("never assigns a node's own address, and forgets a cleared address", asyn
   t.equal(holderAmong(nodes), '')
   t.equal(assignFloating({ address: '', current, nodes, serving: nodes }), null)
 })
+
+t.test('lists the previous holder while it may have connections', async t => {
+  const proxy = { floatingVia: '192.0.2.2' }
+  const drained = { availability: NodeAvailability.DRAIN, proxy }
+  const next = (from: typeof current | null, condition: Condition) => {
+    const nodes = [node('a'), node('b', condition)]
+    return assignFloating({ address, current: from, nodes, serving: nodes })
+  }
+  const done = { address, nodeId: 'a', epoch: 5 }
+  const moved = next(current, drained)
+  t.strictSame(moved, { ...done, previousNodeId: 'b', previousAddress: '192.0.2.2' })
+  t.equal(next(moved, { proxy: null }), moved, 'its daemon restarts')
+  t.strictSame(next(moved, { proxy: { floatingVia: '' } }), done)
+  for (const from of [current, moved])
+    t.strictSame(next(from, { state: NodeState.DOWN, proxy }), done)
+})

@@ -111,3 +111,16 @@ t.test('each task is reached with the protocol of its own revision', async t => 
   await run(20_000)
   t.same(protocols(), ['v1 h1', 'v2 h2', 'v2 h2'])
 })
+
+t.test('replicas keep their host port until the mesh can serve it', async t => {
+  const { deploy, service, w } = await aSite(t)
+  const replicas = { global: {}, update: { order: UpdateOrder.STOP_FIRST } }
+  const old = () =>
+    w.running(service('web').id).filter(it => it.endpoint?.ports[0]?.mode === PublishMode.HOST)
+  await deploy(spec('web', 'v1', { ...replicas, ...port(8080, 80, PublishMode.HOST) }))
+  const { length } = old()
+  await deploy(spec('web', 'slow', { ...replicas, ...port(8080, 80) }))
+  t.same([length, old().length], [1, 1])
+  await deploy(spec('web', 'v2', { ...replicas, ...port(8080, 80) }))
+  t.equal(old().length, 0)
+})
