@@ -1,5 +1,5 @@
 // Runs on every manager, and sends the alerts that cannot be queued because the store accepts no
-// writes: a missing leader, and a full disk on the leader.
+// writes: a missing leader, a full disk on the leader, and an etcd that rejects writes.
 import type { RaftFs } from 'raft-ts/storage'
 import { codec, make } from '../../proto/codec.ts'
 import {
@@ -12,7 +12,7 @@ import { abortAfter } from '../../runtime/deadline.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import { nameOf } from '../../services/model/object-names.ts'
-import { clusterProblem, DISK_FULL } from '../../services/status/leader.ts'
+import { clusterProblem, writeFinding } from '../../services/status/leader.ts'
 import type { ManagerGroupMember } from '../state/group.ts'
 import { conditionsOf } from './conditions.ts'
 import { type AlertFacts, decide, isOpen } from './decide.ts'
@@ -136,13 +136,16 @@ export class OutageLoop {
 
   async #outage(): Promise<Outage | undefined> {
     const { member, isDiskLow, groupStatus } = this.#deps
-    try {
-      await member.readIndex()
-    } catch {
+    const canRead = await member.readIndex().then(
+      () => true,
+      () => false,
+    )
+    const { leader, oneSuffices, trouble: etcdError = '' } = member.status()
+    // With etcd, reads succeed without a leader.
+    if (!canRead || (oneSuffices && !leader))
       return this.#stopping.signal.aborted ? undefined : leaderlessOutage(await groupStatus())
-    }
-    const isFull = member.leadership.leader && isDiskLow()
-    return isFull ? { finding: DISK_FULL, isSender: true } : undefined
+    const finding = member.leadership.leader && writeFinding({ diskLow: isDiskLow(), etcdError })
+    return finding ? { finding, isSender: true } : undefined
   }
 
   #observe(outage: Outage | undefined, told: readonly AlertChannel[]): AlertFacts {

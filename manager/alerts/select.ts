@@ -5,7 +5,7 @@ import { matches } from '../../services/model/permissions.ts'
 import { ADVISORIES, type Condition, isCritical, withAffected } from './conditions.ts'
 
 /** These block changes to every stack, so every channel and every user learns of them. */
-export const BLOCKING_CODES: readonly string[] = ['no-leader', 'leader-disk-full']
+export const BLOCKING_CODES: readonly string[] = ['no-leader', 'leader-disk-full', 'etcd-failing']
 
 /** The view of the whole cluster: a failed node's item names the problems that it has caused. */
 export function folded(conditions: readonly Condition[]): readonly Condition[] {

@@ -1,13 +1,26 @@
 // The problems that keep the cluster from storing anything.
-import type { ManagerReport } from '../../proto/index.ts'
+import type { ManagerFacts, ManagerReport } from '../../proto/index.ts'
 import { quorumOf } from '../model/quorum.ts'
 import { type Finding, type Problem, problemOf } from './problem.ts'
 import { CLUSTER_NAME } from './problems.ts'
 
-export const DISK_FULL: Finding = {
+const DISK_FULL: Finding = {
   code: 'leader-disk-full',
   message: "rejects changes, because the leader's disk is nearly full",
   remedy: 'free up disk space on the leader, which skein manager status shows',
+}
+
+/** Returns the reason why the leader rejects changes, if it does. */
+export function writeFinding({
+  diskLow,
+  etcdError,
+}: Pick<ManagerFacts, 'diskLow' | 'etcdError'>): Finding | undefined {
+  if (!etcdError) return diskLow ? DISK_FULL : undefined
+  return {
+    code: 'etcd-failing',
+    message: `rejects changes, and its task states may be outdated: ${etcdError}`,
+    remedy: 'repair etcd; the managers then recover automatically',
+  }
 }
 
 export function noLeaderFinding(isEtcd = false, managers: readonly ManagerReport[] = []): Finding {

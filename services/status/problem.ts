@@ -27,6 +27,7 @@ type Severity = 'critical' | 'warning'
 export const PROBLEM_CODES = {
   'no-leader': 'critical',
   'leader-disk-full': 'critical',
+  'etcd-failing': 'critical',
   'ca-failing': 'critical',
   drill: 'warning',
   'manager-unreachable': 'warning',

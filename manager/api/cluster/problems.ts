@@ -18,7 +18,7 @@ import { isAgentUp } from '../../../services/model/node.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { needsBackups } from '../../../services/status/backups.ts'
 import { linkCauses } from '../../../services/status/causes.ts'
-import { clusterProblem, DISK_FULL, noLeaderFinding } from '../../../services/status/leader.ts'
+import { clusterProblem, noLeaderFinding, writeFinding } from '../../../services/status/leader.ts'
 import { slowDiskProblems } from '../../../services/status/manager-disks.ts'
 import type { Finding, Problem, StatusState } from '../../../services/status/problem.ts'
 import { problemsOf } from '../../../services/status/problems.ts'
@@ -115,7 +115,12 @@ export async function alertProblems(deps: ControlDeps): Promise<CurrentProblems>
 
 export async function leaderProblems(deps: ControlDeps): Promise<readonly Problem[]> {
   const { id } = deps.store.view(tx => tx.cluster())
-  return (await leaderFacts(deps))?.diskLow ? [clusterProblem(id, DISK_FULL)] : []
+  const { leader, oneSuffices } = deps.raft?.status() ?? {}
+  // With etcd, reads succeed without a leader.
+  if (oneSuffices && !leader) return [noLeaderProblem(deps)]
+  const facts = await leaderFacts(deps)
+  const finding = facts && writeFinding(facts)
+  return finding ? [clusterProblem(id, finding)] : []
 }
 
 /** Returns the problems that this manager knows of, without waiting for another manager. */

@@ -50,6 +50,7 @@ export function managerFacts(
     diskFreeBytes: disk.freeBytes,
     diskTotalBytes: disk.totalBytes,
     diskMarkBytes: health.markBytes,
+    etcdError: status.trouble ?? '',
     diskLow: health.isLow,
     fsyncP99Us: Math.round(health.fsyncP99Seconds * 1e6),
     diskWriteMs: Math.round(health.writeMs),

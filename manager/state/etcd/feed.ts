@@ -35,6 +35,8 @@ export interface EtcdFeedReader {
 
 export interface FeedOptions extends EtcdDeps {
   readonly reader: EtcdFeedReader
+  /** See ensureHistory(). */
+  readonly ensureHistory: (snapshot: EtcdEntry | undefined, at: number) => Promise<void>
   readonly onFatal: (error: Error) => void
 }
 
@@ -153,6 +155,11 @@ export class EtcdFeed {
     const { entry: cluster, revision: at } = await client.get(keys.cluster)
     read(() => reader.check(cluster))
     const [snapshot] = (await client.list(keys.snapshot, undefined, { at })).entries
+    // Revisions decrease when etcd is restored.
+    if (at < this.#revision) this.#revision = 0
+    await this.#options.ensureHistory(snapshot, at).catch((cause: unknown) => {
+      throw hasCode(cause, 'DataLoss') ? new Unreadable('unreadable', { cause }) : cause
+    })
     if (snapshot && reader.needs(snapshot)) await this.#restore(snapshot, at)
     for await (const record of this.#all(after(reader.position || keys.log), endOf(keys.log), at))
       read(() => reader.take(record))
@@ -203,9 +210,11 @@ export class EtcdFeed {
       const cancel = client.watch(keys.live, endOf(keys.live), from, {
         events: (events, revision) => {
           try {
-            read(() => {
-              for (const event of events) applyEvent(reader, keys, event)
-            })
+            for (const event of events) {
+              if (event.key === keys.snapshot && event.value && reader.needs(event as EtcdEntry))
+                throw new StatusError('Unavailable', 'the log was replaced; reloading the state')
+              read(() => applyEvent(reader, keys, event))
+            }
           } catch (error) {
             return end(error as Error)
           }

@@ -13,6 +13,8 @@ export interface SnapshotPointer {
   readonly position: string
   /** Key of the last removed log record, or '' if none has been removed. */
   readonly trimmed: string
+  /** Increases whenever a snapshot replaces the whole log (see reseed.ts). */
+  readonly epoch?: number
   readonly bytes: number
   /** Time of the snapshot, in Unix milliseconds. */
   readonly atMs: number

@@ -1,7 +1,7 @@
 // The cluster's keys in etcd. Everything that all managers follow is in one range, so that one
 // watch reports it in etcd's order:
 //   PREFIX/cluster               the cluster's id, sealed
-//   PREFIX/head                  written with every log entry: its revision is the newest entry's
+//   PREFIX/head                  the time of the newest log entry, written at the same revision
 //   PREFIX/chunks/ID/N           snapshots, in pieces
 //   PREFIX/live/group/leader     the leader; attached to its lease
 //   PREFIX/live/group/members/ID

@@ -15,6 +15,7 @@ import { EtcdKeys } from './keys.ts'
 import { LeaderWatch } from './leader-watch.ts'
 import { PresenceLease } from './presence.ts'
 import { EtcdReplica } from './replica.ts'
+import { ensureHistory } from './reseed.ts'
 import { Snapshots } from './snapshots.ts'
 import { EtcdWriter } from './writer.ts'
 import type { EtcdDeps } from './parts.ts'
@@ -98,7 +99,13 @@ export class EtcdMember implements ManagerGroupMember {
       seconds: etcd.leaseSeconds ?? 3,
       changed: () => this.#changed(),
     })
-    this.#feed = new EtcdFeed({ ...shared, reader: replica, onFatal: options.onFatal })
+    this.#feed = new EtcdFeed({
+      ...shared,
+      reader: replica,
+      ensureHistory: (snapshot, at) =>
+        ensureHistory({ ...shared, id: options.raftId, store: this.store, replica }, snapshot, at),
+      onFatal: options.onFatal,
+    })
     this.#election = new EtcdElection({
       ...shared,
       id: options.raftId,

@@ -23,6 +23,10 @@ export interface ReplicaOptions extends EtcdDeps {
  */
 export class EtcdReplica implements EtcdFeedReader {
   position = ''
+  /** The epoch of the last snapshot that was restored. */
+  epoch = 0
+  /** When the last entry or snapshot was applied, in Unix milliseconds. */
+  updatedAtMs = 0
   readonly #options: ReplicaOptions
   readonly #joiner = new EntryJoiner()
 
@@ -41,29 +45,33 @@ export class EtcdReplica implements EtcdFeedReader {
   }
 
   needs(snapshot: EtcdEntry): boolean {
-    const { position, trimmed } = parsed(snapshot) as SnapshotPointer
+    const { position, trimmed, epoch = 0 } = parsed(snapshot) as SnapshotPointer
+    if (epoch > this.epoch) return true
     // An empty replica always starts from the snapshot, because that is faster than replaying the
     // log.
     return this.position === '' ? position !== '' : this.position < trimmed
   }
 
   async restore(snapshot: EtcdEntry, sealed: Uint8Array): Promise<void> {
-    const { position, index } = parsed(snapshot) as SnapshotPointer
+    const { position, index, epoch = 0 } = parsed(snapshot) as SnapshotPointer
     const { store, clock } = this.#options
     const state = await decodeSnapshotInSlices(this.#open(sealed), () => yieldToEventLoop(clock))
     store.restore(state, index)
     this.position = position
+    this.epoch = epoch
+    this.updatedAtMs = clock.now()
     this.#options.changed()
   }
 
   take(record: EtcdEntry): void {
     const entry = this.#joiner.add(record.value)
     if (entry === undefined) return
-    const { store, applied } = this.#options
+    const { store, clock, applied } = this.#options
     const outcomes = unpackBatch(this.#open(entry)).map(bytes =>
       store.applyTransaction(store.version + 1, bytes),
     )
     this.position = record.key
+    this.updatedAtMs = clock.now()
     applied(record.key, outcomes)
   }
 

@@ -62,6 +62,7 @@ export class Snapshots {
         index: captured.version,
         position,
         trimmed: before?.position ?? '',
+        epoch: replica.epoch,
         atMs,
       },
       plain,
@@ -79,6 +80,7 @@ export async function putSnapshot(
   parts: Pick<EtcdDeps, 'clusterId' | 'client' | 'keys' | 'sealer'> & { readonly fence: EtcdGuard },
   place: Omit<SnapshotPointer, 'bytes'>,
   plain: Uint8Array,
+  otherWrites: readonly EtcdWrite[] = [],
 ): Promise<boolean> {
   const { clusterId, client, keys, sealer, fence } = parts
   const { chunks, trimmed } = place
@@ -99,5 +101,6 @@ export async function putSnapshot(
     // earlier leaders.
     { deleteFrom: keys.chunks, to: chunks },
     ...(trimmed === '' ? [] : [{ deleteFrom: keys.log, to: after(trimmed) }]),
+    ...otherWrites,
   )
 }

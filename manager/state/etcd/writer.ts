@@ -27,6 +27,7 @@ interface Proposal {
 }
 
 const RETRY_MS = 100
+const PROBE_MS = 2_000
 
 export class EtcdWriter implements Proposer {
   /** The reason that etcd rejected the last entry, if the error is not transient. */
@@ -41,6 +42,7 @@ export class EtcdWriter implements Proposer {
   #running = false
   #term = 0
   #count = 0
+  #cancelProbe: (() => void) | undefined
 
   constructor(options: WriterOptions) {
     this.#options = options
@@ -109,6 +111,8 @@ export class EtcdWriter implements Proposer {
    */
   giveUp(): void {
     const [sent, queue] = [[...this.#sent.values()].flat(), this.#queue]
+    this.#cancelProbe?.()
+    this.trouble = undefined
     this.#sent.clear()
     this.#queue = []
     for (const { settle } of sent) settle(unknownOutcome())
@@ -130,6 +134,13 @@ export class EtcdWriter implements Proposer {
       }
     }
     this.#running = false
+    this.#cancelProbe?.()
+    if (this.trouble) this.#cancelProbe = this.#options.clock.after(PROBE_MS, () => this.#probe())
+  }
+
+  /** Writes an empty transaction, so that the error clears even if nothing else is written. */
+  #probe(): void {
+    if (this.trouble) this.propose([], { author: '', timeoutMs: PROBE_MS }).catch(() => undefined)
   }
 
   /** Returns as many proposals as fit into one record, but at least one. */
@@ -173,7 +184,7 @@ export class EtcdWriter implements Proposer {
     ]
     const writes = [
       { put: key, value: record },
-      { put: keys.head, value: '' },
+      { put: keys.head, value: String(clock.now()) },
     ]
     for (let tries = 1; ; tries++) {
       const response = await client.write(guards, writes).catch((error: unknown) => {

@@ -16,7 +16,7 @@ t.test('a full disk is sent once and resolved once', async t => {
   const spec = { annotations: { name: 'shop' }, type: 'ntfy', stacks: ['shop'] }
   await store.update(tx => tx.create('channel', make(v1.AlertChannel, { id: 'ch1', spec })))
   const { version } = store
-  const state = { isLow: true, isReceiverUp: false }
+  const state = { isLow: true, isReceiverUp: false, trouble: '' }
   const received: string[] = []
   const send: SendNotification = async (_, { items }) => {
     if (!state.isReceiverUp) throw new DeliveryError('connection refused')
@@ -27,7 +27,7 @@ t.test('a full disk is sent once and resolved once', async t => {
     store,
     leadership: { leader: true, term: 1 },
     readIndex: async () => undefined,
-    status: () => ({ lastTerm: 1 }),
+    status: () => ({ lastTerm: 1, trouble: state.trouble }),
   }
   const loop = new OutageLoop({
     clock,
@@ -57,13 +57,13 @@ t.test('a full disk is sent once and resolved once', async t => {
   t.same(received, ['firing leader-disk-full', 'resolved leader-disk-full'])
   t.equal(store.version, version)
 
-  state.isLow = true
+  state.trouble = 'etcd has reached its quota'
   await pass(60)
   await store.update(tx => tx.create('node', aNode('n1')))
   await loop.stop()
   t.same(
     received.slice(2),
-    ['firing leader-disk-full', 'resolved leader-disk-full'],
+    ['firing etcd-failing', 'resolved etcd-failing'],
     'a manager that has become a worker resolves its alerts before it stops',
   )
 })

@@ -27,9 +27,9 @@ const { NODE_READY: READY, DOWN, SUSPECT, UNABLE } = NodeState
 const DAY_MS = 86_400_000
 
 /** A follower's view of its group. */
-function group(oneSuffices = false, diskLow = false): Partial<ControlDeps> {
+function group(oneSuffices = false, diskLow = false, etcdError = ''): Partial<ControlDeps> {
   const status = { raftId: 2, leader: 1, peers: [{ raftId: 1, address: 'm1:2377' }], oneSuffices }
-  const fetchFacts = async () => make(v1.ManagerFacts, { diskLow })
+  const fetchFacts = async () => make(v1.ManagerFacts, { diskLow, etcdError })
   return { raft: { status: () => status, fetchFacts } as never }
 }
 
@@ -97,6 +97,10 @@ t.test('slow disks are named, and recovery is suggested only without a majority'
 
 t.test("a follower reports the leader's full disk", async t => {
   t.match(await sentences({}, group(false, true)), [/leader's disk is nearly full/])
+})
+
+t.test('a follower reports that etcd rejects writes', async t => {
+  t.match(await sentences({}, group(true, false, 'quota')), [/rejects changes.*: quota/])
 })
 
 t.test('the conditions of hosts and networks are listed, critical ones first', async t => {

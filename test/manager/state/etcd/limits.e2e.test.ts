@@ -50,8 +50,8 @@ t.test('etcd limits', async t => {
     const { alarms } = (await server.call('maintenance/alarm', {})) as { alarms: object[] }
     for (const alarm of alarms)
       await server.call('maintenance/alarm', { ...alarm, action: 'DEACTIVATE' })
+    await until(() => !first.status().trouble, 'the error to clear without another change')
     await create(first, 'again')
-    t.equal(first.status().trouble, undefined)
     t.equal(
       first.store.view(tx => tx.list('secret').length),
       2,

@@ -1,6 +1,6 @@
 // Runs a real single-process etcd on loopback with a temporary data directory.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { type Socket, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -76,6 +76,20 @@ export class EtcdServer {
     const gone = new Promise(resolve => child.once('exit', resolve))
     child.kill('SIGKILL')
     await gone
+  }
+
+  /** Copies the data, and returns a function that restarts etcd with that copy. */
+  async backUp(): Promise<() => Promise<void>> {
+    const [data, copy] = [join(this.#dir, 'data'), join(this.#dir, 'copy')]
+    this.#process?.kill('SIGSTOP')
+    cpSync(data, copy, { recursive: true })
+    this.#process?.kill('SIGCONT')
+    return async () => {
+      await this.kill()
+      rmSync(data, { recursive: true })
+      cpSync(copy, data, { recursive: true })
+      await this.start()
+    }
   }
 
   /**
