@@ -7,6 +7,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { detach } from '../../runtime/detach.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
+import { isRetainingName } from '../../services/docker/images/holders.ts'
 import { shortName } from '../../services/spec/image.ts'
 import type { EngineStorage, StoredImage } from './engine-storage.ts'
 import type { ImageLedger } from './ledger.ts'
@@ -93,7 +94,9 @@ export class ImageTracker {
       mentions.add([query.get('repo'), query.get('tag')].filter(Boolean).join(':'))
     const pulled = path === '/images/create' && !query.get('fromSrc')
     const isBuild = path === '/build' || path === '/grpc'
-    const arrival = { before: await this.#listBefore(), mentions, pulled, deployed: false, isBuild }
+    // The leader tags only the images of revisions.
+    const deployed = versioned === path && isRetainingName(query.get('tag') ?? '')
+    const arrival = { before: await this.#listBefore(), mentions, pulled, deployed, isBuild }
     return output => {
       // Unlike on(), prependListener() does not start the flow before the consumer is attached.
       output.prependListener('data', (chunk: Buffer) => mentions.scan(chunk.toString('latin1')))

@@ -57,10 +57,11 @@ export function serveRequests(
       filter.accepts(parseRequestLine(textOf(line)))
     const query = { ...range, tail: request.tail ?? -1, grep: request.grep, accepts }
     let firstMs: number | undefined
-    for await (const { timeMs, timeSubNs, data } of archive.read(segments, query)) {
+    for await (const { timeMs, timeSubNs, data, segment } of archive.read(segments, query)) {
       while (stream.backlog > MAX_BACKLOG) await sleep(clock, PAUSE_MS, signal)
       firstMs ??= timeMs
-      send({ log: make(v1.LogEntry, { timeMs, timeSubNs, data }) })
+      const isAfterCutoff = Number(segment.source.id) > 0
+      send({ log: make(v1.LogEntry, { timeMs, timeSubNs, data, isAfterCutoff }) })
     }
     // A tail says nothing about the time before its first line.
     const sinceMs = query.tail < 0 ? range.sinceMs : (firstMs ?? range.sinceMs)

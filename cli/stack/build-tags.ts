@@ -1,7 +1,6 @@
 // Tags the images that a deploy has built or reused.
 import { isContainerdStore } from '../../services/docker/images/content.ts'
-import { tagPath } from '../../services/docker/images/holders.ts'
-import { withTag } from '../../services/spec/image.ts'
+import { retainingName, tagPath } from '../../services/docker/images/holders.ts'
 import type { Api } from '../connection.ts'
 import { clusterImages } from './deployed-image.ts'
 
@@ -13,12 +12,9 @@ export async function addTag(api: Api, id: string, name: string): Promise<void> 
   response.resume()
 }
 
-/**
- * The containerd store discards an image when a build takes its last tag, which would leave nothing
- * to roll back to. It keeps an image whose last tag is moved by a tag request (moby#48907).
- */
+/** The leader retains an image only once a revision uses it. See retainingName(). */
 export async function retainBuild(api: Api, id: string, name: string): Promise<void> {
   const image = await clusterImages(api).inspect(id)
   if (image?.Descriptor || isContainerdStore(image?.GraphDriver?.Name ?? ''))
-    await addTag(api, id, withTag(name).replace(/:([^:]{1,120})[^:]*$/, ':$1-skein'))
+    await addTag(api, id, retainingName(name))
 }

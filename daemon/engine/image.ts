@@ -15,6 +15,10 @@ import {
 import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import { tryParseJson } from '../../runtime/json.ts'
+import type { InspectedImage } from '../../services/docker/images/content.ts'
+import { tagPath } from '../../services/docker/images/holders.ts'
+import { copyUnderName, loadedId } from '../../services/docker/images/named-copy.ts'
 import { errorIn } from '../../services/docker/images/progress.ts'
 import { FrameStream, type EngineFrames } from '../../proto/frame-stream.ts'
 import { requestEngine } from './http.ts'
@@ -40,7 +44,45 @@ export interface ImageDeps {
  * @returns the image ID on this node, or an empty string if the image was loaded by name
  * @throws StatusError NotFound if no node has the image, Unavailable if the transfer fails
  */
-export async function transferImage(
+export async function transferImage(deps: ImageDeps, order: ImageOrder): Promise<string> {
+  const { image, imageId, imageDigest } = order
+  if (imageId !== '' || imageDigest !== '') return receiveImage(deps, order)
+  await copyUnderName(image, {
+    load: () => receiveImage(deps, { ...order, namesCopy: true }),
+    async isCurrent(copyId) {
+      const request = { image: { ...order, copyId } }
+      const response = await requestLeader(deps, request, CLAIM_LIMIT_MS, 'the check of the copy')
+      return response.imageVersion?.id === copyId
+    },
+    async namedId() {
+      const { text } = await callEngine(deps, 'GET', `/images/${image}/json`)
+      return (tryParseJson(text) as InspectedImage | undefined)?.Id
+    },
+    async tag(id) {
+      const { status, text } = await callEngine(deps, 'POST', tagPath(id, image))
+      if (status !== 201) throw new StatusError('Unavailable', `failed to tag the copy: ${text}`)
+    },
+  })
+  return ''
+}
+
+async function callEngine(
+  { socketPath, clock }: ImageDeps,
+  method: string,
+  path: string,
+): Promise<{ readonly status: number; readonly text: string }> {
+  const aborter = new AbortController()
+  const cancel = clock.after(STALL_MS, () => aborter.abort())
+  try {
+    const request = { method, path, headers: {} }
+    const { status, output } = await requestEngine(socketPath, request, aborter.signal)
+    return { status, text: await textOf(output) }
+  } finally {
+    cancel()
+  }
+}
+
+async function receiveImage(
   { socketPath, clock, open }: ImageDeps,
   order: ImageOrder,
 ): Promise<string> {
@@ -95,7 +137,7 @@ export async function loadImage(
       'Unavailable',
       `Docker Engine on this node failed to load the image: ${error ?? taken}`,
     )
-  return /Loaded image ID: (sha256:[0-9a-f]{64})/.exec(responseText)?.[1] ?? ''
+  return loadedId(responseText)
 }
 
 /**

@@ -124,7 +124,8 @@ function storePoll(
   const head = 'result' in outcome ? outcome.result.get(branch) : undefined
   const missing = branch === '' ? 'the repository has no commits' : `branch ${branch} not found`
   const error = 'error' in outcome ? outcome.error.message : head ? '' : missing
-  const seen = withRequestedHead({ ...link, head: head ?? link.head })
+  // A failed poll does not show which pushes came before a requested commit.
+  const seen = head === undefined ? link : withRequestedHead({ ...link, head })
   // A fetch can fail where a poll succeeds, so the pending fetch decides about the error.
   const next = error === '' && willFetch(seen) ? seen : withCheckError(seen, error, nowMs)
   const isNews = link.checkError === '' || error === '' || !willFetch(link)

@@ -23,7 +23,11 @@ export function builtImagesOf(
     name: each.image,
     version: versionOf(each),
   }))
-  return [...pinned, ...recorded].filter(
+  // The record of a pinned image has the more exact fingerprint.
+  const others = pinned.filter(
+    pin => !recorded.some(({ version }) => version.id === pin.version.id),
+  )
+  return [...others, ...recorded].filter(
     ({ version }) => version.id !== '' && version.digest === '',
   )
 }

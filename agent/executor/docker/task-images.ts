@@ -12,7 +12,7 @@ import {
   isKnownVersion,
   versionOf,
 } from '../../../services/docker/images/version.ts'
-import { inspectedPlatform } from '../../../services/docker/images/content.ts'
+import { inspectedPlatform, isLooseMatch } from '../../../services/docker/images/content.ts'
 import type { ImagePlatform } from '../../../services/model/platform.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import type { AgentMetrics } from '../../metrics.ts'
@@ -221,8 +221,15 @@ export class TaskImages {
     throw new StatusError('Unavailable', `another node sent a different version of image ${image}`)
   }
 
-  #find({ spec }: ImageRequest, version: ImageVersion): Promise<LocalImage | undefined> {
-    return findVersion(this.#deps.puller, spec.image, version)
+  async #find(request: ImageRequest, version: ImageVersion): Promise<LocalImage | undefined> {
+    const { puller } = this.#deps
+    const { spec, isMounted } = request
+    const local = await findVersion(puller, spec.image, version)
+    if (!local || isMounted || version.digest !== '') return local
+    if (!isLooseMatch(local.image, version.id, version.content)) return local
+    // Only the leader can tell a copy from a build that differs in its health check.
+    const exact = await this.#claim(request, { search: true })
+    return exact ? findVersion(puller, spec.image, exact) : local
   }
 
   /** @returns undefined if the leader has not recorded an image version */

@@ -9,7 +9,7 @@ import { supports } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { addTo } from '../../../runtime/collections.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { isConnected, runsEarlierRelease } from '../../../services/model/node.ts'
+import { isConnected } from '../../../services/model/node.ts'
 import { ALL_STACKS, matches } from '../../../services/model/permissions.ts'
 import { accessLogMode } from '../../../services/routes/settings.ts'
 import { logCutoffs } from '../../access/log-cutoffs.ts'
@@ -64,12 +64,6 @@ export function planAccessLog(
     cutoffs: user ? logCutoffs(tx, user) : [],
     warnings,
   }
-}
-
-/** Whether the node would also send the requests of earlier stacks with the reader's names. */
-export function ignoresCutoffs(tx: ReadTx, nodeId: string, cutoffs: readonly LogCutoff[]): boolean {
-  const node = tx.get('node', nodeId)
-  return cutoffs.length > 0 && (!node || runsEarlierRelease(node))
 }
 
 /** Whether the task belongs to an existing workload of one of these stacks. */

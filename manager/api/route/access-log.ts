@@ -23,7 +23,6 @@ import type { ControlDeps } from '../deps.ts'
 import {
   type AccessLogPlan,
   accessLogNotices,
-  ignoresCutoffs,
   isCurrentTask,
   planAccessLog,
 } from './access-log-plan.ts'
@@ -155,13 +154,15 @@ class AccessLogReader {
           for (const notice of report.notices) this.#warn(`node ${name}: ${notice}`, 'notice')
         },
       })
-      if (!store.view(tx => ignoresCutoffs(tx, nodeId, grant.cutoffs))) return yield* lines
+      if (grant.cutoffs.length === 0) return yield* lines
       for await (const line of lines) {
         const { taskId } = parseRequestLine(Buffer.from(line.data).toString())
-        if (store.view(tx => isCurrentTask(tx, taskId, grant.owners))) yield line
+        // What 0.4 has recorded may belong to an earlier stack with the name, whatever its time.
+        if (line.isAfterCutoff || store.view(tx => isCurrentTask(tx, taskId, grant.owners)))
+          yield line
         else
           this.#warn(
-            `until node ${name} is upgraded, your roles can read only its requests to existing tasks`,
+            `of the requests that node ${name} recorded before the upgrade, your roles can read only those to existing tasks`,
             'notice',
           )
       }

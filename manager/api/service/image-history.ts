@@ -65,7 +65,7 @@ function hasSameImage(revision: Revision, service: Service): boolean {
   return referenceOf(revision.spec?.task?.container) === referenceOf(service.spec?.task?.container)
 }
 
-function revisionsOf(tx: ReadTx, { id }: Service): readonly Revision[] {
+export function revisionsOf(tx: ReadTx, { id }: Service): readonly Revision[] {
   return tx
     .list('revision')
     .filter(({ serviceId }) => serviceId === id)

@@ -56,6 +56,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { mountedAtMs, objectionTo, pinnedAtMs } from './image-history.ts'
+import { possibleTwins, twinRecords } from './twin-images.ts'
 
 /**
  * Timeout for each node's response. An unresponsive node that is not yet marked as down delays a
@@ -171,7 +172,10 @@ class ImageResolver {
     const isEmulated = needsEmulation(nodes, pin?.platforms ?? [])
     const found = (await this.#onNodes.get(imageOf(spec))) ?? []
     const volumeTargets = found.flatMap(({ json }) => volumeTargetsOf(json as InspectedImage))
+    const local = nodeImageOf(imageOf(spec), found)
+    const alike = service && local && this.#deps.store.view(tx => possibleTwins(tx, service, local))
     return {
+      twins: alike ? await twinRecords(alike, local, id => this.#askNodes(id)) : [],
       pin: pin && { ...pin, isEmulated },
       running: running?.images ?? [],
       volumeTargets,

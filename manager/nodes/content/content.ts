@@ -30,6 +30,8 @@ export interface StoredContent {
   canStore(node: Node): boolean
   /** Returns the request path that exports the node's copy, or undefined if it has none. */
   locate(deps: ContentDeps, nodeId: string): Promise<string | undefined>
+  /** Keeps the containerd store from discarding the node's copy. */
+  retain?(deps: ContentDeps, nodeId: string): Promise<void>
   /** Stores an export on a node. */
   load(deps: ContentDeps, nodeId: string, body: TransferBody, signal: AbortSignal): Promise<void>
 }

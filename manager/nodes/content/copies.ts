@@ -1,6 +1,7 @@
 // Tracks and repairs the copies of one built image or bundle.
 import type { Node } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
+import { hasContainerdStore } from '../../../services/docker/images/content.ts'
 import { nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
 import {
   type ContentDeps,
@@ -96,6 +97,21 @@ export class ContentCopies {
     this.#checks = Math.min(this.#checks, 1)
   }
 
+  /** Retains the first copies, without waiting for a check. */
+  async retain(): Promise<void> {
+    const { store } = this.#deps
+    if (!this.#content.retain || !store.view(tx => tx.list('node').some(hasContainerdStore))) return
+    const isEnough = ({ length }: readonly ContentHolder[]): boolean => length >= CONTENT_COPIES
+    await this.#retainOn(await findHolders(this.#deps, this.#content, isEnough))
+  }
+
+  /** After a failure, the next check tries again. */
+  async #retainOn(holders: readonly ContentHolder[]): Promise<void> {
+    for (const { nodeId } of holders)
+      if (this.#deps.store.view(tx => hasContainerdStore(tx.get('node', nodeId))))
+        await this.#content.retain?.(this.#deps, nodeId).catch(() => undefined)
+  }
+
   async check(): Promise<void> {
     const { store, clock } = this.#deps
     const content = this.#content
@@ -103,6 +119,7 @@ export class ContentCopies {
       store.view(tx => hasEnoughCopies(found.flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])))
     const dueMs = this.#dueMs
     const holders = await findHolders(this.#deps, content, isEnough, idsOf(this.#holders ?? []))
+    await this.#retainOn(holders)
     const nowMs = clock.monotonic()
     const wanted = Math.min(
       CONTENT_COPIES,

@@ -40,7 +40,7 @@ export interface EngineResponse {
 export function requestEngine(
   deps: AgentStreamDeps,
   nodeId: string,
-  request: Pick<EngineCall, 'path' | 'headers'>,
+  request: Pick<EngineCall, 'path' | 'headers'> & { readonly method?: string },
   limitMs: number,
 ): Promise<EngineResponse> {
   const engine = make(v1.EngineCall, { method: 'GET', ...request })
@@ -64,7 +64,7 @@ export function nodesWithEngine(tx: ReadTx): readonly Node[] {
  * @param options.limitMs the timeout for each node
  */
 export function inspectImageOnAllNodes(
-  deps: AgentStreamDeps & { readonly store: Store },
+  deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
   image: string,
   { but = '', limitMs }: { readonly but?: string; readonly limitMs?: number } = {},
 ): Promise<readonly FoundImage[]> {

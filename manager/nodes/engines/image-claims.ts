@@ -10,6 +10,7 @@ import {
   type Task,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { exactContentOf } from '../../../services/docker/images/content.ts'
 import {
   NO_VERSION,
   inspectedVersion,
@@ -61,6 +62,9 @@ export async function claimImage(
 ): Promise<ImageVersion> {
   const claimant = deps.store.view(tx => requireClaimant(tx, claim, nodeId))
   const { serviceId, reference, architecture, recorded } = claimant
+  const wanted = recorded ?? versionOf(claimant.container)
+  if (claim.search && wanted.id !== '' && wanted.digest === '')
+    return exactVersion(deps, wanted, claimant)
   if (recorded?.id) return recorded
   const records = await newRecords(deps, claim, claimant)
   if (records.length === 0) return recorded ?? NO_VERSION
@@ -75,6 +79,18 @@ export async function claimImage(
     if (next !== service) tx.update('service', next)
     return recordedVersion(next.images, reference, architecture) ?? NO_VERSION
   })
+}
+
+/** Adds the health check to a build's fingerprint, unless the node already has a true copy. */
+async function exactVersion(
+  deps: ClaimDeps,
+  version: ImageVersion,
+  { container, receiver }: Claimant,
+): Promise<ImageVersion> {
+  const { usable } = await locateVersion(deps, container.image, version, receiver)
+  const original = usable.find(({ image }) => image.Id === version.id)
+  const hasCopy = usable.some(({ nodeId }) => nodeId === receiver.nodeId)
+  return original && !hasCopy ? { ...version, content: exactContentOf(original.image) } : version
 }
 
 function requireClaimant(

@@ -40,6 +40,8 @@ export interface ResolvedImage {
    * revision.
    */
   readonly isRestored?: boolean
+  /** Exact versions of earlier builds that this image could be mistaken for. */
+  readonly twins?: readonly RecordedImage[]
   /** New versions of mounted images, by name. */
   readonly mounted?: ReadonlyMap<string, ImageVersion>
   /** The paths that the image declares with VOLUME, if a node has the image. */
@@ -87,10 +89,18 @@ export function isPinned(version: ImageVersion, pin: ImagePin): boolean {
 
 /**
  * If a service's spec does not pin an image, records the image that its tasks were running, so that
- * a later rollback can restore it.
+ * a later rollback can restore it. The record of a twin replaces its less exact one.
  */
 export function withRunningImages(service: Service, images: ResolvedImages): Service {
-  return withRecordedImages(service, images.get(nameOf(service))?.running ?? [])
+  const { running = [], twins = [] } = images.get(nameOf(service)) ?? {}
+  const refined = service.images.map(record => {
+    const twin = twins.find(
+      ({ reference, version }) =>
+        reference === record.reference && version?.id === record.version?.id,
+    )
+    return twin ? { ...record, version: twin.version } : record
+  })
+  return withRecordedImages({ ...service, images: refined }, [...twins, ...running])
 }
 
 /**

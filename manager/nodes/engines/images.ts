@@ -14,16 +14,20 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { StatusError, toStatusError } from '../../../runtime/errors.ts'
+import { StatusError, ignoreCodes, toStatusError } from '../../../runtime/errors.ts'
 import { onFirstMessage } from '../../../runtime/first-message.ts'
 import { newId } from '../../../runtime/random.ts'
 import { ResourcePool, limitReached } from '../../../runtime/resources.ts'
 import {
   type InspectedImage,
+  contentOf,
+  hasContainerdStore,
   inspectedPlatform,
+  isCopyOf,
   isContainerdStore,
 } from '../../../services/docker/images/content.ts'
 import { type ImageHolder, newestImage } from '../../../services/docker/images/holders.ts'
+import { isName } from '../../../services/docker/images/named-copy.ts'
 import { NO_VERSION, versionOf } from '../../../services/docker/images/version.ts'
 import { nodePlatform, platformText, runsNatively } from '../../../services/model/platform.ts'
 import { observedState } from '../../../services/model/task.ts'
@@ -32,7 +36,7 @@ import type { DispatcherFrameStream, AgentStreamDeps } from '../dispatcher/strea
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import type { ImageRemovals } from './image-removal.ts'
 import { claimImage, claimantOf } from './image-claims.ts'
-import { type ImageReceiver, locateVersion } from './locate-image.ts'
+import { type ImageReceiver, locateVersion, readerOf } from './locate-image.ts'
 import { inspectImageOnAllNodes } from './engine-query.ts'
 import { relayStreams } from './relay.ts'
 
@@ -41,6 +45,7 @@ import { relayStreams } from './relay.ts'
  * has received the image can send it to others.
  */
 const SOURCE_TIMEOUT_MS = 600_000
+const COPY_QUERY_MS = 10_000
 
 export interface ImagesDeps extends AgentStreamDeps {
   readonly store: Store
@@ -136,6 +141,11 @@ export function imageHandler(
     }
     if (!first.image)
       throw new StatusError('InvalidArgument', 'the request does not specify an image')
+    if (first.image.copyId) {
+      const id = (await isCurrentCopy(deps, first.image, caller.nodeId)) ? first.image.copyId : ''
+      requester.send(make(v1.StreamFrame, { imageVersion: { id }, end: true }))
+      return requester.end()
+    }
     requester.pause?.()
     if (first.image.bundle && deps.locateBundle) {
       const holder = await deps.locateBundle(deps, first.image.bundle, caller.nodeId)
@@ -152,6 +162,20 @@ export function imageHandler(
       serve(first, requester, caller).catch((error: unknown) => requester.end(toStatusError(error)))
     })
   }
+}
+
+/** Whether no other image has taken the name since the node's copy was exported. */
+async function isCurrentCopy(
+  deps: ImagesDeps,
+  given: ImageOrder,
+  nodeId: string,
+): Promise<boolean> {
+  const { order, receiver } = deps.store.view(tx => requireNeeded(tx, given, nodeId))
+  const [newest] = (await holdersOf(deps, order, receiver).catch(ignoreCodes('NotFound'))) ?? []
+  if (!newest || newest.id === order.copyId) return true
+  const copy = await readerOf(deps, nodeId, COPY_QUERY_MS).inspect(order.copyId ?? '')
+  if (!copy) return false
+  return contentOf(copy) === '' || isCopyOf(newest.image, copy)
 }
 
 const keyOf = ({ nodeId, id }: ImageHolder): string => `${nodeId} ${id}`
@@ -233,7 +257,7 @@ async function holdersOf(
   receiver: ImageReceiver,
 ): Promise<readonly Source[]> {
   const { image, imageId, imageDigest } = order
-  for (const name of [image, imageId || image, imageDigest || image])
+  for (const name of [image, imageId || image, imageDigest || image, order.copyId || image])
     if (!/^[\w][\w.:/@-]*$/.test(name) || name.includes('..'))
       throw new StatusError('InvalidArgument', `"${name.slice(0, 200)}" is not a valid image name`)
   const find = imageId === '' && imageDigest === '' ? holdersOfName : holdersOfVersion
@@ -244,7 +268,7 @@ async function holdersOf(
 
 async function holdersOfName(
   deps: ImagesDeps,
-  { image, onlyBuilt }: ImageOrder,
+  { image, onlyBuilt, namesCopy }: ImageOrder,
   receiver: ImageReceiver,
 ): Promise<readonly Source[]> {
   const found = await inspectImageOnAllNodes(deps, image, { but: receiver.nodeId })
@@ -254,11 +278,16 @@ async function holdersOfName(
     throw foreignImageError(image, present[0].json as InspectedImage, receiver)
   const { holders, isFromRegistry } = newestImage(image, usable)
   if (onlyBuilt && isFromRegistry) return []
+  const isUnnamed = namesCopy && usesContainerd(deps, receiver)
   return holders.map(holder => ({
     ...holder,
-    as: image,
+    as: isUnnamed && isName(image, holder.id) ? holder.id : image,
     image: usable.find(({ nodeId }) => nodeId === holder.nodeId)?.json as InspectedImage,
   }))
+}
+
+function usesContainerd({ store }: ImagesDeps, { nodeId }: ImageReceiver): boolean {
+  return store.view(tx => hasContainerdStore(tx.get('node', nodeId)))
 }
 
 function foreignImageError(name: string, image: InspectedImage, to: ImageReceiver): StatusError {
@@ -279,9 +308,8 @@ async function holdersOfVersion(
   // its digest when it is copied, so a copy that kept the name would be mistaken for the newest
   // local build. The containerd store records a load as a new tag, so there a copy would take
   // the name from a build that finishes during the transfer.
-  const { engine } = deps.store.view(tx => tx.get('node', receiver.nodeId))?.description ?? {}
   const newest =
-    digest === '' && !isContainerdStore(engine?.storageDriver ?? '')
+    digest === '' && !usesContainerd(deps, receiver)
       ? newestImage(image, await inspectImageOnAllNodes(deps, image)).holders
       : []
   return usable

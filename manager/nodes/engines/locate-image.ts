@@ -1,6 +1,11 @@
 import type { ImageVersion, Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { type InspectedImage, inspectedPlatform } from '../../../services/docker/images/content.ts'
+import {
+  type InspectedImage,
+  inspectedPlatform,
+  isCopyOf,
+  isLooseMatch,
+} from '../../../services/docker/images/content.ts'
 import {
   type ImageReader,
   type LocalImage,
@@ -69,7 +74,13 @@ export async function locateVersion(
     }),
   )
   const isUsable = ({ image }: ImageCopy): boolean => receiver.canRun(image)
-  const copies = results.flat()
+  const { id, content } = version
+  const originals = results.flat().filter(({ image }) => image.Id === id)
+  const isTwin = ({ image }: ImageCopy): boolean =>
+    isLooseMatch(image, id, content) &&
+    originals.length > 0 &&
+    !originals.some(original => isCopyOf(image, original.image))
+  const copies = results.flat().filter(copy => !isTwin(copy))
   return { usable: copies.filter(isUsable), foreign: copies.filter(copy => !isUsable(copy)) }
 }
 

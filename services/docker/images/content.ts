@@ -2,6 +2,7 @@
 // while the containerd store derives it from the manifest, so the same image has two IDs in a
 // cluster that uses both. This module performs no I/O.
 import { createHash } from 'node:crypto'
+import type { Node } from '../../../proto/index.ts'
 import { asObject } from '../../../runtime/json.ts'
 import { type ImagePlatform, platformOf } from '../../model/platform.ts'
 import { normalPath } from '../../model/host-path.ts'
@@ -21,6 +22,9 @@ const GRAPH_DRIVERS = new Set([
 /** Whether an engine with this storage driver uses the containerd image store. */
 export const isContainerdStore = (storageDriver: string): boolean =>
   storageDriver !== '' && !GRAPH_DRIVERS.has(storageDriver)
+
+export const hasContainerdStore = (node: Node | undefined): boolean =>
+  isContainerdStore(node?.description?.engine?.storageDriver ?? '')
 
 /** The fields that are read from an engine's GET /images/{name}/json. */
 export interface InspectedImage {
@@ -96,6 +100,18 @@ export function exactContentOf(image: InspectedImage): string {
 export function builtContentOf(image: InspectedImage): string {
   const isPortable = !asObject(image.Config?.['Healthcheck'])['StartInterval']
   return isPortable ? exactContentOf(image) : contentOf(image)
+}
+
+/** Whether the image has this fingerprint, but may still have another health check. */
+export function isLooseMatch(image: InspectedImage, id: string, content: string): boolean {
+  return image.Id !== id && content !== '' && contentOf(image) === content
+}
+
+/** Whether an image is the original, as this or an engine before 25 reports it. */
+export function isCopyOf(image: InspectedImage, original: InspectedImage): boolean {
+  const { StartInterval: _omitted, ...Healthcheck } = asObject(original.Config?.['Healthcheck'])
+  const onOldEngine = { ...original, Config: { ...original.Config, Healthcheck } }
+  return [original, onOldEngine].some(each => exactContentOf(each) === exactContentOf(image))
 }
 
 /**

@@ -74,3 +74,14 @@ export function tagPath(image: string, name: string): string {
   const query = new URLSearchParams({ repo: full.slice(0, at), tag: full.slice(at + 1) })
   return `/images/${image}/tag?${query.toString()}`
 }
+
+/**
+ * The containerd store discards an image when a build or a load takes its last tag, which would
+ * leave nothing to roll back to. It keeps one whose last tag is moved by a tag request
+ * (moby#48907), so a needed image also gets this name.
+ */
+export function retainingName(name: string): string {
+  return withTag(name).replace(/:([^:]{1,120})[^:]*$/, ':$1-skein')
+}
+
+export const isRetainingName = (name: string): boolean => name.endsWith('-skein')

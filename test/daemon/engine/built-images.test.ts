@@ -4,7 +4,7 @@ import t from 'tap'
 import type { ControlDeps } from '../../../manager/api/deps.ts'
 import { resolveImages } from '../../../manager/api/service/resolve-images.ts'
 import { make } from '../../../proto/codec.ts'
-import { MountType, v1 } from '../../../proto/index.ts'
+import { MountType, NodeState, v1 } from '../../../proto/index.ts'
 import { mountedImageSpecs } from '../../../services/docker/images/version.ts'
 import { builtImagesOf } from '../../../services/model/built-images.ts'
 import { aSpec, aTask, caller } from '../../manager/api/fixture.ts'
@@ -120,3 +120,43 @@ t.test('a mount uses the build of its revision on every node', async t => {
   t.equal(await deploy(), 'manual', 'only an older build has the name')
   t.equal(service().meta?.specVersion, meta?.specVersion)
 })
+
+// A start interval gives a build the fingerprint that 0.4 stored for every build.
+for (const kind of ['classic', 'containerd'])
+  t.test(`a fingerprint without the health check matches no other build (${kind})`, async t => {
+    const { control, engines, store, start } = await imageCluster({
+      m1: 'classic',
+      n1: kind,
+      n2: kind,
+      n3: kind,
+    })
+    const services = [aSpec('web', { task: { container: { image: IMAGE } } })]
+    const image = {
+      label: 'v1',
+      architecture: 'amd64',
+      isPulled: false,
+      checkOptions: { StartInterval: 1 },
+    }
+    const deploy = async (check: string): Promise<void> => {
+      const builtImages = { [IMAGE]: engines.n3.add({ ...image, check }, true) }
+      await control.deployStack(
+        make(v1.DeployStackRequest, { name: 'shop', services, builtImages }),
+        caller,
+      )
+    }
+    const setState = (state: NodeState) =>
+      store.update(tx => {
+        for (const id of ['n1', 'n3'])
+          tx.update('node', { ...tx.resolve('node', id), status: make(v1.NodeStatus, { state }) })
+      })
+    await deploy('curl')
+    for (const engine of [engines.m1, engines.n1]) engine.add({ ...image, check: 'wget' }, false)
+    t.equal(await start('n1'), 'curl', 'the other build was never deployed')
+    await deploy('wget')
+    t.equal(await start('n2'), 'wget')
+    await control.updateService({ id: 'web', specVersion: 0, rollback: true, spec: null }, caller)
+    await setState(NodeState.DOWN)
+    await t.rejects(start('m1'), /no other node has image.*this revision requires version/)
+    await setState(NodeState.NODE_READY)
+    t.strictSame([await start('m1'), await start('n2')], ['curl', 'curl'])
+  })

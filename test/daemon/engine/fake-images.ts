@@ -31,6 +31,7 @@ interface Stored {
   readonly architecture: string
   /** A health check that was added to the image with this label. */
   readonly check?: string
+  readonly checkOptions?: object
   isPulled: boolean
 }
 
@@ -125,7 +126,7 @@ class FakeEngine {
       RepoDigests: hasDigest
         ? [`${REPOSITORY}@${digestOf(image.label + (image.check ?? ''))}`]
         : [],
-      Config: image.check ? { Healthcheck: { Test: [image.check] } } : {},
+      Config: image.check ? { Healthcheck: { Test: [image.check], ...image.checkOptions } } : {},
       RootFS: { Layers: [image.label] },
       Metadata: { LastTagTime: new Date(image === this.named ? this.namedAtMs : 0).toISOString() },
     }

@@ -72,7 +72,7 @@ async function aCluster(t: Test) {
   let timeUs = (clock.now() - 60_000) * 1_000
   const record = (
     nodeId: string,
-    origin: typeof SHOP & { taskId?: string },
+    origin: typeof SHOP & { taskId?: string; stackCreatedAtMs?: number },
     url: string,
     status = 500,
   ): void => {
@@ -134,9 +134,10 @@ t.test('merges the nodes in time order, and filters before the tail', async t =>
 
 t.test("a limited role reads only the requests that its stacks' routes received", async t => {
   const { w, record, read, second } = await aCluster(t)
-  record('n1', { ...SHOP, stack: 'blog' }, 'site.test/before-the-move')
+  const [earlierMs, recreatedAtMs] = [clock.now() - 90_000, clock.now() - 80_000]
+  record('n1', { ...SHOP, stack: 'blog', stackCreatedAtMs: earlierMs }, 'site.test/before-the-move')
   record('n1', SHOP, 'site.test/cart')
-  record('n1', BLOG, 'site.test/blog')
+  record('n1', { ...BLOG, stackCreatedAtMs: recreatedAtMs }, 'site.test/blog')
   record('n1', UNMATCHED, 'site.test/unmatched', 400)
   new RequestLog(second, clock).lost(42)
   await w.store.update(tx => {
@@ -158,7 +159,7 @@ t.test("a limited role reads only the requests that its stacks' routes received"
   const stack = {
     id: 's',
     spec: { annotations: { name: 'blog' } },
-    recreatedAtMs: all.entries[1]?.timeMs ?? 0,
+    recreatedAtMs,
   }
   w.clock.wrongMs = clock.now() - w.clock.now()
   await w.store.update(tx => {
@@ -255,17 +256,15 @@ t.test("a name's new owner gets no late requests of the earlier stack", async t 
       make(v1.Credential, { id: 'c', spec: { annotations, roles: ['shop'] } }),
     )
     tx.create('task', aTask('own', { serviceId: tx.resolve('service', 'web').id }))
-    const node = tx.resolve('node', 'n2')
-    const description = { ...node.description, skeinVersion: '0.4.0' }
-    tx.update('node', make(v1.Node, { ...node, description }))
   })
   record('n1', earlier, 'site.test/late')
   record('n1', origin(), 'site.test/1')
+  // Recorded by 0.4, on a node that has since been upgraded.
   record('n2', { ...SHOP, taskId: 'gone' }, 'site.test/late')
   record('n2', { ...SHOP, taskId: 'own' }, 'site.test/2')
   const person = { credentialId: 'c', name: 'shop', via: 'cli' } as const
   const { paths, notes } = await read({}, { ...caller, role: 'person', person })
   t.same(paths, ['/1', '/2'])
-  t.match(notes.at(-1), 'until node n2 is upgraded')
+  t.match(notes.at(-1), 'node n2 recorded before the upgrade')
   t.equal((await read({})).paths.length, 4)
 })

@@ -301,3 +301,16 @@ t.test("the outage of a needed submodule's server is retried like a failed fetch
   await s.push('d', app('v4'))
   t.equal(await s.attempt(), '6 d GIT_DEPLOYING', 'a requested commit does not block a push')
 })
+
+t.test('a push that an outage has hidden does not undo a later sync', async t => {
+  const s = await start(t)
+  s.server.isDown = true
+  await s.push(C, app('v3'), 2 * SECOND)
+  await s.sync({ commit: A }, 2 * SECOND)
+  s.server.isDown = false
+  await s.run(65 * SECOND)
+  t.equal(s.image(), 'v1')
+  t.match(linkFindings(await s.status()).join(), /stays at commit a{7}.*skein git sync shop/)
+  await s.push('d', app('v4'))
+  t.equal(s.image(), 'v4')
+})

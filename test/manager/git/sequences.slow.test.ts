@@ -42,13 +42,14 @@ async function check(t: Test, isDown: boolean, sequence: readonly Action[]): Pro
   const actions: Record<Action, (step: number) => Promise<unknown>> = {
     set,
     sync() {
-      // During an outage, nothing shows that a push came first.
-      model.image = (isDown && model.pushed) || OLDEST
+      model.image = OLDEST
       model.isEdited = false
       return s.control.syncGit({ ...SHOP, commit: OLDEST }, caller)
     },
     push(step) {
-      model.image = model.pushed = `c${step}`
+      model.pushed = `c${step}`
+      // During an outage, nothing shows that a push came after the sync.
+      if (!isDown || model.image !== OLDEST) model.image = model.pushed
       return s.push(model.pushed, app(model.pushed), 0)
     },
     pause() {

@@ -6,7 +6,7 @@ import { builderNode } from '../../../../services/docker/images/builder.ts'
 import {
   type InspectedImage,
   contentOf,
-  isContainerdStore,
+  hasContainerdStore,
   mayMatchContent,
 } from '../../../../services/docker/images/content.ts'
 import type { Json } from '../../../../services/docker/json.ts'
@@ -23,9 +23,6 @@ import type { Backend } from '../backend.ts'
 export type ShownId = (node: Node, id: string) => Promise<string>
 
 const sameId: ShownId = async (_node, id) => id
-
-const hasContainerdStore = ({ description }: Node): boolean =>
-  isContainerdStore(description?.engine?.storageDriver ?? '')
 
 /** Whether some engines use the containerd image store and others use the classic store. */
 export const hasBothStores = (nodes: readonly Node[]): boolean =>

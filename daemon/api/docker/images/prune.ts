@@ -5,6 +5,7 @@ import { ignoreCodes } from '../../../../runtime/errors.ts'
 import { mayMatchContent } from '../../../../services/docker/images/content.ts'
 import {
   isKnownVersion,
+  mountedImageSpecs,
   referenceOf,
   versionOf,
 } from '../../../../services/docker/images/version.ts'
@@ -78,7 +79,8 @@ async function pinsOfRevisions({ control }: Backend): Promise<readonly ImageVers
   const recorded = services
     .flatMap(({ images }) => images)
     .flatMap(({ reference, version }) => (version && references.has(reference) ? [version] : []))
-  return [...containers.map(versionOf), ...recorded].filter(isKnownVersion)
+  const pinned = [...containers, ...containers.flatMap(mountedImageSpecs)]
+  return [...pinned.map(versionOf), ...recorded].filter(isKnownVersion)
 }
 
 /** Returns the revisions of a service or stack, or none if it was removed after it was listed. */

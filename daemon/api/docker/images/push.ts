@@ -1,7 +1,8 @@
 // Implements `skein image push`, which copies an image in advance to the nodes that do not have it,
 // without using a registry.
 import type { Node } from '../../../../proto/index.ts'
-import { messageOf } from '../../../../runtime/errors.ts'
+import { StatusError, messageOf } from '../../../../runtime/errors.ts'
+import { newestImage } from '../../../../services/docker/images/holders.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
@@ -36,18 +37,20 @@ async function* lines(
   wanted: readonly Node[],
   having: readonly Node[],
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const sources = [...having]
-  for (const node of wanted) {
+  for (const [turn, node] of wanted.entries()) {
     if (having.some(({ id }) => id === node.id)) {
       yield jsonLine({ node: nodeName(node), status: 'already present' })
       continue
     }
-    const source = sources.shift()
-    if (!source) return
-    sources.push(source)
     try {
+      // A build may have taken the name since the previous copy.
+      const found = await imageOnNodes(backend, call, call.id)
+      const { holders } = newestImage(call.id, found)
+      const source = found.find(
+        ({ nodeId }) => nodeId === holders[turn % holders.length]?.nodeId,
+      )?.node
+      if (!source) throw new StatusError('NotFound', `no available node has image ${call.id}`)
       await copyImage(backend, call, call.id, source, node)
-      sources.push(node)
       yield jsonLine({ node: nodeName(node), status: `copied from ${nodeName(source)}` })
     } catch (error) {
       yield jsonLine({ node: nodeName(node), status: 'failed', error: messageOf(error) })

@@ -3,7 +3,7 @@
 import { request } from 'node:http'
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { v1 } from '../../../../proto/index.ts'
+import { MountType, v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { until } from '../../../support/cluster.ts'
 import { rig } from './engines.ts'
@@ -91,4 +91,14 @@ t.test('the preview omits images that a container or a revision uses', async t =
     warnings: [/host-w1/, /host-w2 is down/],
   })
   t.same(api.asked, ['m1 GET /system/df?type=image'])
+})
+
+t.test('keeps the build that a mount pins', async t => {
+  const listed = [{ Id: 'sha256:data', Created: 1 }]
+  const api = await rig(t, { m1: line => ({ json: line === 'GET /images/json' ? listed : {} }) })
+  const mounts = [{ type: MountType.IMAGE, source: 'data:1', imageId: 'sha256:data' }]
+  const spec = { annotations: { name: 'app' }, task: { container: { image: 'app:1', mounts } } }
+  await api.store.update(tx => tx.create('service', make(v1.Service, { id: 'app', spec })))
+  await api.ask('POST', '/images/prune')
+  t.match(api.asked.join(), 'create?name=skein-keeps-data')
 })
