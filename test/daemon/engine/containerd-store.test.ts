@@ -125,7 +125,7 @@ async function start(t: Test) {
       const order = make(v1.ImageOrder, { image: NAME })
       await transferImage({ socketPath: join(directory, 'w1'), clock, open }, order)
     },
-    deploy(imageId: string) {
+    deploy: (imageId: string) => {
       const spec = aSpec('app', { task: { container: { image: NAME, imageId } } })
       return store.update(tx => tx.create('service', make(v1.Service, { id: 's', spec })))
     },
