@@ -186,9 +186,10 @@ export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
   spec: STANDALONE_CONTAINER_SPEC,
 })
 
-export const STACK = message<P.Stack>(
-  status('id meta spec removing recreatedAtMs leaving atomic sourceId'),
-)
+export const STACK = message<P.Stack>({
+  ...status('id meta spec removing recreatedAtMs leaving atomic sourceId'),
+  logins: secret<P.RegistryLogins>(undefined as never),
+})
 
 /** A compose file and its variables contain environment values, so they are hidden as a whole. */
 export const STACK_SOURCE = message<P.StackSource>({

@@ -25,7 +25,8 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (!equal(task.endpoint?.spec ?? null, service.spec?.endpoint ?? null)) return true
   if (!hasRoutePorts(task, service.spec?.routes ?? [])) return true
   const state = observedState(task)
-  const pulled = state >= TaskState.READY && state <= TaskState.RUNNING
+  const hasRun = Boolean(task.status?.runningAtMs)
+  const pulled = hasRun || (state >= TaskState.READY && state <= TaskState.RUNNING)
   if ((pulled ? differsAfterPull : differsBeforePull)(want)(have)) return true
   if (equal(have.placement, want.placement)) return false
   // The scheduler places a task by the task's own rules.

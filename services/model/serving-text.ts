@@ -8,9 +8,8 @@ import { displayName } from './object-names.ts'
 import { isDirty } from './outdated.ts'
 import { rolloutOf } from './rollout-record.ts'
 import { byAge, isDesired, isServing, observedState } from './task.ts'
-import { isRollback } from './update.ts'
 import { migrationText, workingName } from './watch-text.ts'
-import { hasFailedRevision, workingService } from './working-revision.ts'
+import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
 
 /**
@@ -18,7 +17,7 @@ import { writesData } from './written-data.ts'
  * sentence has no capital and no period. Returns '' unless the service's update has failed.
  */
 export function servingText(service: Service, tasks: readonly Task[]): string {
-  if (!hasFailedRevision(service) || isRollback(service)) return ''
+  if (!hasFailedRevision(service) || isLastResort(service)) return ''
   const own = tasks.filter(task => task.serviceId === service.id)
   const [serving, obstacle] = [servingRevisions(service, own), dataObstacle(service, own)]
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service)}`

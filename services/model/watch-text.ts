@@ -1,12 +1,15 @@
 // Describes the watch of a new revision. The console imports this, so it has few dependencies.
 import { type Service, UpdateFailureAction } from '../../proto/index.ts'
 import { watchEndMs } from './working-revision.ts'
+import { isRollback } from './update.ts'
 
 /** Describes the watch that follows a completed update, or returns '' if none is running. */
 export function watchText(service: Service, nowMs: number): string {
   const seconds = Math.ceil(((watchEndMs(service) ?? 0) - nowMs) / 1_000)
   if (seconds <= 0) return ''
-  const rollsBack = service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK
+  const rollsBack =
+    !isRollback(service) &&
+    service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK
   const effect = rollsBack
     ? 'the service is rolled back'
     : migrationText(service) || `${workingName(service)} is restored`

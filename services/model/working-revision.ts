@@ -1,7 +1,14 @@
 // The last revision that worked, which a service keeps until its newest revision has worked too.
 // @see docs/design/fallback.md
-import type { RevisionWatch, Service, ServiceSpec, Task } from '../../proto/index.ts'
-import { isPaused, isPausedManually } from './update.ts'
+import {
+  type RevisionWatch,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type UpdateConfig,
+  UpdateFailureAction,
+} from '../../proto/index.ts'
+import { isPaused, isPausedManually, isRollback } from './update.ts'
 import { memoized } from '../../runtime/collections.ts'
 
 /** How long a revision is watched after its update has completed, unless `monitor` is set. */
@@ -94,4 +101,24 @@ export function workingService(service: Service, settings = service.spec): Servi
     spec: { ...settings, task, endpoint, routes },
     meta: meta && { ...meta, specVersion: watch.workingVersion },
   }
+}
+
+/** Whether the service is rolled back, and has no working revision to fall back to. */
+export function isLastResort(service: Service): boolean {
+  // Only an automatic rollback discards the spec that it replaces.
+  return isRollback(service) && !(service.watch && service.previousSpec)
+}
+
+/** Returns the settings by which the newest revision is judged. */
+export function watchConfig(service: Service): UpdateConfig | null {
+  const { update = null, rollback = null } = service.spec ?? {}
+  return isRollback(service) ? rollback : update
+}
+
+export function mayFailRevision(service: Service): boolean {
+  const configs = [service.spec?.update, watchConfig(service)]
+  return (
+    !isLastResort(service) &&
+    configs.every(each => each?.failureAction !== UpdateFailureAction.FAILURE_CONTINUE)
+  )
 }

@@ -1,12 +1,23 @@
 // Registry credentials in specs. Credentials are sent only to the registry for which they were
 // provided.
 import { asObject, tryParseJson } from '../../runtime/json.ts'
-import type { ContainerSpec } from '../../proto/index.ts'
+import type { ContainerSpec, ServiceSpec } from '../../proto/index.ts'
 import { registryHost } from './image.ts'
 
 /** Whether two images are pulled from the same registry. */
 export function isSameRegistry(image: string, other: string): boolean {
-  return hostKey(registryHost(image)) === hostKey(registryHost(other))
+  return registryKey(image) === registryKey(other)
+}
+
+export function registryKey(image: string): string {
+  return hostKey(registryHost(image))
+}
+
+export function withRegistryAuth(spec: ServiceSpec, registryAuth: string): ServiceSpec {
+  const { task } = spec
+  if (!task?.container || task.container.pull?.registryAuth === registryAuth) return spec
+  const pull = { registryAuth, policy: task.container.pull?.policy ?? '' }
+  return { ...spec, task: { ...task, container: { ...task.container, pull } } }
 }
 
 /**

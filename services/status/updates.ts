@@ -15,7 +15,7 @@ import {
 } from '../model/serving-text.ts'
 import { appliedAtMs } from '../model/task.ts'
 import { isPaused, isPausedManually, isRollback, isUpdating, pauseText } from '../model/update.ts'
-import { isMigrated, WATCH_MS } from '../model/working-revision.ts'
+import { isMigrated, WATCH_MS, isLastResort } from '../model/working-revision.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
 
@@ -41,9 +41,9 @@ export function pauseFinding(service: Service, tasks: readonly Task[]): Finding 
   const paused = `that was paused because ${rolloutOf(service).pause?.failure ?? 'tasks failed'}`
   const output = [pauseText(service), ...outputOf(failedTask(service, tasks))]
   const retry = `find the cause with: skein why ${name}; then update the service again, or run:`
-  if (isRollback(service))
+  if (isLastResort(service))
     return { code, message: `has a rollback ${paused}`, remedy: `${retry} ${resume}`, output }
-  const message = `has an update ${paused}; ${servingRevisions(service, tasks)}`
+  const message = `has ${isRollback(service) ? 'a rollback' : 'an update'} ${paused}; ${servingRevisions(service, tasks)}`
   const obstacle = dataObstacle(service, tasks)
   return obstacle === ''
     ? { code, message, remedy: `${retry} skein service rollback ${name}`, output }
@@ -61,7 +61,7 @@ export function dataFinding(
   nowMs: number,
 ): Finding | undefined {
   const { watch } = service
-  if (!watch || isRollback(service)) return undefined
+  if (!watch || isLastResort(service)) return undefined
   const fresh = tasks.filter(task => !runsWorking(service, task))
   const slow = fresh.find(task => isSlowToStart(task, nowMs) && dataObstacle(service, [task]))
   const blamedFromMs = Math.max(watch.startedAtMs, watch.excusedAtMs)

@@ -79,6 +79,17 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
     prepare: ({ user }) => user.deploy('app', { revision: 2 }),
     begin: rollBack,
   },
+  'bad-rollback': {
+    faults: ['crashes', 'crashes-late'],
+    deploys: 'app',
+    appliesTo: shape => ['three', 'full', 'auto-rollback'].some(name => SHAPES[name] === shape),
+    async prepare({ user, fault }) {
+      await user.deploy('app', {}, fault)
+      await user.deploy('app', { revision: 2 })
+    },
+    begin: ({ user }) => user.rollBack('app', 2),
+    undo: rollBack,
+  },
   constraint: {
     needsRoom: true,
     startsCrowded: true,

@@ -49,9 +49,9 @@ export class ModelUser {
     await store.update(tx => tx.update('service', service))
   }
 
-  async rollBack(name: string): Promise<void> {
+  async rollBack(name: string, revision = 0): Promise<void> {
     this.onAction(`roll back ${name}`)
-    for (const each of this.#withPeers(name)) await this.#update(each, { rollback: true })
+    for (const each of this.#withPeers(name)) await this.#update(each, { rollback: true, revision })
   }
 
   async drainWithoutData(id: string): Promise<void> {
@@ -81,7 +81,10 @@ export class ModelUser {
     return name === 'app' ? [name, ...this.#peers] : [name]
   }
 
-  async #update(name: string, change: { spec?: ServiceSpec; rollback?: boolean }): Promise<void> {
+  async #update(
+    name: string,
+    change: { spec?: ServiceSpec; rollback?: boolean; revision?: number },
+  ): Promise<void> {
     const { id, meta } = this.#cluster.service(name)
     const request = make(v1.UpdateServiceRequest, { id, specVersion: meta?.specVersion ?? 0 })
     await updateService(this.#cluster.deps, { ...request, ...change }, CALLER)

@@ -4,7 +4,6 @@ import { equal } from '../../../runtime/equal.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { resolveReferences } from './references.ts'
 import { keepCredentials, requireChangeable } from './service.ts'
-import { transition } from '../rollout/machine.ts'
 import { restored } from '../rollout/restore.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
@@ -13,6 +12,8 @@ import { historyOf } from '../revisions/history.ts'
 import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
+import { withRestoredLogin } from '../stack/logins.ts'
+import { stackOf } from '../stack/labels.ts'
 
 const MESSAGE_BYTES = 1_024
 
@@ -55,13 +56,10 @@ export function rolledBack(
   const target = targetOf(tx, service, request)
   if (typeof target === 'number') return atRevision(tx, service, target, { nowMs, message })
   requireCurrentMounts(tx, target.spec)
-  const next = restored(tx, service, target.spec, {
+  return restored(tx, service, target.spec, {
     nowMs,
     message: message || `rollback to ${target.name}`,
   })
-  // A spec that never worked is rolled out as an update, so that it is watched and can fall back.
-  const isUnproven = request.toPrevious && service.rollbackVersion && next.watch
-  return isUnproven ? transition(next, { kind: 'replace' }, nowMs) : next
 }
 
 /** @throws StatusError FailedPrecondition if there is nothing to roll back to */
@@ -113,7 +111,9 @@ function atRevision(
       `service ${name} has no revision ${number}; to list its revisions, run: skein service history ${name}`,
     )
   }
-  const requested = keepCredentials(resolveReferences(tx, spec), service)
+  const own = keepCredentials(resolveReferences(tx, spec), service)
+  const stack = stackOf(service)
+  const requested = stack ? withRestoredLogin(tx, stack, own) : own
   if (equal(requested, service.spec)) return undefined
   requireCurrentMounts(tx, requested)
   return restored(tx, service, requested, {

@@ -8,7 +8,11 @@ import { isPaused } from '../../../services/model/update.ts'
 import { withChosenOrders, withUpdateConfigs } from '../../../services/spec/default-order.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { checkBytes, failFor } from '../../../services/spec/check.ts'
-import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
+import {
+  credentialsOf,
+  isSameRegistry,
+  withRegistryAuth,
+} from '../../../services/spec/credentials.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
 import { bundlesOf } from '../../../services/model/bundle.ts'
@@ -31,8 +35,10 @@ import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
 import { checkAutoscale } from './autoscale.ts'
 import { carriedScaling, withoutUnplaced } from '../../../services/model/autoscale.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { retainedSpecs, mapRetainedSpecs } from '../../../services/model/working-revision.ts'
 import { withWithdrawnRoutes } from '../../../services/routes/working.ts'
+import { hasSameTasks } from '../../../services/model/same-tasks.ts'
+import { repositoryOf } from '../../../services/spec/image.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -134,7 +140,22 @@ export function admitServiceUpdate(
     message,
   }
   const accepted = withWorkingRevision(tx, service, withRollout(service, next, nowMs), nowMs)
-  return withWithdrawnRoutes(service, accepted)
+  return withLatestCredentials(withWithdrawnRoutes(service, accepted))
+}
+
+/** The credentials of the revisions that a service may return to can have expired long ago. */
+function withLatestCredentials(service: Service): Service {
+  const latest = service.spec?.task?.container
+  const auth = credentialsOf(latest)
+  if (!latest || auth === '') return service
+  return mapRetainedSpecs(service, spec => {
+    const old = spec.task?.container
+    // A change of only the credentials can still be rolled back.
+    if (!old || !credentialsOf(old) || hasSameTasks(spec, service.spec)) return spec
+    // A token may be valid for only one repository.
+    const isSame = repositoryOf(old.image) === repositoryOf(latest.image)
+    return isSame ? withRegistryAuth(spec, auth) : spec
+  })
 }
 
 /** @throws StatusError FailedPrecondition for the job of a one-off command, which runs only once */

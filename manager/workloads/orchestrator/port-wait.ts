@@ -1,16 +1,10 @@
 // Decides which ports a new task must open before it is RUNNING. Many services publish ports that
 // they never open, so a published port is awaited only if earlier tasks have listened.
-import {
-  type PortWait,
-  type Service,
-  type Task,
-  TaskState,
-  UpdateFailureAction,
-} from '../../../proto/index.ts'
+import { type PortWait, type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { awaitsPorts, publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
-import { isRollback } from '../../../services/model/update.ts'
+import { mayFailRevision, watchConfig } from '../../../services/model/working-revision.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */
 const FIRST_LIMIT_MS = 30_000
@@ -49,14 +43,17 @@ export function portWaitOf(
   }
 }
 
-export function limitOf({ spec }: Service): number {
-  return Math.max(LIMIT_MS, spec?.update?.monitorMs ?? 0)
+export function limitOf(service: Service): number {
+  return Math.max(
+    LIMIT_MS,
+    service.spec?.update?.monitorMs ?? 0,
+    watchConfig(service)?.monitorMs ?? 0,
+  )
 }
 
 /** Whether a task that replaces this one belongs to an update that can fail. */
 export function mayFailAfter(precedent: Task, service: Service): boolean {
-  if (service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return false
-  return !isRollback(service) && isDirty(precedent, service, undefined)
+  return mayFailRevision(service) && isDirty(precedent, service, undefined)
 }
 
 /**

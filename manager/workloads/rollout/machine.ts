@@ -141,6 +141,10 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
       return to({ stage: next, updateReason: reason, updateCompletedAtMs: nowMs })
     }
     case 'pause': {
+      if (stage === Stage.STAGE_ROLLED_BACK) {
+        const reopened = rollingBack(null, rollout.updateStartedAtMs)
+        return apply(service, { ...rollout, ...reopened }, event, nowMs)
+      }
       const next = stage === Stage.STAGE_IDLE ? Stage.STAGE_UPDATING : stage
       const updateStartedAtMs = rollout.updateStartedAtMs || nowMs
       return to({ stage: next, pause: reason, updateStartedAtMs })

@@ -22,7 +22,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
-import { admitNewService, admitServiceUpdate, keepCredentials } from '../admission/service.ts'
+import { admitNewService, admitServiceUpdate } from '../admission/service.ts'
 import { failoverWarnings } from '../failover/policy.ts'
 import { destinationWarnings } from '../failover/readiness.ts'
 import { deployNetwork } from './networks.ts'
@@ -64,6 +64,7 @@ import { deployRenames } from './renames.ts'
 import { holderWarnings } from '../../data/volumes/holders/placement.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
+import { withLogins, withRestoredLogin } from './logins.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -90,7 +91,10 @@ export function deployInto(
 ): StackDeployResult {
   finishRemoval(tx, tx.byName('stack', declared.name)[0])
   const services = declared.isRollback
-    ? declared.services.map(each => ({ ...each, spec: withRelocatedPaths(tx, each.spec) }))
+    ? declared.services.map(each => ({
+        ...each,
+        spec: withRestoredLogin(tx, declared.name, withRelocatedPaths(tx, each.spec)),
+      }))
     : declared.services
   return new Deploy(tx, { ...declared, services }).run(applySettings)
 }
@@ -133,7 +137,7 @@ class Deploy {
     const kept = keepAnonymousVolumes(this.#tx, services, (stored, requested) =>
       this.#updates.replaces(stored, requested),
     )
-    for (const service of kept.services) errors.run(() => this.#service(service, stored))
+    for (const service of kept.services) errors.run(() => this.#service(service))
     errors.throwAny()
     const retiring = deployRenames(this.#tx, this.#declared, stored, this.#before)
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
@@ -152,7 +156,7 @@ class Deploy {
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
-    this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))])
+    this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
     const steps = restartDependents(this.#tx, this.#steps, this.#services, (service, spec) =>
       this.#updates.changed(service, spec, admitServiceUpdate),
     )
@@ -238,20 +242,17 @@ class Deploy {
     this.#step(kind, change, name, { versionName: version === name ? '' : version, details })
   }
 
-  /** @param stored the stack's services before this deploy */
-  #service(declared: DeclaredService, stored: readonly Service[]): void {
+  #service(declared: DeclaredService): void {
     const { spec, newId } = declared
     const tx = this.#tx
     const name = specName(spec)
     const found = this.#named('service', name)
     this.#before.set(found?.id ?? newId, found)
     if (!found) {
-      // Revisions hold no registry credentials, so a recreated service gets those of its stack.
-      const requested = this.#declared.isRollback ? stored.reduce(keepCredentials, spec) : spec
       const fresh = admitNewService(
         tx,
         newId,
-        withVersions(requested, this.#versions),
+        withVersions(spec, this.#versions),
         this.#updates.origin(spec),
       )
       const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
@@ -310,7 +311,7 @@ class Deploy {
     return leaving
   }
 
-  #record(leaving: readonly StackPart[]): void {
+  #record(leaving: readonly StackPart[], stored: readonly Service[]): void {
     const { name, newId } = this.#declared
     const before = this.#stack()
     const names = (kind: PartKind): string[] =>
@@ -322,7 +323,8 @@ class Deploy {
       secrets: names('secret'),
       configs: names('config'),
     }
-    const known = before ?? make(v1.Stack, { id: newId })
+    const services = [...stored, ...partsOf(this.#tx, 'service', name)]
+    const known = withLogins(this.#tx, before ?? make(v1.Stack, { id: newId }), services)
     const atomic = this.#declared.declaresAtomic ?? known.atomic
     const recreated = known.removing && { recreatedAtMs: this.#declared.nowMs }
     const after = { ...known, ...recreated, spec, removing: false, leaving, atomic }

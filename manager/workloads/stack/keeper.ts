@@ -2,10 +2,8 @@ import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange } from '../../state/store/types.ts'
-import type { Revision, Service, Stack } from '../../../proto/index.ts'
+import type { Service, Stack } from '../../../proto/index.ts'
 import { isActive } from '../../../services/model/task.ts'
-import { isProvisional, isUndecided } from '../../../services/model/deploy-outcome.ts'
-import { revisionsOf } from './history.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
 import { advanceRemoval } from './removal.ts'
 import { removeRetired } from './retiring.ts'
@@ -54,7 +52,6 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
             tx,
             leaving.map(part => part.id),
             clock.now(),
-            mayRollBack(revisionsOf(tx, id).at(-1)),
           )
           advanceRemoval(tx, tx.get('stack', id))
           removeUnused(tx, used, [id])
@@ -73,13 +70,8 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
 
 const hasPredecessors = ({ predecessors }: Service): boolean => predecessors.length > 0
 
-function mayRollBack(revision: Revision | undefined): boolean {
-  const outcome = revision?.outcome
-  return !!outcome?.atomic && (isUndecided(outcome) || isProvisional(outcome))
-}
-
 function mayFree(change: StoreChange): boolean {
   if (change.kind === 'service') return true
-  if (change.kind === 'revision') return !change.after || mayRollBack(change.before)
+  if (change.kind === 'revision') return !change.after
   return change.kind === 'task' && (!change.after || !isActive(change.after))
 }

@@ -21,7 +21,7 @@ import { linkSuccessors, type ServicesBefore, similarity } from './takeover.ts'
  */
 export function deployRenames(
   tx: Tx,
-  { name, nowMs, isRollback, atomic }: DeclaredStack,
+  { name, nowMs, isRollback }: DeclaredStack,
   stored: readonly Service[],
   declared: ServicesBefore,
 ): readonly Service[] {
@@ -55,7 +55,7 @@ export function deployRenames(
     stopTasks(tx, old, nowMs)
   }
   const ids = pruned.map(({ id }) => id)
-  removeRetired(tx, ids, nowMs, atomic !== undefined)
+  removeRetired(tx, ids, nowMs)
   return ids.flatMap(id => tx.get('service', id) ?? [])
 }
 

@@ -17,7 +17,6 @@ import { exclusiveReason } from '../../../services/model/overlap.ts'
 import { effectiveService, isRolloutHeld } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isDesired } from '../../../services/model/task.ts'
-import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import { takesRequests } from '../../nodes/routes/in-force.ts'
 import { type TrafficHandover, trafficHandovers } from '../../nodes/routes/retiring.ts'
@@ -56,16 +55,8 @@ export function reinstate(tx: Tx, id: string): void {
   tx.update('service', { ...service, retiring: false, retirement: null })
 }
 
-/**
- * Deletes those of a stack's services that retire and have nothing to wait for.
- * @param mayRollBack whether an atomic deploy of the stack can still fail
- */
-export function removeRetired(
-  tx: Tx,
-  ids: readonly string[],
-  nowMs: number,
-  mayRollBack: boolean,
-): void {
+/** Deletes those of a stack's services that retire and have nothing to wait for. */
+export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): void {
   const retiring = ids.flatMap(id => tx.get('service', id) ?? []).filter(each => each.retiring)
   const [first] = retiring
   if (!first) return
@@ -81,13 +72,6 @@ export function removeRetired(
       each => storedOwner(each) === storedOwner(first) && (!each.retiring || kept.has(each.id)),
     )
   const unclaimed = retiring.filter(old => successorsOf(tx, old).length === 0)
-  for (const old of mayRollBack ? unclaimed : []) {
-    if (kept.has(old.id) || !hasOnlyCredentials(old, clients)) continue
-    const waitsFor =
-      'the atomic deploy has succeeded, because a rollback needs its registry credentials'
-    kept.set(old.id, { waitsFor, handedOver: true })
-    clients.push(old)
-  }
   // The list grows, because a service that is kept needs its own dependencies.
   for (const client of clients)
     for (const old of unclaimed) {
@@ -101,15 +85,6 @@ export function removeRetired(
     if (!retirement) deleteService(tx, old.id)
     else if (!equal(retirement, old.retirement)) tx.update('service', { ...old, retirement })
   }
-}
-
-/** Whether the service has credentials for a registry for which the others have none. */
-function hasOnlyCredentials({ spec }: Service, others: readonly Service[]): boolean {
-  const own = spec?.task?.container
-  if (!own || !credentialsOf(own)) return false
-  return !others
-    .flatMap(each => each.spec?.task?.container ?? [])
-    .some(each => credentialsOf(each) && isSameRegistry(each.image, own.image))
 }
 
 /** Returns no names if a declared service has adopted one, because both would get its clients. */

@@ -6,6 +6,7 @@ import { commonResources, fits } from '../../../../services/resource/resource.ts
 import type { PlanDraft } from '../draft.ts'
 import { fitsNowhere, hasWaited } from '../slot/room.ts'
 import { isRunning, isUnschedulable, type TaskSlot, wanted } from '../slots.ts'
+import { isLastResort } from '../../../../services/model/working-revision.ts'
 
 /** Gives a returning task that fits nowhere the CPU and memory reservations that its slot has. */
 export function fitReturningTask(draft: PlanDraft, stored: TaskSlot): void {
@@ -18,11 +19,9 @@ export function fitReturningTask(draft: PlanDraft, stored: TaskSlot): void {
   // A stack's rollback deploys the earlier spec again.
   const hasRun = slot.tasks.some(each => each.status?.runningAtMs && !draft.isDirty(each))
   if (!hasRun && !draft.runsWorking(slot) && !isRollback(draft.service)) return
-  // Only an automatic rollback discards the spec that it replaces.
-  const isAutomatic =
-    draft.runsWorking(slot) || (isRollback(draft.service) && !draft.service.previousSpec)
-  // A user's rollback waits for room while the slot serves.
-  if (!isAutomatic && others.some(isRunning)) return
+  // A rollback waits for room while a revision that works serves the slot.
+  const isUrgent = draft.runsWorking(slot) || isLastResort(draft.service)
+  if (!isUrgent && others.some(isRunning)) return
   const full = resources.reservations
   const last = slot.tasks.findLast(each => each !== task && each.nodeId !== '') ?? task
   const reservations = { ...commonResources(full, demandOf(last.spec)), generic: full.generic }

@@ -72,7 +72,7 @@ function isDone(progress: readonly SlotProgress[]): boolean {
 
 /** Pauses or rolls back the update, even if it had already completed. */
 function fail(draft: PlanDraft, failure: RevisionFailure): void {
-  if (!isUpdating(draft.service)) raise(draft, { kind: 'replace' })
+  if (!isUpdating(draft.service) && !isRollback(draft.service)) raise(draft, { kind: 'replace' })
   const { service, updateConfig, situation } = draft
   const action = updateConfig?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
   const mayRollBack = action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(service)

@@ -2,7 +2,6 @@
 // new task has started or exited, and for the `delay` period after that.
 import { groupBy } from '../../../../runtime/collections.ts'
 import { taskLabel } from '../../../../services/model/task.ts'
-import { isRollback } from '../../../../services/model/update.ts'
 import { crashText } from '../../../../services/model/crash.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, keyOf, type SlotKey, wanted } from '../slots.ts'
@@ -12,6 +11,7 @@ import type { SlotProgress } from './progress.ts'
 import { earlierAttempt, isFailingSlot } from './retry.ts'
 import { turnObstacle } from './wait.ts'
 import { isBrokenMember } from '../slot/group.ts'
+import { isLastResort } from '../../../../services/model/working-revision.ts'
 
 export interface UpdateTurns {
   readonly turns: ReadonlySet<SlotKey>
@@ -58,7 +58,7 @@ function withEarlierAttempts(
   progress: readonly SlotProgress[],
 ): readonly SlotProgress[] {
   const all = progress.map(p => {
-    if (p.dirty || p.underWay || isRollback(draft.service)) return p
+    if (p.dirty || p.underWay || isLastResort(draft.service)) return p
     const left = earlierAttempt(draft, p.slot)
     return left ? { ...p, dirty: left === 'failed', underWay: left === 'starting' } : p
   })

@@ -7,8 +7,14 @@ import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/working-revision.ts'
+import { isPaused, isUpdating } from '../../../../services/model/update.ts'
+import {
+  NO_WATCH,
+  WATCH_MS,
+  watchEndMs,
+  watchConfig,
+  mayFailRevision,
+} from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import { onLostNode, type PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
@@ -32,7 +38,7 @@ export function revisionFailure(
   if (updateConfig?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return undefined
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
-  if (!service.watch || isRollback(service)) return undefined
+  if (!service.watch || !mayFailRevision(service)) return undefined
   if (nowMs >= (watchEndMs(service) ?? Infinity) && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
@@ -102,9 +108,8 @@ function failureText(task: Task): string {
 }
 
 function isWatched({ service }: PlanDraft): boolean {
-  const update = service.spec?.update
-  if (!update || isRollback(service)) return false
-  return update.failureAction !== UpdateFailureAction.FAILURE_CONTINUE && hasDefaultMonitor(update)
+  const config = watchConfig(service)
+  return config !== null && mayFailRevision(service) && hasDefaultMonitor(config)
 }
 
 /** Starts the last minute of the watch when the update has completed, and ends the watch. */

@@ -21,7 +21,11 @@ import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
 import { dependenciesOf, troubleFinder } from './dependencies.ts'
-import { WATCH_MS, workingService } from '../../../../services/model/working-revision.ts'
+import {
+  WATCH_MS,
+  workingService,
+  watchConfig,
+} from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import {
   failingResponses,
@@ -210,12 +214,12 @@ function isFlawless({ othersTotal, othersErrors }: ResponseCounts): boolean {
 }
 
 /** An update can wait for days, so responses count only while a task is new, and at its end. */
-function isInWindow({ spec, watch }: Service, tasks: readonly Task[], nowMs: number): boolean {
-  const windowMs =
-    !spec?.update || hasDefaultMonitor(spec.update) ? WATCH_MS : spec.update.monitorMs
+function isInWindow(service: Service, tasks: readonly Task[], nowMs: number): boolean {
+  const config = watchConfig(service)
+  const windowMs = !config || hasDefaultMonitor(config) ? WATCH_MS : config.monitorMs
   return tasks
     .filter(isServing)
-    .some(task => watch?.completedAtMs || runTimeMs(task, nowMs) < windowMs)
+    .some(task => service.watch?.completedAtMs || runTimeMs(task, nowMs) < windowMs)
 }
 
 function isServing(task: Task): boolean {

@@ -14,6 +14,7 @@ import {
 import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster, MINUTE, THREE } from './cluster.ts'
+import { servingText } from '../../../../services/model/serving-text.ts'
 
 const DATA = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
 const versionOf = (task: Task): string => task.spec?.container?.hostname ?? ''
@@ -191,3 +192,17 @@ t.test('an update that a 0.4 leader has written keeps its working revision', asy
   await s.crash(2)
   t.equal(s.serving(), 'good good good')
 })
+
+for (const request of [{}, { revision: 1 }])
+  t.test(`a rollback ${JSON.stringify(request)} that no longer works falls back`, async t => {
+    const s = await aSite(t)
+    await s.release('second')
+    await s.rollBack(request)
+    t.strictSame([s.state(), s.serving()], [UpdateState.ROLLBACK_COMPLETED, 'good'])
+    for (const _ of [1, 2]) await s.crash()
+    t.strictSame([s.state(), s.serving()], [UpdateState.ROLLBACK_PAUSED, 'second'])
+    t.equal(servingText(s.web(), s.running()), 'revision 2 is serving')
+    await s.control.pauseUpdate({ id: s.web().id, paused: false }, caller)
+    await s.w.run(80 * SECOND)
+    t.strictSame([s.web().watch, s.serving()], [null, 'good'], 'resume tries again')
+  })

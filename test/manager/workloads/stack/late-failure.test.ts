@@ -14,6 +14,7 @@ import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, spec } from './fixture.ts'
+import { redact } from '../../../../services/kinds/redact.ts'
 
 async function updated(t: Test, flags = {}, web: ServiceSpecInit = {}) {
   const s = await aStack(t)
@@ -113,3 +114,45 @@ for (const registry of ['a.example', 'b.example'])
     await s.run(70 * SECOND)
     t.same(s.running(), { web: 'a.example/web:3' })
   })
+
+const withLogin = (name: string, image: string, registryAuth: string, more = {}) =>
+  spec(name, image, { ...more, task: { container: { pull: { registryAuth } } } })
+
+t.test('a rollback has the credentials of a registry that the stack has left', async t => {
+  const s = await aStack(t)
+  const job = withLogin('job', 'c.example/job', 'secret-c', { replicatedJob: {} })
+  await s.deploy([withLogin('web', 'a.example/web', 'secret-a'), job])
+  for (const tag of [1, 2])
+    await s.deploy([withLogin('web', `b.example/web:${tag}`, 'secret-b')], { prune: true })
+  const stacks = s.w.store.view(tx => tx.list('stack').map(each => redact('stack', each)))
+  t.notMatch(JSON.stringify(stacks), /secret-/)
+  await s.back(1)
+  t.same(
+    ['web', 'job'].map(name => s.service(name).spec?.task?.container?.pull?.registryAuth),
+    ['secret-a', 'secret-c'],
+  )
+})
+
+t.test('a service returns with its latest credentials', async t => {
+  const { FAILURE_PAUSE, FAILURE_ROLLBACK } = UpdateFailureAction
+  for (const failureAction of [FAILURE_PAUSE, FAILURE_ROLLBACK]) {
+    const s = await aStack(t)
+    const update = { ...defaultUpdate(), failureAction }
+    s.failing.add('web:2')
+    await s.deploy([withLogin('web', 'web:1', 'expired')])
+    await s.deploy([withLogin('web', 'web:2', 'fresh', { update })])
+    await s.run(10 * SECOND)
+    const [task] = s.w.running(s.service('web').id)
+    t.has(task?.spec?.container, { image: 'web:1', pull: { registryAuth: 'fresh' } })
+  }
+})
+
+t.test('a stack rollback that no longer works fails, and falls back', async t => {
+  const s = await updated(t)
+  await s.back(1)
+  s.failing.add('web v1')
+  for (const task of s.w.running(s.service('web').id))
+    s.w.agent('n1').report(task, TaskState.FAILED)
+  await s.run(25 * SECOND)
+  t.same([s.running(), s.states()[2]], [{ api: 'v1', web: 'v2' }, 'failed'])
+})
