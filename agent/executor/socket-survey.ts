@@ -101,13 +101,13 @@ export class SocketSurvey {
     if (this.#published && !isUnreachable) this.#usableAgeMs ??= ageMs
     if (ageMs - (this.#usableAgeMs ?? ageMs) >= FURTHER_PORTS_MS) return undefined
     const fails = local.length > 0 ? inherited.failsAtLoopback : inherited.failsIfClosed
-    if (ageMs >= limitMs && !(isUnreachable && fails)) return undefined
+    if (ageMs >= limitMs && !(isUnreachable && (fails || inherited.waitsIfClosed))) return undefined
     const problem =
       local.length > 0
         ? `the container listens on ${namesText(local)} only at localhost; make it listen on 0.0.0.0`
         : `nothing listens on ${namesText(closed)}, where the previous task listened`
     return {
-      portWait: ageMs >= limitMs ? 'not-listening' : 'awaiting-port',
+      portWait: ageMs >= limitMs && fails ? 'not-listening' : 'awaiting-port',
       portError: ageMs >= QUIET_MS ? problem : '',
       recheckInMs: startingPollMs(ageMs),
     }

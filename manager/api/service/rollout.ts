@@ -19,6 +19,7 @@ import { stackOf } from '../../workloads/stack/labels.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition } from '../sequence.ts'
+import { restoreFilesOf } from '../../workloads/stack/returning-files.ts'
 
 /**
  * Promotes or reverts a service's pending revision.
@@ -37,6 +38,7 @@ export function decideRollout(
     const reason = reasonOf(RolloutCode.REVERT_REQUESTED)
     const step = request.promote ? promotion(service) : ({ kind: 'fail', reason } as const)
     saveService(tx, transition(ready, step, nowMs), author)
+    restoreFilesOf(tx, service)
     if (!request.promote) renewPause(tx, stackOf(service), nowMs)
   })
 }
@@ -69,7 +71,8 @@ export function pauseUpdate(
       if (!isPaused(service)) reject(service, 'there is no paused update to resume')
       // Incrementing the spec version causes the failures that paused the update to be disregarded.
       const spec = !isPausedManually(service)
-      return saveService(tx, transition(service, { kind: 'resume' }, nowMs), author, { spec })
+      saveService(tx, transition(service, { kind: 'resume' }, nowMs), author, { spec })
+      return restoreFilesOf(tx, service)
     }
     if (isPaused(service)) return
     if (!isUpdating(service) && !isAboutToUpdate(tx, service))

@@ -47,6 +47,7 @@ import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
+import { restoreFilesOf } from '../../workloads/stack/returning-files.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -129,6 +130,7 @@ export async function updateService(
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (requested) checkChangedSources(tx, service)
+    else restoreFilesOf(tx, service)
     const changed = new Map([[service.id, service]])
     checkTwinDatabase(tx, service.id, service)
     if (requested) checkNewPaths(tx, changed)

@@ -17,6 +17,10 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { RouteClaim } from './claims.ts'
 import { isPublishing } from './proxy-ports.ts'
 import { proxyPortAmong } from '../../allocator/ports.ts'
+import { groupBy } from '../../../runtime/collections.ts'
+import { isUpdating, isPaused } from '../../../services/model/update.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
+import { historyOf } from '../../workloads/revisions/history.ts'
 
 export function takesRequests(task: Task): boolean {
   return isDesired(task) && isServing(task)
@@ -55,17 +59,31 @@ export function otherProtocolOf(
   route: WebRoute,
 ): TaskProtocol | undefined {
   const service = tx.get('service', serviceId)
-  const working = service && outgoingSpec(service)
-  if (!service || !working) return undefined
-  for (const spec of [working, trafficSpec(service)]) {
+  if (!service) return undefined
+  for (const [spec, tasks] of tasksBySpec(tx, service)) {
     const { h2c, backendTls } = withBackendOf(route, spec?.routes ?? [])
-    if (h2c === route.h2c && backendTls === route.backendTls) continue
-    const tasks = tx
-      .tasksOfService(serviceId)
-      .filter(task => isUpdated(service, task) === (spec !== working))
-    return { taskIds: tasks.map(({ id }) => id).sort(), h2c, backendTls }
+    if (h2c !== route.h2c || backendTls !== route.backendTls)
+      return { taskIds: tasks.map(({ id }) => id).sort(), h2c, backendTls }
   }
   return undefined
+}
+
+/** Groups the tasks by their revision, while two revisions may serve. */
+function tasksBySpec(tx: ReadTx, service: Service): ReadonlyMap<Service['spec'], readonly Task[]> {
+  const working = outgoingSpec(service)
+  if (working)
+    return groupBy(tx.tasksOfService(service.id), task =>
+      isUpdated(service, task) ? trafficSpec(service) : working,
+    )
+  if (!isUpdating(service) && !isPaused(service)) return new Map()
+  // A revision that has not worked is not retained, but its tasks serve until they are replaced.
+  const isOutdated = (task: Task): boolean => isDirty(task, service, tx.get('node', task.nodeId))
+  const outdated = tx.tasksOfService(service.id).filter(task => isServing(task) && isOutdated(task))
+  const history = outdated.length > 0 ? historyOf(tx, service) : []
+  return groupBy(
+    outdated,
+    task => history.findLast(({ spec }) => !isDirty(task, { ...service, spec }))?.spec ?? null,
+  )
 }
 
 function isUpdated({ watch }: Service, { specVersion }: Task): boolean {

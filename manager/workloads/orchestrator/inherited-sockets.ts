@@ -11,6 +11,7 @@ import { isDesired, isJobTask, isSameSlot } from '../../../services/model/task.t
 import { writesData } from '../../../services/model/written-data.ts'
 import { limitOf, mayFailAfter } from './port-wait.ts'
 import { isRunning } from './slots.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 
 /** What the tasks of one service have reported, indexed once for all tasks that a plan creates. */
 export class SocketHistory {
@@ -51,16 +52,25 @@ export class SocketHistory {
     const names = this.#awaited(task, predecessor)
     if (names.length === 0) return wait
     const mayFail = sidecars.length === 0 && mayFailAfter(predecessor, service)
+    // A sole replica is nobody's standby.
+    const isSole = isReachedOnlyByName(task) && this.#isSole(task, service)
     // A task with data may have to recover it, or copy it from its peers, before it listens.
-    const mustListen = !isReachedOnlyByName(task) || (!writesData(task) && this.#hasCommonPort)
+    const mustListen = !isReachedOnlyByName(task) || (!writesData(task) && (isSole || this.#hasCommonPort))
+    const failsIfClosed = mayFail && isPrompt && mustListen && (wait?.required ?? true)
     return {
       ...(wait ?? { ports: [], limitMs: limitOf(service), required: false }),
       inherited: {
         names,
         failsAtLoopback: mayFail,
-        failsIfClosed: mayFail && isPrompt && mustListen && (wait?.required ?? true),
+        failsIfClosed,
+        ...(mayFail && isSole && !failsIfClosed && { waitsIfClosed: true }),
       },
     }
+  }
+
+  #isSole(task: Task, { spec, scaling }: Service): boolean {
+    if (task.slot === 0) return this.#bySlot.size === 1
+    return spec !== null && desiredReplicas(spec, scaling) === 1
   }
 
   #awaited(task: Task, predecessor: Task): readonly string[] {

@@ -52,6 +52,8 @@ import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.t
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
+import { restoreFilesOf } from '../stack/returning-files.ts'
+import { dependentWait } from '../../gate/dependents.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -240,6 +242,7 @@ export function orchestrator(
           isInGroup: each =>
             (grouped[each] ??= groupsOfTasks(tx, tx.tasksOfService(each).slice(0, 1)).length > 0),
           groupObstacle: (task, options) => groupObstacle(tx, [task], options),
+          dependentWait: task => dependentWait(tx, [task], clock.now()),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),
           isUnfencedWriter: task => isUnfencedWriter(tx, task),
@@ -357,7 +360,9 @@ function write(
   load: TransactionSize,
   complete: (tasks: readonly Task[]) => readonly Task[],
 ): boolean {
+  const before = plan.service && tx.get('service', plan.service.id)
   if (plan.service) saveService(tx, plan.service, 'loop:orchestrator', { spec: plan.rolledBack })
+  if (before) restoreFilesOf(tx, before)
   requireMembers(
     tx,
     plan.updated

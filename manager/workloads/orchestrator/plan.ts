@@ -48,6 +48,8 @@ export interface ReconcileInput {
   hasStaleSender?(task: Task): boolean
   /** How long a stopped service's dependents may take to stop, or undefined once they have. */
   dependentsStopMs?(): number | undefined
+  /** Returns why a drain must not interrupt the task yet. */
+  dependentWait?(task: Task): GroupWait | undefined
   hasUnmetDependencies?(): boolean
   /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */
   troubledUntilMs?(): number | undefined

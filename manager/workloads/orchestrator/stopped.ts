@@ -2,7 +2,6 @@
 // last task, so it starts again with the same number, node-bound data and log history.
 // @see docs/design/stacks.md#stop-start-and-restart
 import { type Node, RolloutStage, type Service } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
@@ -14,6 +13,7 @@ import { unmetCondition } from '../rollout/dependencies.ts'
 import type { PlanDraft } from './draft.ts'
 import { newest, slotsOf } from './slots.ts'
 import { awaitsVolumeReport } from './update/wait.ts'
+import { dependentsAmong } from '../../gate/dependents.ts'
 
 /** How long a service waits for its turn, so that one faulty service cannot block the others. */
 const ORDER_LIMIT_MS = 120_000
@@ -61,12 +61,8 @@ function waitsForTurn(draft: PlanDraft, extraMs = 0): boolean {
  */
 export function dependentsStopMs(tx: ReadTx, service: Service): number | undefined {
   const stopped = tx.list('service').filter(other => other.stopped && other.id !== service.id)
-  const chain = new Set([service])
-  for (const each of chain)
-    for (const other of stopped) if (dependsOn(other, each)) chain.add(other)
-  chain.delete(service)
   let [totalMs, isLive] = [0, false]
-  for (const { id, spec } of chain) {
+  for (const { id, spec } of dependentsAmong(stopped, [service])) {
     const tasks = tx.tasksOfService(id)
     isLive ||= tasks.some(task => isActive(task) || isVacating(task, tx.get('node', task.nodeId)))
     totalMs += tasks
@@ -74,10 +70,6 @@ export function dependentsStopMs(tx: ReadTx, service: Service): number | undefin
       .reduce((a, b) => Math.max(a, b), 0)
   }
   return isLive ? totalMs : undefined
-}
-
-export function dependsOn({ spec }: Service, other: Service): boolean {
-  return spec?.rollout?.dependsOn.some(each => each.service === nameOf(other)) ?? false
 }
 
 export function hasUnmetDependencies(

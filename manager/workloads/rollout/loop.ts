@@ -24,6 +24,7 @@ import { waitsForMember } from './group-wait.ts'
 import type { ServiceTasks } from './input.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import { stopTask } from '../../gate/stop.ts'
+import { restoreFilesOf } from '../stack/returning-files.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
@@ -204,6 +205,7 @@ function write(
 ): void {
   if (service && isJudged(before, service)) requireCanary(tx, before)
   if (service) saveService(tx, service, AUTHOR)
+  if (service) restoreFilesOf(tx, before)
   if (job) saveService(tx, job, AUTHOR)
   for (const task of stop) {
     if (!isTerminal(observedState(task)))

@@ -5,8 +5,8 @@ import { supports } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { holdsResources, isRunnable } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { dependsOn } from '../orchestrator/stopped.ts'
 import { deleteService } from '../revisions/history.ts'
+import { dependsOn } from '../../gate/dependents.ts'
 
 /** Deletes or stops each service. Returns the stopped ones, for `Stack.leaving`. */
 export function beginRemoval(tx: Tx, services: readonly Service[]): readonly StackPart[] {

@@ -224,3 +224,11 @@ t.test('no other port stands in for a published UDP port', async t => {
   app.udp = [PORT_80]
   t.has(await after(2), { state: RUNNING, error: '' })
 })
+
+t.test('a sole replica that may be recovering neither fails nor runs until it listens', async t => {
+  const inherited = { names: ['80/tcp'], waitsIfClosed: true }
+  const { app, after } = rig(t, { ...NAMED, portWait: { limitMs: 30_000, inherited } })
+  t.match(await after(40), { state: STARTING, reason: 'awaiting-port', error: /nothing listens/ })
+  app.sockets.push(PORT_80)
+  t.has(await after(2), { state: RUNNING, error: '' })
+})

@@ -10,6 +10,8 @@ import type { DockerApiCall } from '../call.ts'
 import { forward } from '../engines/forward.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { locateContainer } from './owner.ts'
+import { asObject, tryParseJson } from '../../../../runtime/json.ts'
+import { checkReload } from './files.ts'
 
 /**
  * Maximum number of entries in the cache that maps exec sessions to nodes. On a cache miss, all
@@ -27,7 +29,10 @@ export function execRoutes(backend: Backend): readonly DockerRoute[] {
   return [
     route('POST', '/containers/{id+}/exec', async call => {
       const body = await call.bytes()
-      const { node, id } = await locateContainer(backend, call, call.id)
+      const location = await locateContainer(backend, call, call.id)
+      const { node, id } = location
+      const { Cmd: command = [] } = asObject(tryParseJson(Buffer.from(body).toString()))
+      await checkReload(backend, call, location, JSON.stringify(command))
       const request = { method: 'POST', headers: JSON_TYPE, body, limitMs: 30_000 }
       const response = await requestNode(backend, call, node, `/containers/${id}/exec`, request)
       const session = (response.json as { Id?: unknown } | undefined)?.Id

@@ -74,6 +74,20 @@ export async function reportOriginals(
   await backend.control.updateContainer({ id: container.id, originals: { files, copiedPaths } })
 }
 
+/**
+ * Rejects a reload that would read an outdated copy. Other commands, such as a backup's, still run.
+ * @param request the signal or the command
+ */
+export async function checkReload(
+  backend: Backend,
+  call: DockerApiCall,
+  location: ContainerLocation,
+  request: string,
+): Promise<void> {
+  if (!/^1$|\b(reload|graceful|(sig)?(hup|usr2))\b/i.test(request)) return
+  await reportOriginals(backend, call, location).catch(ignoreCodes('PermissionDenied', 'Unavailable'))
+}
+
 function sourcesOf(hostConfig: unknown): readonly string[] {
   return boundPaths(runBinds(asObject(hostConfig))).map(({ path }) => path)
 }

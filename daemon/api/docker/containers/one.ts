@@ -17,7 +17,7 @@ import { forward } from '../engines/forward.ts'
 import { errorOfResponse, isUp, requestNode, withQuery } from '../engines/request.ts'
 import { withShownIds } from '../images/ids.ts'
 import { type DockerRoute, route } from '../router.ts'
-import { putArchive } from './files.ts'
+import { putArchive, checkReload } from './files.ts'
 import { locateContainer, locateManagedContainer } from './owner.ts'
 import { startContainer } from './start.ts'
 
@@ -52,8 +52,9 @@ export function oneContainerRoutes(backend: Backend): readonly DockerRoute[] {
     route('PUT', '/containers/{id+}/archive', call => putArchive(backend, call)),
     ...FORWARDED.map(([method, action]) =>
       route(method, `/containers/{id+}/${action}`, async call => {
-        const { node, id } = await locateContainer(backend, call, call.id)
-        return forward(backend, call, node, `/containers/${id}/${action}`)
+        const location = await locateContainer(backend, call, call.id)
+        if (action === 'kill') await checkReload(backend, call, location, call.text('signal'))
+        return forward(backend, call, location.node, `/containers/${location.id}/${action}`)
       }),
     ),
     ...(['restart', 'start'] as const).map(action =>

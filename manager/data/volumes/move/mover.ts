@@ -38,6 +38,7 @@ import { lastingText } from '../../../../services/model/group-members.ts'
 import { groupObstacle, requireMembers } from '../../../gate/group.ts'
 import { completeMove, omittedVolumes } from './members.ts'
 import { rehomeKeptSlot } from '../anonymous.ts'
+import { dependentWait } from '../../../gate/dependents.ts'
 
 const RECHECK_MS = 2_000
 
@@ -91,9 +92,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       const isRecent = !runner.active(moveId) && isFresh(other.progress, clock.monotonic())
       return { isCopied: isCopied(other.progress), isReserved, isFresh: isRecent, isSettled }
     })
+    const stopping = stoppedBy(tx, volume, volume.move)
     const wait = volume.move.restore
       ? undefined
-      : groupObstacle(tx, stoppedBy(tx, volume, volume.move))
+      : (groupObstacle(tx, stopping) ?? dependentWait(tx, stopping, clock.now()))
     return nextMoveStep({
       groupWait: wait && lastingText(wait, clock.now()),
       ...inputFor(tx, volume, volume.move, companions),

@@ -70,6 +70,7 @@ function revert(deps: NodeLoopDeps, { id, seed }: Volume): LeaderOperation<SeedR
       const result = {
         version,
         fileVersions,
+        restored: now.seed.revertTo ?? 0,
         problem: problemOf(outcome),
         failed: 'error' in outcome,
       }

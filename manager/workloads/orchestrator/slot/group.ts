@@ -11,7 +11,7 @@ import { type TaskSlot, wanted } from '../slots.ts'
 /** A change in another service of the group does not wake this one. */
 const RECHECK_MS = 500
 
-/** Returns why the task's group cannot spare it now, or undefined if it can. */
+/** Returns why the task's group or dependents cannot spare it now, or undefined if they can. */
 export function awaitGroup(
   draft: PlanDraft,
   task: Task,
@@ -19,11 +19,18 @@ export function awaitGroup(
 ): GateWait | undefined {
   const latest = (each: Task): Task => draft.latest(each)
   const wait = draft.situation.groupObstacle?.(task, { ...options, latest })
-  if (!wait) return undefined
+  if (!wait) return options.overlaps ? undefined : awaitDependents(draft, task)
   draft.due(draft.nowMs + RECHECK_MS)
   // Otherwise the pending successor would be reported as the reason why the drain is waiting.
   const waitsFor = options.staysDown ? wait.text : lastingText(wait, draft.nowMs)
   return { waitsFor, isForGroup: true }
+}
+
+function awaitDependents(draft: PlanDraft, task: Task): GateWait | undefined {
+  const wait = isWorkingMember(task, draft.node(task.nodeId)) && draft.situation.dependentWait?.(task)
+  if (!wait) return undefined
+  draft.due(draft.nowMs + RECHECK_MS)
+  return { waitsFor: lastingText(wait, draft.nowMs), isForGroup: true }
 }
 
 /** Like awaitGroup(), for a task whose successor serves. Members may have joined its namespaces. */

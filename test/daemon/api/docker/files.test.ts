@@ -46,7 +46,8 @@ t.test('a restart stores an edited file, and is rejected if it would use a copy'
   let [content, source] = ['one', '/app.conf']
   const engine = (line: string) => {
     if (line.includes('/_skein/paths')) return { json: { '/app.conf': 'file' } }
-    if (line.endsWith('restart')) return { status: 204 }
+    if (line.endsWith('exec')) return { status: 201, json: { Id: 'session' } }
+    if (/restart|kill/.test(line)) return { status: 204 }
     return image(line) ?? { json: { HostConfig: { Binds: [`${source}:/f:ro`], Mounts: null } } }
   }
   const read = async () => ({ data: Buffer.from(content), mode: 0o644 })
@@ -62,4 +63,9 @@ t.test('a restart stores an edited file, and is rejected if it would use a copy'
   t.equal((await restart()).status, 204)
   content = 'three'
   t.match((await restart()).text, '/app.conf has changed')
+  const exec = (...Cmd: string[]) => api.ask('POST', '/containers/box/exec', { Cmd })
+  const kill = (signal: string) => api.ask('POST', `/containers/box/kill?signal=${signal}`)
+  t.match((await exec('caddy', 'reload')).text, '/app.conf has changed')
+  t.match((await kill('SIGHUP')).text, '/app.conf has changed')
+  t.same([(await exec('pg_dump')).status, (await kill('KILL')).status], [201, 204])
 })

@@ -6,17 +6,7 @@ import { endpointAt } from '../../../../manager/nodes/dispatcher/network-table.t
 import type { ReadTx } from '../../../../manager/state/store/types.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
-import {
-  EndpointState,
-  PortProtocol,
-  type ServiceSpecInit,
-  type Task,
-  TaskState,
-  type TaskStatusInit,
-  UpdateFailureAction,
-  UpdateOrder,
-  v1,
-} from '../../../../proto/index.ts'
+import { EndpointState, PortProtocol, type ServiceSpecInit, type Task, TaskState, type TaskStatusInit, UpdateFailureAction, UpdateOrder, v1, MountType } from '../../../../proto/index.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { apply, NODES, situationOf } from './deciding.ts'
@@ -33,7 +23,7 @@ class Site {
 
   /** Returns what the newest task waits for. */
   deploy(image: string, more: ServiceSpecInit): Task['portWait'] | undefined {
-    const spec = aSpec('web', { task: { container: { image } }, ...more })
+    const spec = aSpec('web', { ...more, task: { container: { ...more.task?.container, image } } })
     const specVersion = (this.service.meta?.specVersion ?? 0) + 1
     this.service = make(v1.Service, { id: 'web', meta: { specVersion }, spec })
     this.#reconcile()
@@ -113,7 +103,7 @@ t.test('a waiting task is in DNS, but gets no requests from outside', async t =>
 /** Starts a replica for each list of sockets, and returns what the first updated task inherits. */
 function inheritedFrom(
   replicas: string[][],
-  more: Pick<ServiceSpecInit, 'endpoint' | 'update'> = {},
+  more: Pick<ServiceSpecInit, 'endpoint' | 'update' | 'task'> = {},
   isPrompt = true,
 ) {
   const site = new Site()
@@ -131,7 +121,11 @@ t.test('undeclared ports are awaited, and required if nothing explains their abs
   const names = ['50051/tcp']
   const lenient = { names, failsAtLoopback: true, failsIfClosed: false }
   t.same(inheritedFrom([names, names]), { ...lenient, failsIfClosed: true })
-  t.same(inheritedFrom([names]), lenient, 'it may need the lock of its predecessor')
+  t.same(inheritedFrom([names]), { ...lenient, failsIfClosed: true }, 'a sole replica')
+  const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+  const patient = { ...lenient, waitsIfClosed: true }
+  t.same(inheritedFrom([names], { task: { container: { mounts } } }), patient, 'a recovery')
+  t.same(inheritedFrom([names], {}, false), patient, 'a sole replica that starts slowly')
   t.same(inheritedFrom([names, []]), lenient, 'it may become the standby')
   t.same(inheritedFrom([names, ['41234/tcp']]), lenient, 'random ports')
   t.same(inheritedFrom([names, names], {}, false), lenient, 'a slow start')

@@ -87,11 +87,12 @@ t.test('the virtual IP stays until the update has completed', async t => {
 })
 
 t.test('each task is reached with the protocol of its own revision', async t => {
-  const { deploy, run, entries, members, agent } = await aSite(t)
+  const { deploy, run, entries, members, agent, control } = await aSite(t)
   const web = (image: string, h2c: boolean) =>
     spec('web', image, {
       replicated: { replicas: 3 },
       update: { parallelism: 1, delayMs: 20_000 },
+      rollback: { parallelism: 1, delayMs: 20_000 },
       routes: [{ host: 'a.test', port: 80, h2c }],
     })
   const protocols = () =>
@@ -110,6 +111,10 @@ t.test('each task is reached with the protocol of its own revision', async t => 
   t.same(protocols(), ['v1 h1', 'v1 h1', 'v2 h2'])
   await run(20_000)
   t.same(protocols(), ['v1 h1', 'v2 h2', 'v2 h2'])
+  const id = entries()[0]?.ownerId ?? ''
+  await control.updateService(make(v1.UpdateServiceRequest, { id, rollback: true }), caller)
+  await run(10_000)
+  t.same(protocols(), ['v1 h1', 'v1 h1', 'v2 h2'], 'also in a rollback')
 })
 
 t.test('replicas keep their host port until the mesh can serve it', async t => {

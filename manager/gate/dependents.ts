@@ -1,0 +1,57 @@
+// A drain interrupts a task only after the tasks on its node that depend on it have stopped.
+// @see docs/design/replacement.md#the-gate
+import { NodeAvailability, type Service, type Task, TaskState } from '../../proto/index.ts'
+import type { GroupWait } from '../../services/model/group-members.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { exclusiveReason } from '../../services/model/overlap.ts'
+import { isDesired, isSameSlot, observedState, taskName } from '../../services/model/task.ts'
+import { isUnschedulable } from '../workloads/orchestrator/slots.ts'
+import type { ReadTx } from '../state/store/types.ts'
+
+/** How long a dependent may take to be replaced, and to exit after its grace period. */
+const LIMIT_MS = 120_000
+
+/** @param stopping tasks of one node that stop together, and leave a gap */
+export function dependentWait(
+  tx: ReadTx,
+  stopping: readonly Task[],
+  nowMs: number,
+): GroupWait | undefined {
+  const node = tx.get('node', stopping[0]?.nodeId ?? '')
+  if (node?.spec?.availability !== NodeAvailability.DRAIN) return undefined
+  const own = stopping.flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
+  for (const service of dependentsAmong(tx.list('service'), own)) {
+    const tasks = tx.tasksOfService(service.id)
+    for (const task of tasks.filter(each => each.nodeId === node.id)) {
+      if (observedState(task) !== TaskState.RUNNING) continue
+      if (isDesired(task) && !isAboutToLeave(service, task, tasks)) continue
+      const sinceMs = task.leaving?.sinceMs ?? node.meta?.updatedAtMs ?? 0
+      const graceMs = task.leaving ? (task.spec?.container?.stopGraceMs ?? 0) : 0
+      if (nowMs < sinceMs + graceMs + LIMIT_MS)
+        return { text: `waiting for ${taskName(task)}, which depends on it, to stop`, sinceMs }
+    }
+  }
+  return undefined
+}
+
+/** Returns the candidates that depend on one of the services, even indirectly. */
+export function dependentsAmong(
+  candidates: readonly Service[],
+  services: readonly Service[],
+): readonly Service[] {
+  const chain = new Set(services)
+  for (const each of chain)
+    for (const other of candidates) if (dependsOn(other, each)) chain.add(other)
+  return [...chain].filter(each => !services.some(({ id }) => id === each.id))
+}
+
+export function dependsOn({ spec }: Service, other: Service): boolean {
+  return spec?.rollout?.dependsOn.some(each => each.service === nameOf(other)) ?? false
+}
+
+/** A joining task leaves last. One that overlaps stays while its successor has no node. */
+function isAboutToLeave({ spec }: Service, task: Task, tasks: readonly Task[]): boolean {
+  if (task.joinedTaskId !== '') return false
+  const isUnplaced = tasks.some(each => isSameSlot(each, task) && isDesired(each) && isUnschedulable(each))
+  return !isUnplaced || exclusiveReason(spec, task.spec) !== ''
+}

@@ -1,0 +1,62 @@
+// Goal: the files that a deploy has copied into a volume return with their service's revision.
+// Method: announce uploads as the CLI does, and read which version the node is told to restore.
+import t, { type Test } from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import { MountType, UpdateFailureAction, v1 } from '../../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
+import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { defaultUpdate } from '../../../../services/spec/defaults.ts'
+import { caller } from '../../api/fixture.ts'
+import { aStack, spec } from './fixture.ts'
+
+const annotations = { name: 'shop_path-conf', labels: { [STACK_LABEL]: 'shop' } }
+const mounts = [{ type: MountType.VOLUME, source: annotations.name, target: '/c', readOnly: true }]
+const ROLL_BACK = make(v1.UpdateServiceRequest, { id: 'web', rollback: true })
+
+/** Deploys v1 with version 1 of the files, and then these images with version 2. */
+async function released(t: Test, web: string, api: string, more = {}) {
+  const s = await aStack(t)
+  await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
+  const request = { spec: { annotations }, nodeId: 'n1', beginsChange: true }
+  const upload = () => s.control.prepareSeed(make(v1.PrepareSeedRequest, request), caller)
+  const reverts = new Map<number, number>()
+  s.w.store.watch(({ changes }) => {
+    for (const { kind, after } of changes)
+      if (kind === 'volume' && typeof after?.seed?.revertTo === 'number')
+        reverts.set(after.seed.version, after.seed.revertTo)
+  })
+  const settings = { ...more, task: { container: { mounts } } }
+  await upload()
+  await upload()
+  await s.deploy([spec('web', 'v1', settings), spec('api', 'v1', settings)])
+  await upload()
+  await s.start([spec('web', web, settings), spec('api', api, settings)])
+  await s.run(15_000)
+  return { ...s, upload, reverts: () => [...reverts.values()] }
+}
+
+t.test('a fallback restores the old files, and a resume the new ones', async t => {
+  const s = await released(t, 'bad', 'v1')
+  await s.control.pauseUpdate({ id: 'web', paused: false }, caller)
+  t.same(s.reverts(), [1, 2])
+})
+
+t.test('automatic rollbacks restore the files once', async t => {
+  const update = { ...defaultUpdate(), failureAction: UpdateFailureAction.FAILURE_ROLLBACK }
+  t.same((await released(t, 'bad', 'bad', { update })).reverts(), [1])
+})
+
+t.test('shared files return with the last service that has changed', async t => {
+  const s = await released(t, 'v2', 'v2')
+  await s.control.updateService(ROLL_BACK, caller)
+  t.same(s.reverts(), [])
+  await s.control.updateService({ ...ROLL_BACK, id: 'api' }, caller)
+  t.same(s.reverts(), [1])
+})
+
+t.test('the files of a deploy that is still uploading are left alone', async t => {
+  const s = await released(t, 'v2', 'v1')
+  await s.upload()
+  await s.control.updateService(ROLL_BACK, caller)
+  t.same(s.reverts(), [])
+})
