@@ -5,7 +5,6 @@ import type { GroupWait } from '../../services/model/group-members.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { exclusiveReason } from '../../services/model/overlap.ts'
 import { isDesired, isSameSlot, observedState, taskName } from '../../services/model/task.ts'
-import { isUnschedulable } from '../workloads/orchestrator/slots.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
 /** How long a dependent may take to be replaced, and to exit after its grace period. */
@@ -26,7 +25,7 @@ export function dependentWait(
       if (observedState(task) !== TaskState.RUNNING) continue
       if (isDesired(task) && !isAboutToLeave(service, task, tasks)) continue
       const sinceMs = task.leaving?.sinceMs ?? node.meta?.updatedAtMs ?? 0
-      const graceMs = task.leaving ? (task.spec?.container?.stopGraceMs ?? 0) : 0
+      const graceMs = isDesired(task) ? 0 : (task.spec?.container?.stopGraceMs ?? 0)
       if (nowMs < sinceMs + graceMs + LIMIT_MS)
         return { text: `waiting for ${taskName(task)}, which depends on it, to stop`, sinceMs }
     }
@@ -52,6 +51,8 @@ export function dependsOn({ spec }: Service, other: Service): boolean {
 /** A joining task leaves last. One that overlaps stays while its successor has no node. */
 function isAboutToLeave({ spec }: Service, task: Task, tasks: readonly Task[]): boolean {
   if (task.joinedTaskId !== '') return false
-  const isUnplaced = tasks.some(each => isSameSlot(each, task) && isDesired(each) && isUnschedulable(each))
+  const isUnplaced = tasks.some(
+    each => isSameSlot(each, task) && isDesired(each) && each.nodeId === '' && each.status?.error,
+  )
   return !isUnplaced || exclusiveReason(spec, task.spec) !== ''
 }

@@ -177,7 +177,7 @@ async function applyStack(
       ),
     ]
     const services = written.map(service => redact('service', service))
-    return { ...deployed, stack: byName(tx, name) ?? null, services, warnings }
+    return { ...deployed, stack: publicStack(tx, name) ?? null, services, warnings }
   })
 }
 
@@ -238,7 +238,7 @@ export async function listStacks(deps: ControlDeps): Promise<{ stacks: StackSumm
     const of = (name: string): Mutable<StackSummary> => {
       const known = summaries.get(name)
       if (known) return known
-      const summary = make(v1.StackSummary, { stack: byName(tx, name) ?? unrecorded(name) })
+      const summary = make(v1.StackSummary, { stack: publicStack(tx, name) ?? unrecorded(name) })
       summaries.set(name, summary)
       return summary
     }
@@ -318,6 +318,11 @@ function requireUnusedByOthers(tx: ReadTx, name: string, parts: readonly StackPa
       `stack ${name}: ${kind} ${what} is in use by service ${displayName(service)}, which is not part of the stack; nothing was removed`,
     )
   }
+}
+
+function publicStack(tx: ReadTx, name: string): Stack | undefined {
+  const stack = byName(tx, name)
+  return stack && redact('stack', stack)
 }
 
 function byName(tx: ReadTx, name: string): Stack | undefined {

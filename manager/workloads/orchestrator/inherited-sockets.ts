@@ -55,7 +55,8 @@ export class SocketHistory {
     // A sole replica is nobody's standby.
     const isSole = isReachedOnlyByName(task) && this.#isSole(task, service)
     // A task with data may have to recover it, or copy it from its peers, before it listens.
-    const mustListen = !isReachedOnlyByName(task) || (!writesData(task) && (isSole || this.#hasCommonPort))
+    const mustListen =
+      !isReachedOnlyByName(task) || (!writesData(task) && (isSole || this.#hasCommonPort))
     const failsIfClosed = mayFail && isPrompt && mustListen && (wait?.required ?? true)
     return {
       ...(wait ?? { ports: [], limitMs: limitOf(service), required: false }),

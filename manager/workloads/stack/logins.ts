@@ -1,7 +1,6 @@
 // Revisions hold no registry credentials, so a stack keeps the latest ones of each service and
 // registry, for as long as a revision refers to them.
-import type { Service, ServiceSpec } from '../../../proto/index.ts'
-import type { Stack } from '../../../services/compose/stack.ts'
+import type { Service, ServiceSpec, Stack } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import { credentialsOf, registryKey, withRegistryAuth } from '../../../services/spec/credentials.ts'

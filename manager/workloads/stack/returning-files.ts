@@ -24,8 +24,11 @@ export function restoreFilesOf(tx: Tx, before: Service): void {
     behavesAlike(specIn(content, spec), portable(tx, spec))
   const newest = history.at(-1)
   // No revision of the stack has a spec that `service update` has changed.
-  const isUndone = before.spec === from && (to === before.workingSpec || behavesAlike(to, before.previousSpec))
-  const wanted = history.findLast(each => has(each, to)) ?? (isUndone && history.findLast(each => !has(each, from)))
+  const isUndone =
+    before.spec === from && (to === before.workingSpec || behavesAlike(to, before.previousSpec))
+  const wanted =
+    history.findLast(each => has(each, to)) ??
+    (isUndone && history.findLast(each => !has(each, from)))
   if (!wanted || !newest) return
   const hasMovedOn = (spec: ServiceSpec): boolean =>
     !has(wanted, spec) && !behavesAlike(specIn(wanted, spec), specIn(newest, spec))

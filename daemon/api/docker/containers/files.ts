@@ -85,7 +85,9 @@ export async function checkReload(
   request: string,
 ): Promise<void> {
   if (!/^1$|\b(reload|graceful|(sig)?(hup|usr2))\b/i.test(request)) return
-  await reportOriginals(backend, call, location).catch(ignoreCodes('PermissionDenied', 'Unavailable'))
+  await reportOriginals(backend, call, location).catch(
+    ignoreCodes('PermissionDenied', 'Unavailable'),
+  )
 }
 
 function sourcesOf(hostConfig: unknown): readonly string[] {

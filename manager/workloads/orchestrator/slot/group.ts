@@ -27,7 +27,8 @@ export function awaitGroup(
 }
 
 function awaitDependents(draft: PlanDraft, task: Task): GateWait | undefined {
-  const wait = isWorkingMember(task, draft.node(task.nodeId)) && draft.situation.dependentWait?.(task)
+  const wait =
+    isWorkingMember(task, draft.node(task.nodeId)) && draft.situation.dependentWait?.(task)
   if (!wait) return undefined
   draft.due(draft.nowMs + RECHECK_MS)
   return { waitsFor: lastingText(wait, draft.nowMs), isForGroup: true }

@@ -6,7 +6,18 @@ import { endpointAt } from '../../../../manager/nodes/dispatcher/network-table.t
 import type { ReadTx } from '../../../../manager/state/store/types.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
-import { EndpointState, PortProtocol, type ServiceSpecInit, type Task, TaskState, type TaskStatusInit, UpdateFailureAction, UpdateOrder, v1, MountType } from '../../../../proto/index.ts'
+import {
+  EndpointState,
+  PortProtocol,
+  type ServiceSpecInit,
+  type Task,
+  TaskState,
+  type TaskStatusInit,
+  UpdateFailureAction,
+  UpdateOrder,
+  v1,
+  MountType,
+} from '../../../../proto/index.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { apply, NODES, situationOf } from './deciding.ts'

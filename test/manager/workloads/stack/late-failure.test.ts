@@ -14,7 +14,6 @@ import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, spec } from './fixture.ts'
-import { redact } from '../../../../services/kinds/redact.ts'
 
 async function updated(t: Test, flags = {}, web: ServiceSpecInit = {}) {
   const s = await aStack(t)
@@ -124,8 +123,8 @@ t.test('a rollback has the credentials of a registry that the stack has left', a
   await s.deploy([withLogin('web', 'a.example/web', 'secret-a'), job])
   for (const tag of [1, 2])
     await s.deploy([withLogin('web', `b.example/web:${tag}`, 'secret-b')], { prune: true })
-  const stacks = s.w.store.view(tx => tx.list('stack').map(each => redact('stack', each)))
-  t.notMatch(JSON.stringify(stacks), /secret-/)
+  const responses = [await s.start([spec('other', 'v1')]), await s.control.listStacks({}, caller)]
+  t.notMatch(JSON.stringify(responses), /secret-/)
   await s.back(1)
   t.same(
     ['web', 'job'].map(name => s.service(name).spec?.task?.container?.pull?.registryAuth),
