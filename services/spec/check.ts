@@ -70,7 +70,8 @@ export function checkKeys(
   fail: FailValidation,
 ): void {
   if (Object.hasOwn(map, '')) fail(path, 'has an entry with an empty key')
-  checkBytes('labelBytes', textBytes(Object.entries(map).flat()), path, fail)
+  const keys = Object.keys(map)
+  checkBytes('labelBytes', textBytes(keys) + textBytes(keys.map(key => map[key] ?? '')), path, fail)
 }
 
 /**

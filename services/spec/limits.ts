@@ -72,3 +72,9 @@ export function serviceBytes(spec: ServiceSpec | null): number {
 export function containerBytes(spec: StandaloneContainerSpec): number {
   return containers.encode(spec).length
 }
+
+/** Returns the size of a spec that exceeds a whole transaction, and 0 for any other spec. */
+export function unstorableBytes(spec: ServiceSpec): number {
+  const { length } = services.encode(spec)
+  return length > 1536 * KIB ? length : 0
+}

@@ -14,7 +14,7 @@ import {
   withRegistryAuth,
 } from '../../../services/spec/credentials.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
+import { LIMITS, serviceBytes, unstorableBytes } from '../../../services/spec/limits.ts'
 import { bundlesOf } from '../../../services/model/bundle.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { immediateEndpoint } from '../../allocator/endpoints.ts'
@@ -45,6 +45,13 @@ import { repositoryOf } from '../../../services/spec/image.ts'
  * @throws StatusError InvalidArgument or Unimplemented
  */
 export function normalizeServiceSpec(submitted: ServiceSpec): ServiceSpec {
+  // Encoding takes a fraction of the time of validation. checkSize() applies the exact limit.
+  checkBytes(
+    'specBytes',
+    unstorableBytes(submitted),
+    'spec',
+    failFor(`service ${specName(submitted)}`),
+  )
   // Derived routes may be outdated. resolveReferences() derives them again.
   const routes = submitted.routes.filter(route => !route.fromLabels)
   const spec = withDefaults(withUpdateConfigs({ ...submitted, routes }))
