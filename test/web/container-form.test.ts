@@ -5,7 +5,7 @@ import { readRun } from '../../services/docker/containers/read-run.ts'
 import type { Json } from '../../services/docker/json.ts'
 import { shellLine } from '../../web/screens/form/command-line.ts'
 import { currentBody, hostOf } from '../../web/screens/form/container-body.ts'
-import { editContainer } from '../../web/screens/form/container-edit.ts'
+import { editContainer, mountWarnings } from '../../web/screens/form/container-edit.ts'
 import { containerForm } from '../../web/screens/form/container-form.ts'
 import { BLANK_FORM, type WorkloadForm } from '../../web/screens/form/fields.ts'
 import { omittedSettings, runCommand } from '../../web/screens/form/run-command.ts'
@@ -98,4 +98,13 @@ t.test('a hidden value is never written to a container', async t => {
     volumes: new Map(),
   } as const
   t.match(validateForm({ initial: form, form }, context).get('env.0.value'), 'enter it again')
+})
+
+t.test('replacing or removing a volume warns that its path starts empty', async t => {
+  const warnings = (mounts: WorkloadForm['mounts']) =>
+    mountWarnings({ initial, form: { ...initial, mounts } })
+  const named = initial.mounts.map(row => (row.source === 'a1' ? { ...row, source: 'cache' } : row))
+  t.same(warnings(initial.mounts), [])
+  t.match(warnings(named), [/cache starts empty unless cache .* stays in a1/])
+  t.equal(warnings([]).length, 3)
 })

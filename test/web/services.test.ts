@@ -88,3 +88,15 @@ t.test('a failure is shown until the service is changed or has recovered', async
   t.notOk(shown('a', 1, 3_600_000), 'recovered')
   t.notOk(shown('b', 1, 1_000), 'changed')
 })
+
+t.test('a crash of an earlier revision does not explain a failed update', async t => {
+  const row = (order: number, fingerprint: string, state: TaskState) =>
+    ({ order, fingerprint, state, sinceMs: order }) as ConsoleTaskRow
+  const failed = row(1, 'a', TaskState.FAILED)
+  const service = { fingerprint: 'b' } as ConsoleServiceRow
+  const view = { service, look: 'failed', mode: 'replicated', running: 1, wanted: 1 } as const
+  const shown = (later: ConsoleTaskRow) => currentFailure(view, [failed, later], 0)
+  t.notOk(shown(row(2, 'a', TaskState.RUNNING)), 'it has recovered')
+  t.notOk(shown(row(2, 'b', TaskState.REJECTED)), 'the new image is missing')
+  t.ok(shown(row(2, 'b', TaskState.RUNNING)), 'it caused a rollback')
+})

@@ -140,3 +140,10 @@ volumes:
   await page.getByText(/other containers? belongs? to services/).waitFor()
   t.same(faults, [])
 })
+
+t.test('the plan for a new stack says if its name is in use', async t => {
+  await page.goto(`http://${host}/#/stacks/new`)
+  await upload('Upload file', Buffer.from('name: blog\nservices: { extra: { image: "pad:1" } }'))
+  await press('Plan')
+  await t.resolves(page.getByText('The stack blog already exists').waitFor())
+})

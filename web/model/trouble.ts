@@ -26,7 +26,17 @@ export function currentFailure(
   nowMs: number,
 ): ConsoleTaskRow | undefined {
   const failed = historyOf(all).find(({ state }) => state === TaskState.FAILED)
+  if (failed && !isCurrent(failed, service) && all.some(task => supersedes(task, failed)))
+    return undefined
   if (!failed || look === 'failed') return failed
   if (mode === 'job' || wanted === 0 || !isCurrent(failed, service)) return undefined
   return running === 0 || nowMs - failed.sinceMs < STABLE_RUN_MS ? failed : undefined
+}
+
+/** Whether a later task shows that the revision has recovered, or that another one cannot start. */
+function supersedes(task: ConsoleTaskRow, failed: ConsoleTaskRow): boolean {
+  if (task.order <= failed.order) return false
+  return task.fingerprint === failed.fingerprint
+    ? task.state === TaskState.RUNNING && task.slot === failed.slot
+    : task.state === TaskState.REJECTED || task.state <= TaskState.PREPARING
 }

@@ -10,13 +10,17 @@ import { problemHref } from '../model/problems.ts'
 import { currentFailure, pendingTask } from '../model/trouble.ts'
 import { canPerform, EnvironmentFix, SuggestedFix } from './fixes.tsx'
 import { TaskEnvironmentFix } from './last-lines.tsx'
+import { RollBack } from './roll-back.tsx'
+import { may } from '../live/permissions.ts'
+import { stackOf } from '../model/rights.ts'
+import { isRollback } from '../../services/model/update.ts'
 
 export function ProblemFixes({ problem }: { readonly problem: Problem }) {
   const { code, kind, id, output } = problem
   const crashing = code === 'crash-loop' && containers.value.find(each => each.id === id)
   return (
     <div class="actions">
-      {kind === 'service' && <ServiceFixes serviceId={id} />}
+      {kind === 'service' && <ServiceFixes serviceId={id} code={code} />}
       {crashing && (
         <EnvironmentFix lines={output} href={problemHref(problem)} stack={crashing.owner} />
       )}
@@ -24,13 +28,18 @@ export function ProblemFixes({ problem }: { readonly problem: Problem }) {
   )
 }
 
-function ServiceFixes({ serviceId }: { readonly serviceId: string }) {
+function ServiceFixes({ serviceId, code }: { readonly serviceId: string; readonly code: string }) {
   const view = services.value.find(({ id }) => id === serviceId)
   if (!view) return null
   const failed = currentFailure(view, tasksByService.value.get(serviceId) ?? [], now.value)
   const pending = pendingTask(view)
+  const { service, name } = view
+  const hasBadUpdate = ['update-failing', 'update-paused'].includes(code) && !isRollback(service)
   return (
     <>
+      {hasBadUpdate && may('deploy', stackOf(service)) && (
+        <RollBack service={service} name={name} />
+      )}
       {failed && <FailureFixes row={failed} />}
       {pending && <PendingFixes row={pending} />}
     </>

@@ -151,3 +151,14 @@ function dockerMount({ docker = '', isReadOnly, ...row }: MountFormRow): string 
     ReadOnly: isReadOnly,
   }
 }
+
+/** Warns about each path that loses the volume or directory that holds its data. */
+export function mountWarnings({ initial, form }: FormEdit): readonly string[] {
+  const mounts = filledRows(form, 'mounts')
+  return initial.mounts.flatMap(({ source, target, isReadOnly }) => {
+    const next = mounts.find(each => each.target.trim() === target)?.source.trim()
+    if (source === '' || isReadOnly || next === source) return []
+    const effect = next ? `starts empty unless ${next} already has data` : 'starts empty'
+    return `Warning: ${target} ${effect}. Its current data stays in ${source}, and is not copied.`
+  })
+}

@@ -18,7 +18,7 @@ import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
 import { showToast } from '../../parts/toast.tsx'
 import { currentBody, labelsOf } from './container-body.ts'
-import { editContainer } from './container-edit.ts'
+import { editContainer, mountWarnings } from './container-edit.ts'
 import { containerForm } from './container-form.ts'
 import { formContext, suggestedFields } from './context.ts'
 import { BLANK_FORM, filledRows, fullName, rebased } from './fields.ts'
@@ -135,7 +135,8 @@ function ContainerEditor({
     const omitted = omittedSettings(body).join(', ')
     return {
       effects: [
-        'The container is replaced and started. Its volumes are kept, but its logs and any files outside its volumes are lost. If the new container cannot be created or started, the old one is restored.',
+        ...mountWarnings(edit),
+        'The container is replaced and started. No volume is removed, but the container’s logs and any files outside its volumes are lost. If the new container cannot be created or started, the old one is restored.',
         isPinned ? `The container is constrained to ${node}, which has its host paths.` : '',
         omitted && `These settings are kept, but are missing from the command: ${omitted}.`,
       ].filter(Boolean),

@@ -1,10 +1,10 @@
-import { Pause as PauseIcon, Play, RotateCw, Scaling, Trash2, Undo2 } from 'lucide-preact'
+import { Pause as PauseIcon, Play, RotateCw, Scaling, Trash2 } from 'lucide-preact'
 import { useState } from 'preact/hooks'
 import { shellQuote } from '../../../runtime/text.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { control } from '../../live/call.ts'
-import { rollBack, scale } from '../../live/edit.ts'
+import { scale } from '../../live/edit.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { count } from '../../model/text.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
@@ -91,25 +91,6 @@ export function Pause({ service, name }: Pick<ServiceView, 'service' | 'name'>) 
           ? `The remaining tasks will be replaced according to the service’s ${what} policy.`
           : 'No more tasks will be replaced until you resume. Failed tasks are still restarted.'}
       </p>
-    </Action>
-  )
-}
-
-export function RollBack({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
-  if (!service.hasPrevious) return null
-  return (
-    <Action
-      label="Roll back…"
-      icon={Undo2}
-      title={`Roll back ${name}`}
-      command={`skein service rollback ${shellQuote(name)}`}
-      run={async () => {
-        await rollBack(service)
-        return `${name}: rolling back to the previous version`
-      }}
-    >
-      <p>This restores the service’s settings from before the last change.</p>
-      <DeployNotice objects={[service]} />
     </Action>
   )
 }

@@ -22,10 +22,11 @@ import { Why } from '../../parts/why.tsx'
 import { Autoscaling } from './autoscaling.tsx'
 import { Rollout } from './rollout.tsx'
 import { Runs } from './runs.tsx'
-import { Remove, Restart, RollBack, Scale } from './service-actions.tsx'
+import { Remove, Restart, Scale } from './service-actions.tsx'
 import { ServiceSettings } from './settings.tsx'
 import { ServiceSummary } from './summary.tsx'
 import { CurrentTasks, TaskHistory } from './task-tables.tsx'
+import { RollBack } from '../../parts/roll-back.tsx'
 
 const ABOVE = [['Services', '#/services']] as const
 

@@ -12,6 +12,7 @@ import { Section } from '../../parts/section.tsx'
 import { showToast } from '../../parts/toast.tsx'
 import { type StackEdit, deployCommand } from './edit.ts'
 import { Errors, Plan } from './plan.tsx'
+import { nameOf } from '../../../services/model/object-names.ts'
 
 export function Deploy({
   edit,
@@ -89,6 +90,12 @@ export function Deploy({
         </div>
         {isBusy && !plan && <Loading what="the plan" />}
         {error !== '' && <Errors text={error} go={goTo} />}
+        {isNew && plan?.stack && (
+          <p class="notice wait">
+            The stack {nameOf(plan.stack)} already exists. Deploying updates it, and replaces its
+            compose file and variables.
+          </p>
+        )}
         {plan && <Plan plan={plan} />}
         <Command line={deployCommand(edit)} />
       </div>

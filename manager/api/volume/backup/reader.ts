@@ -31,7 +31,7 @@ export function defaultReader(
 
 /**
  * @throws StatusError FailedPrecondition if the repository is a directory and the volume's node is
- * down or unknown
+ * down, or is unknown in a cluster of several nodes
  */
 export function requireReachable(
   tx: ReadTx,
@@ -41,6 +41,7 @@ export function requireReachable(
 ): void {
   const home = tx.get('node', homeId ?? '')
   if (!isLostNode(home) || !isDirectory(tx, repository)) return
+  if (homeId === undefined && tx.list('node').length === 1) return
   const host = home ? `${nodeName(home)}, which is down` : 'a removed node'
   const message =
     homeId === undefined
