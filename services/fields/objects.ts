@@ -135,7 +135,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('groupWait spared priority'),
+  ...status('groupWait routeHold spared priority'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),

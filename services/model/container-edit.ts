@@ -11,6 +11,7 @@ import {
 import { StatusError } from '../../runtime/errors.ts'
 import { nameOf } from './object-names.ts'
 import { hasProcess } from './task.ts'
+import { routedPorts } from './listening.ts'
 
 const ERROR_MAX = 500
 
@@ -65,12 +66,16 @@ function newEdit(
       addresses.length + ipv6Addresses.length > 0 &&
       task.networks.some(({ networkId, address }) => networkId === target && address !== ''),
   )
+  const { exposedPorts = [], listeners } = task.status?.container ?? {}
   return {
     steps: 0,
     name,
     trialName: spareName(name, 'new', task),
     restartsAlways: container.spec?.restartPolicy === 'always',
     networks,
+    servedPorts: routedPorts(task.routePorts, exposedPorts).filter(port =>
+      listeners?.ports.includes(port),
+    ),
     needsStart: false,
     newId: '',
     outcome: EditAction.EDIT_RENEW,

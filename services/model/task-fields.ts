@@ -39,6 +39,7 @@ export const TASK_FIELDS = {
   oneOffSource: 520,
   claim: 560,
   spared: 731,
+  routeHold: 841,
   priority: 782,
   eviction: 561,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
@@ -133,6 +134,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     spared: task.spared,
     priority: task.priority,
     groupWait: task.groupWait,
+    routeHold: task.routeHold,
   }
 }
 

@@ -28,7 +28,7 @@ const NEW = 'new app running always 10.0.1.9'
 /** Skips the time for which a new container is monitored. */
 const clock: Clock = {
   ...systemClock,
-  after: (delayMs, run) => systemClock.after(delayMs === 3_000 ? 0 : delayMs, run),
+  after: (delayMs, run) => systemClock.after([3_000, 500].includes(delayMs) ? 0 : delayMs, run),
 }
 
 /** @param docker replaces the Docker API, including its authorization */
@@ -270,4 +270,42 @@ t.test('nobody else can take the name during an edit', async t => {
     )
   }
   t.match(await launch(), '{"warning":""}')
+})
+
+t.test('a container that served its route is replaced only by one that does too', async t => {
+  for (const [before, routed, open, newImage, expected, response] of [
+    [[80], 81, [80], 'sha256:2', OLD, /nothing listens on port 81.*was restored/],
+    [[80], 0, [80], 'sha256:1', OLD, /has no port.*was restored/],
+    [[80], 80, [], 'sha256:1', OLD, /nothing listens on port 80.*was restored/],
+    [[80], 80, [], 'sha256:2', NEW, /"warning":"nothing listens/],
+    [[80], 81, [81], 'sha256:1', NEW, /"warning":""/],
+    [[], 81, [], 'sha256:1', NEW, /"warning":""/],
+  ] as const) {
+    const ports = { old: { routed: 80, open: [...before] }, new: { routed, open: [...open] } }
+    const docker = Object.assign(new FakeDocker(), { ports, newImage })
+    t.match(await (await rig(t, docker)).launch(), response)
+    t.equal(docker.state, expected)
+
+    const abandoned = Object.assign(new FakeDocker(), { ports, newImage })
+    const { launch, recover } = await rig(t, abandoned)
+    abandoned.before = async line => {
+      if (line !== 'GET /containers/new/json') return
+      abandoned.before = failing()
+      await recover()
+      failing(line)(line)
+    }
+    await launch()
+    t.equal(abandoned.state, expected, 'the leader decides likewise')
+  }
+})
+
+t.test('a published port that is in use is rejected before the old container stops', async t => {
+  for (const published of [8080, 8081]) {
+    const docker = new FakeDocker()
+    docker.containers.set('other', { name: 'other', state: 'running', policy: 'no', address: '' })
+    docker.ports = { old: { published: 8080 }, other: { published: 8081 }, trial: { published } }
+    const isOwn = published === 8080
+    t.match(await (await rig(t, docker)).launch(), isOwn ? '"warning":""' : 'already allocated')
+    t.equal(docker.requests.includes('POST /containers/old/stop'), isOwn)
+  }
 })

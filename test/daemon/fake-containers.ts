@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import type { DockerApiCall } from '../../daemon/api/docker/call.ts'
 import { done, type HttpResponse, ok } from '../../daemon/api/http/response.ts'
 import { make } from '../../proto/codec.ts'
-import { v1 } from '../../proto/index.ts'
+import { v1, TaskState } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { ROOT, type startHttpsApi } from './api/https/fixture.ts'
@@ -25,6 +25,9 @@ export class FakeDocker {
   before: (line: string) => void | Promise<void> = () => undefined
   hasImage = false
   newState = {}
+  newImage = 'sha256:1'
+  /** The routed, open and published port of each container, by the engine's ID. */
+  ports: Record<string, { routed?: number; open?: number[]; published?: number }> = {}
   mostRunning = 1
   autoRemove = false
   cluster: Awaited<ReturnType<typeof startHttpsApi>> | undefined
@@ -46,7 +49,10 @@ export class FakeDocker {
     const response = this.#apply(call, await call.bodyText())
     const running = [...this.containers.values()].filter(({ state }) => state === 'running')
     this.mostRunning = Math.max(this.mostRunning, running.length)
-    await this.store(caller)
+    await this.store(caller).catch((error: unknown) => {
+      for (const id of this.containers.keys()) if (!this.ids.has(id)) this.containers.delete(id)
+      throw error
+    })
     return response
   }
 
@@ -59,12 +65,15 @@ export class FakeDocker {
       await control.removeContainer({ id, force: true }, ROOT)
     }
     for (const [containerId, { name, state, policy, address }] of this.containers) {
+      const { routed, open, published } = this.ports[containerId] ?? {}
+      const routePorts = routed === undefined ? [] : [routed]
       const spec = make(v1.StandaloneContainerSpec, {
         annotations: { name },
         task: { container: { image: 'app:1' } },
         engineConfig: Buffer.from('{"Image":"app:1"}'),
         autoRemove: this.autoRemove,
         restartPolicy: policy,
+        ports: published ? [{ published, target: 80 }] : [],
       })
       const id = this.ids.get(containerId)
       const { container } = id
@@ -76,13 +85,17 @@ export class FakeDocker {
         networks,
         spec: taskSpec,
       } = make(v1.Task, {
-        status: { container: { containerId, state } },
+        status: {
+          state: TaskState.RUNNING,
+          container: { containerId, state, listeners: open ? { ports: open } : null },
+        },
         networks: address ? [{ networkId: 'back', address }] : [],
         spec: { networks: address ? [{ target: 'back', addresses: [address] }] : [] },
       })
       await store.update(tx => {
         const task = tx.get('task', container?.taskId ?? '')
-        if (task) tx.update('task', { ...task, status, networks, spec: taskSpec, nodeId: 'm1' })
+        if (task)
+          tx.update('task', { ...task, status, networks, routePorts, spec: taskSpec, nodeId: 'm1' })
       })
     }
   }
@@ -113,6 +126,7 @@ export class FakeDocker {
     if (action === 'json')
       return ok({
         Name: `/${container.name}`,
+        Image: id === 'new' ? this.newImage : 'sha256:1',
         State: { Status: container.state, ...(id === 'new' && this.newState) },
       })
     if (kind === 'networks') container.address = address

@@ -165,6 +165,37 @@ t.test('routes containers by their Traefik labels and VIRTUAL_HOST', async t => 
   t.match(why.stdout + why.stderr, 'login@file')
 })
 
+t.test('a container that is restarted or recreated loses no request', async t => {
+  const [url, rootPem] = ['https://box.test/', await skein('certificate authority')]
+  const docker = async (line: string, ...command: string[]): Promise<void> => {
+    const argv = ['docker', '-H', 'unix:///run/skein/skein.sock', ...line.split(' '), ...command]
+    const { code, stderr } = await h1.exec(argv)
+    if (code !== 0) throw new Error(stderr)
+  }
+  const flags = '-l com.docker.compose.project=box -l skein.route=box.test:8080 --stop-timeout 0'
+  const create = (name: string): Promise<void> =>
+    docker(`create --name ${name} ${flags} skein/tools:1 sh -c`, `sleep 1; ${HTTPD}`)
+  await create('box1')
+  await docker('start box1')
+  await untilServed(lab, url, rootPem)
+  const statuses = new Set<string>()
+  const done = new AbortController()
+  const load = async (): Promise<void> => {
+    while (!done.signal.aborted) statuses.add(await statusOf(lab, { url, node: h2, rootPem }))
+  }
+  const change = async (): Promise<void> => {
+    await docker('restart box1')
+    await untilServed(lab, url, rootPem)
+    // Compose recreates a container in this order.
+    await create('box2')
+    for (const line of ['stop box1', 'rm box1', 'start box2']) await docker(line)
+    await untilServed(lab, url, rootPem)
+  }
+  await Promise.all([load(), change().finally(() => done.abort())])
+  t.same([...statuses], ['200'])
+  await docker('rm -f box2')
+})
+
 t.test('a restored cluster serves the certificate without a new order', async t => {
   await skein('service rm shop chat')
   const backup = join(h1.dir, 'cluster.backup')

@@ -24,6 +24,8 @@ export interface HaproxyBackend {
   readonly routeId: string
   /** The workload that owns the route. A route moves to another backend when its owner changes. */
   readonly ownerId?: string | undefined
+  /** The other containers that share the route. */
+  readonly peerIds?: readonly string[]
   /** By server name. A name is never reused for another address, port or set of options. */
   readonly servers: ReadonlyMap<string, HaproxyServer>
 }

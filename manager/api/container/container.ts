@@ -39,8 +39,9 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition, readCommitted, requireSpec } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
 import { recordAnonymousVolumes } from './anonymous-volumes.ts'
-import { recordReplacement, requireUnreservedName, storeEditStep } from './edit.ts'
+import { recordReplacement, requireUnreservedName, storeEditStep, checkTrialPorts } from './edit.ts'
 import { currentFiles, withUpload } from './files.ts'
+import { withRouteHold } from '../../../services/model/route-hold.ts'
 
 /**
  * Maximum long-poll duration. A much longer poll would exceed the timeout that followers apply to
@@ -88,6 +89,7 @@ export async function createContainer(
       ...portsForNewContainer(tx, requested, request.portRanges ?? []),
     }
     const container = { ...make(v1.StandaloneContainer, { id, taskId }), spec }
+    checkTrialPorts(tx, container, deps.clock.now())
     tx.create('container', container)
     const stored = tx.get('container', id) ?? container
     checkContainerRoutes(tx, stored, deps.clock.now())
@@ -142,6 +144,14 @@ export async function updateContainer(
     const container = requireStandaloneContainer(tx, request.id)
     const task = tx.get('task', container.taskId)
     const { spec } = container
+    if (task && request.holdRoutes !== undefined) {
+      const nowMs = deps.clock.now()
+      tx.update(
+        'task',
+        request.holdRoutes ? withRouteHold(task, nowMs) : { ...task, routeHold: null },
+      )
+      return container.id
+    }
     if (request.edit) storeEditStep(tx, container, request.edit, caller)
     if (!spec || request.edit) return container.id
     const name = request.name || specName(spec)

@@ -4,6 +4,8 @@ import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { editAfter } from '../../../services/model/container-edit.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { portsAtStart } from '../../allocator/container-ports.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 
 const HOLDER_MAX = 64
 
@@ -35,6 +37,12 @@ export function recordReplacement(tx: Tx, name: string, newId: string, caller?: 
   if (old.edit.outcome || old.edit.credentialId !== (caller?.person?.credentialId ?? ''))
     throw reserved(name)
   tx.update('container', { ...old, edit: { ...old.edit, newId } })
+}
+
+/** @throws StatusError AlreadyExists if a port stays in use after the old container stops */
+export function checkTrialPorts(tx: ReadTx, created: StandaloneContainer, nowMs: number): void {
+  const old = editedAs(tx, nameOf(created))
+  if (old) portsAtStart(tx, { ...created, id: old.id }, nowMs)
 }
 
 /** @throws StatusError FailedPrecondition if another container may need its name back */

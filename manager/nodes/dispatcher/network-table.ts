@@ -40,6 +40,7 @@ import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
 import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
 import { aliasesOn } from './aliases.ts'
+import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -181,6 +182,8 @@ function availabilityOf(
   node: Node | undefined,
 ): Pick<EndpointEntry, 'weight' | 'state'> {
   const state = endpointState(task, node)
+  if (task.routeHold && network.spec?.ingress && state === EndpointState.ENDPOINT_READY)
+    return { weight: 1, state: EndpointState.ENDPOINT_UNREPLACED }
   if (state !== EndpointState.ENDPOINT_STARTING) return { weight: 1, state }
   if (network.spec?.ingress) return { weight: isExpectedSoon(task, node) ? 1 : 0, state }
   // Clustered programs look up their peers and themselves before they listen.
@@ -191,7 +194,8 @@ function availabilityOf(
 /** Whether it is worth holding requests for a task that is not ready. */
 function isExpectedSoon(task: Task, node: Node | undefined): boolean {
   const isFailing = task.crashCount > 1 || hasFailedToListen(task)
-  return observedState(task) < TaskState.RUNNING && !isFailing && !isLostNode(node)
+  const isStarting = observedState(task) < TaskState.RUNNING || awaitsContainer(task)
+  return isStarting && !isFailing && !isLostNode(node)
 }
 
 function endpointState(task: Task, node: Node | undefined): EndpointState {

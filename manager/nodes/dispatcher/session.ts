@@ -222,10 +222,14 @@ export class DispatcherSession {
 
   /**
    * Whether the node has programmed the task as a ready endpoint on every network that the node and
-   * the task share.
+   * the task share. During a RouteHold, its proxy must hold the task's requests instead.
    */
   serves(task: Task): boolean {
-    return this.#inTables(task, isReady => isReady)
+    return this.#inTables(task, table =>
+      task.routeHold && table.ingress
+        ? endpointOf(table.endpoints, task.id)?.state === EndpointState.ENDPOINT_UNREPLACED
+        : isReadyIn(table, task.id),
+    )
   }
 
   /**
@@ -233,10 +237,10 @@ export class DispatcherSession {
    * node and the task share.
    */
   hasWithdrawn(task: Task): boolean {
-    return this.#inTables(task, isReady => !isReady)
+    return this.#inTables(task, table => !isReadyIn(table, task.id))
   }
 
-  #inTables(task: Task, predicate: (isReady: boolean) => boolean): boolean {
+  #inTables(task: Task, predicate: (table: NetworkTable) => boolean): boolean {
     if (!this.#sent) return false
     return task.networks.every(({ networkId }) => {
       const versions = this.#versions.get(networkId) ?? []
@@ -245,7 +249,7 @@ export class DispatcherSession {
       // The node will apply each pending version in turn, so the condition must hold for all of
       // them.
       const isApplied = first.revision <= this.#applied
-      return isApplied && versions.every(({ table }) => predicate(isReadyIn(table, task.id)))
+      return isApplied && versions.every(({ table }) => predicate(table))
     })
   }
 

@@ -15,6 +15,7 @@ import { type AssignedNetwork, isLive } from './assignments.ts'
 import { EndpointRows } from './endpoint-rows.ts'
 import { endpointAt, hasSameFrame, tableOf } from './network-table.ts'
 import { peersOf } from './peers.ts'
+import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
 /**
  * The endpoint tables of all networks. After a change, only the affected endpoints are rebuilt.
@@ -253,6 +254,7 @@ function isSameEndpoint(before: Task, after: Task): boolean {
     isFallbackTask(before) === isFallbackTask(after) &&
     before.nodeId === after.nodeId &&
     before.serviceName === after.serviceName &&
+    awaitsContainer(before) === awaitsContainer(after) &&
     isServing(before) === isServing(after) &&
     (!isStandalone(after) || old?.containerId === now?.containerId) &&
     onlyExposedPort(before) === onlyExposedPort(after) &&

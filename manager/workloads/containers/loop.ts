@@ -62,6 +62,7 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     const { before, after } = change
     const task = after ?? before
     if (!task || !isStandalone(task)) return false
+    if (before?.routeHold || after?.routeHold) return true
     if (after && diedWithoutEngine(after)) return true
     return hasNewState(before, after) || before?.move?.volumeMove !== after?.move?.volumeMove
   }
@@ -99,6 +100,10 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     const nodes = nodesById(tx)
     const verdict = decideContainer(inputFor(tx, container, nodes))
     if (verdict.do === 'keep') return ''
+    if (verdict.do === 'release') {
+      if (task) tx.update('task', { ...task, routeHold: null })
+      return ''
+    }
     const name = specName(container.spec) || id
     if (verdict.do === 'forget') {
       removeTasks(tx, container)

@@ -25,6 +25,7 @@ import { satisfies } from '../../../services/model/task-constraints.ts'
 import { isMoving } from '../../../services/model/task-shutdown.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { delayOf } from '../orchestrator/move.ts'
+import { routeHoldEndMs } from '../../../services/model/route-hold.ts'
 
 // Reconciles standalone containers. A task represents the container on its node from creation to
 // removal, while the engine runs the container and applies its restart policy. Managers only
@@ -70,6 +71,8 @@ export type ContainerDecision =
    * its node.
    */
   | { readonly do: 'forget' }
+  /** End the task's RouteHold. */
+  | { readonly do: 'release' }
   /** Create a new task on any suitable node. */
   | { readonly do: 'move' }
   /** Create the task that takes over once the container's volume has moved. */
@@ -82,6 +85,14 @@ export type ContainerDecision =
  * decision has been applied.
  */
 export function decideContainer(input: ContainerReconcileInput): ContainerDecision {
+  const decision = decidePlacement(input)
+  const endMs = input.task && routeHoldEndMs(input.task, input.nowMs)
+  if (decision.do !== 'keep' || endMs === undefined) return decision
+  if (endMs <= input.nowMs) return { do: 'release' }
+  return { do: 'keep', dueAtMs: Math.min(endMs, decision.dueAtMs ?? Infinity) }
+}
+
+function decidePlacement(input: ContainerReconcileInput): ContainerDecision {
   const { container, task, successor, nodes, hasData = false, nowMs } = input
   if (!task) return { do: 'forget' }
   const isRemoved = task.nodeId !== '' && !nodes.has(task.nodeId)

@@ -2,6 +2,7 @@
 import type { HaproxyBackend } from '../types.ts'
 import { backendName } from './names.ts'
 import { reuseMap } from './reuse.ts'
+import { equal } from '../../../../runtime/equal.ts'
 
 /** The number of backends is a multiple of this. */
 const GROWTH_STEP = 128
@@ -28,9 +29,10 @@ export function assignBackends(
     if (before.routeId === '') {
       spare.push(name)
       backends.set(name, SPARE)
-    } else if (next && (before.ownerId ?? next.ownerId) === next.ownerId) {
+    } else if (next && keepsBackend(before, next)) {
       const isSame = reuseMap(next.servers, before.servers) === before.servers
-      backends.set(name, isSame && before.ownerId === next.ownerId ? before : next)
+      const hasSameOwners = before.ownerId === next.ownerId && equal(before.peerIds, next.peerIds)
+      backends.set(name, isSame && hasSameOwners ? before : next)
       assigned.add(before.routeId)
     } else freed.push(name)
   }
@@ -43,4 +45,11 @@ export function assignBackends(
   for (const [index, name] of spare.entries()) backends.set(name, added[index] ?? SPARE)
   for (const name of freed) backends.set(name, SPARE)
   return reuseMap(backends, previous)
+}
+
+/** Peers already share their access rules, and held requests cannot move to another backend. */
+function keepsBackend(before: HaproxyBackend, next: HaproxyBackend): boolean {
+  if ((before.ownerId ?? next.ownerId) === next.ownerId) return true
+  const owners = [before.ownerId, ...(before.peerIds ?? [])]
+  return [next.ownerId, ...(next.peerIds ?? [])].some(id => owners.includes(id))
 }

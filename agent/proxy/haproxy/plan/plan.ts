@@ -32,7 +32,12 @@ export function planProxy(
     const { id: routeId, ownerId } = entry
     const owners = action === 'forward' ? [ownerId, ...entry.peerIds] : []
     const tasks = owners.flatMap(id => endpoints.get(id) ?? [])
-    wanted.set(routeId, { routeId, ownerId, servers: serversOf(route, tasks, entry.otherProtocol) })
+    wanted.set(routeId, {
+      routeId,
+      ownerId,
+      peerIds: entry.peerIds,
+      servers: serversOf(route, tasks, entry.otherProtocol),
+    })
   }
   const backends = assignBackends(wanted, previous?.backends)
   const backendOf = new Map<string, string>()

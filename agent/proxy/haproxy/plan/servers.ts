@@ -109,11 +109,12 @@ export function awaitedBackends(
   endpoints: ReadonlyMap<string, readonly EndpointEntry[]>,
 ): ReadonlyMap<string, string> {
   const awaited = new Map<string, string>()
-  for (const [backend, { ownerId = '', servers }] of backends) {
+  const isStarting = (id: string): boolean => endpoints.get(id)?.some(isStartingEndpoint) ?? false
+  for (const [backend, { ownerId = '', peerIds = [], servers }] of backends) {
     const ready = [...servers.values()].find(({ isReady }) => isReady)
     if (ready?.options.endsWith(LAST_RESORT_OPTIONS))
       awaited.set(backend, `${ready.address}:${ready.port}`)
-    else if (!ready && endpoints.get(ownerId)?.some(isStartingEndpoint)) awaited.set(backend, '-')
+    else if (!ready && [ownerId, ...peerIds].some(isStarting)) awaited.set(backend, '-')
   }
   return awaited
 }

@@ -14,7 +14,8 @@ import { specName } from '../../../../services/model/object-names.ts'
 import { spareName } from '../../../../services/model/container-edit.ts'
 import type { ShutdownGuard } from '../../shutdown-guard.ts'
 import { type ContainerEditDeps, EditLease } from './lease.ts'
-import { crashOf, settleEdit } from './settle.ts'
+import { settleEdit } from './settle.ts'
+import { judgeReplacement } from './verdict.ts'
 
 /** Enough for a leader election, or for a node's daemon to restart. */
 const UNDO_ATTEMPTS = 10
@@ -68,9 +69,9 @@ async function replace(
       .then(id => docker.remove(id))
       .catch(revert)
     return deps.shutdown.run(async () => {
-      await swap(deps, lease, task, launch).catch(revert)
+      const warning = await swap(deps, lease, task, launch).catch(revert)
       return settleEdit(deps, lease, EditAction.EDIT_KEEP).then(
-        () => '',
+        () => warning,
         (error: unknown) =>
           `${spareName(name, 'old', task)} could not be removed: ${messageOf(error)}`,
       )
@@ -94,13 +95,14 @@ function trialBody(body: JsonObject, owner: string): JsonObject {
   }
 }
 
-/** Starts the new container only after the old one has stopped. */
+/** Starts the new container only after the old one has stopped. Returns a warning, or ''. */
 async function swap(
-  { docker, clock }: LaunchDeps,
+  deps: LaunchDeps,
   lease: EditLease,
   old: Task,
   launch: ContainerLaunch,
-): Promise<void> {
+): Promise<string> {
+  const { docker, clock } = deps
   const Container = old.status?.container?.containerId
   const path = `/containers/${Container}`
   const post = async (
@@ -123,11 +125,11 @@ async function swap(
   lease.created(newId)
   if (networks.length === 0) await stop()
   await post(`/containers/${newId}/start`)
-  if (!lease.edit.needsStart) return
+  if (!lease.edit.needsStart) return ''
   await sleep(clock, MONITOR_MS)
-  const crash = crashOf(await docker.request('GET', `/containers/${newId}/json`))
-  if (crash)
-    throw new StatusError('FailedPrecondition', `the new container ${crash} after its start`)
+  const { failure, warning = '' } = await judgeReplacement(deps, lease, newId)
+  if (failure) throw new StatusError('FailedPrecondition', failure)
+  return warning
 }
 
 /** Runs a step that undoes a change. Returns a description of its failure, or ''. */

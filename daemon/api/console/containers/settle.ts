@@ -1,20 +1,20 @@
 // Finishes or undoes a container edit, from any point. Every step is idempotent.
 // @see docs/design/console.md#replacing-a-container
 import { EditAction, type NetworkAttachmentSpec } from '../../../../proto/index.ts'
-import { StatusError, ignoreCodes, messageOf } from '../../../../runtime/errors.ts'
-import { asObject, type JsonObject } from '../../../../runtime/json.ts'
+import { ignoreCodes, messageOf } from '../../../../runtime/errors.ts'
 import { omitEmpty } from '../../../../services/docker/json.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { type ContainerEditDeps, EditLease } from './lease.ts'
+import { judgeReplacement } from './verdict.ts'
 
-/** Takes over an abandoned edit, and keeps the new container if it started and has not crashed. */
+/** Takes over an abandoned edit, and keeps the new container if it works. */
 export async function recoverEdit(deps: ContainerEditDeps, id: string): Promise<void> {
   const { container, task } = await deps.control.getContainer({ id })
   if (!container?.edit || !task) return
   const lease = new EditLease(deps, container, task)
   await lease.hold(EditAction.EDIT_TAKE_OVER, async () => {
     try {
-      await settleEdit(deps, lease, lease.edit.outcome || (await outcomeOf(deps, lease.edit.newId)))
+      await settleEdit(deps, lease, lease.edit.outcome || (await outcomeOf(deps, lease)))
     } catch (error) {
       await lease.record(EditAction.EDIT_RENEW, messageOf(error))
       throw error
@@ -22,20 +22,11 @@ export async function recoverEdit(deps: ContainerEditDeps, id: string): Promise<
   })
 }
 
-async function outcomeOf(deps: ContainerEditDeps, newId: string): Promise<EditAction> {
-  const engineId = await engineIdOf(deps, newId)
+async function outcomeOf(deps: ContainerEditDeps, lease: EditLease): Promise<EditAction> {
+  const engineId = await engineIdOf(deps, lease.edit.newId)
   if (!engineId) return EditAction.EDIT_UNDO
-  const inspected = await deps.docker.request('GET', `/containers/${engineId}/json`)
-  const { Status, Dead } = asObject(inspected['State'])
-  if (Dead) throw new StatusError('Unavailable', 'the state of the new container is unknown')
-  return Status === 'created' || crashOf(inspected) ? EditAction.EDIT_UNDO : EditAction.EDIT_KEEP
-}
-
-/** Describes how an inspected container has crashed, or returns ''. */
-export function crashOf({ State, RestartCount }: JsonObject): string {
-  const { ExitCode, Restarting } = asObject(State)
-  if (typeof ExitCode === 'number' && ExitCode) return `exited with code ${ExitCode}`
-  return Restarting || RestartCount ? 'exited and restarted' : ''
+  const { failure } = await judgeReplacement(deps, lease, engineId)
+  return failure ? EditAction.EDIT_UNDO : EditAction.EDIT_KEEP
 }
 
 /** The outcome is stored first and never changes, so that one of the containers always remains. */

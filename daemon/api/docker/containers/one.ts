@@ -20,6 +20,7 @@ import { type DockerRoute, route } from '../router.ts'
 import { putArchive, checkReload } from './files.ts'
 import { locateContainer, locateManagedContainer } from './owner.ts'
 import { startContainer } from './start.ts'
+import { forwardWithHold } from './route-hold.ts'
 
 /**
  * The HTTP method and action of each request that is forwarded to the engine without involving the
@@ -36,7 +37,6 @@ const FORWARDED: readonly (readonly [string, string])[] = [
   ['POST', 'kill'],
   ['POST', 'pause'],
   ['POST', 'resize'],
-  ['POST', 'stop'],
   ['POST', 'unpause'],
   ['POST', 'wait'],
 ]
@@ -50,6 +50,9 @@ export function oneContainerRoutes(backend: Backend): readonly DockerRoute[] {
     route('POST', '/containers/{id+}/rename', call => rename(backend, call)),
     route('POST', '/containers/{id+}/update', call => update(backend, call)),
     route('PUT', '/containers/{id+}/archive', call => putArchive(backend, call)),
+    route('POST', '/containers/{id+}/stop', async call =>
+      forwardWithHold(backend, call, 'stop', await locateContainer(backend, call, call.id)),
+    ),
     ...FORWARDED.map(([method, action]) =>
       route(method, `/containers/{id+}/${action}`, async call => {
         const location = await locateContainer(backend, call, call.id)

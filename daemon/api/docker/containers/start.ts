@@ -5,10 +5,10 @@ import { specName } from '../../../../services/model/object-names.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
-import { forward } from '../engines/forward.ts'
 import { reportOriginals } from './files.ts'
 import { type ContainerLocation, locateContainer } from './owner.ts'
 import { untilServed } from './served.ts'
+import { forwardWithHold } from './route-hold.ts'
 
 /**
  * @param remove a callback that removes the container. Docker Engine likewise removes a `--rm`
@@ -72,10 +72,11 @@ async function requireNetworks(
 async function startOnNode(
   backend: Backend,
   call: DockerApiCall,
-  action: string,
-  { node, id, container }: ContainerLocation,
+  action: 'restart' | 'start',
+  owner: ContainerLocation,
 ): Promise<HttpResponse> {
-  const response = await forward(backend, call, node, `/containers/${id}/${action}`)
+  const { container } = owner
+  const response = await forwardWithHold(backend, call, action, owner)
   if (response.status === 204 && container) await untilServed(backend, call, container.id)
   return response
 }

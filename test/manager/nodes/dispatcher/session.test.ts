@@ -27,7 +27,7 @@ t.test(
     const task = aTask(aService('web'), { networks, status: { state: TaskState.RUNNING } })
     const send = (state: EndpointState): void => {
       const endpoints = [{ taskId: task.id, address: '10.0.0.2', state }]
-      const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
+      const table = make(v1.NetworkTable, { networkId: 'back', ingress: true, endpoints })
       session.assign(
         { ...EMPTY_SET, networks: new Map([['back', table]]) },
         { shared: new TableChanges(), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
@@ -43,6 +43,13 @@ t.test(
     t.notOk(session.hasWithdrawn(task))
     session.setApplied(3)
     t.ok(session.hasWithdrawn(task))
+    const held = { ...task, routeHold: { sinceMs: 1, pid: 1 } }
+    send(EndpointState.ENDPOINT_READY)
+    session.setApplied(4)
+    send(EndpointState.ENDPOINT_UNREPLACED)
+    t.notOk(session.serves(held), 'the node does not hold requests yet')
+    session.setApplied(5)
+    t.ok(session.serves(held))
   },
 )
 

@@ -188,3 +188,18 @@ t.test('declines a chroot only on the versions that warn without one', async t =
   t.match(configFor(4), /^ {2}chroot \/$/m)
   t.notMatch(configFor(3), 'chroot', 'these would make a system call that the unit forbids')
 })
+
+t.test('held requests stay on their backend while one container replaces another', async t => {
+  const shared = (owner: string, ...peerIds: string[]) => [
+    { ...routeEntry(owner, { host: 'a.test' }), peerIds },
+  ]
+  const state = EndpointState.ENDPOINT_STARTING
+  const endpoints = [endpointEntry('new', 80, { state, weight: 1 })]
+  const both = plan({ routes: shared('old', 'new'), endpoints })
+  t.ok(both.maps.get('awaited.map')?.entries.has('route0'))
+  t.equal(backendOf(plan({ routes: shared('new') }, both), 'a.test'), 'route0')
+  const alone = plan({ routes: shared('old') })
+  t.equal(backendOf(plan({ routes: shared('new', 'old') }, alone), 'a.test'), 'route0')
+  const joined = plan({ routes: shared('old', 'new') }, alone)
+  t.equal(backendOf(plan({ routes: shared('new') }, joined), 'a.test'), 'route0')
+})
