@@ -130,10 +130,18 @@ export class MemoryKeeper {
   engineReportedKill(taskId: string): void {
     this.#loop.trigger()
     this.#kills.read()
-    const { Id: cgroup, hasLimit } = this.#containers.get(taskId)?.inspect ?? {}
+    const { Id: cgroup, hasLimit, hasOwnParent } = this.#containers.get(taskId)?.inspect ?? {}
     if (this.#kills.isReadable || !cgroup) return
-    const limitedCgroup = hasLimit ? cgroup : ''
-    this.#kills.add({ atMs: this.#deps.clock.now(), cgroup, limitedCgroup, command: '', pid: 0 })
+    const isGuess = Boolean(hasLimit || hasOwnParent)
+    const limitedCgroup = isGuess ? cgroup : ''
+    this.#kills.add({
+      atMs: this.#deps.clock.now(),
+      cgroup,
+      limitedCgroup,
+      isGuess,
+      command: '',
+      pid: 0,
+    })
   }
 
   /**
@@ -145,6 +153,7 @@ export class MemoryKeeper {
     const kill = container && this.#kills.read().findLast(each => isIn(each, container))
     if (!container || !kill) return undefined
     if (exitedAtMs - kill.atMs > EXIT_AFTER_KILL_MS) return 'unrelated'
+    if (kill.isGuess) return 'unknown'
     if (!isShortage(kill, container)) return 'limit'
     const { task } = container
     const marginBytes = CULPRIT_SHARE * this.#nodeBytes()
@@ -303,6 +312,7 @@ export class MemoryKeeper {
         kills: own.length,
         atMs: last.atMs,
         atLimit: !isShortage(last, container),
+        ...(last.isGuess && { causeUnknown: true }),
       }
     })
     if (!this.#shortage && tasks.length === 0) return null

@@ -16,9 +16,9 @@ const VICTIM = /Killed process (\d+) \(.*\) total-vm:\d+kB, anon-rss:(\d+)kB.*sh
 
 /**
  * Why the kernel killed a process: its container reached its `limit`, it helped to exhaust the
- * `node`, or its `neighbours` did.
+ * `node`, or its `neighbours` did. Without the log, this can be `unknown`.
  */
-export type OomCause = 'limit' | 'node' | 'neighbours'
+export type OomCause = 'limit' | 'node' | 'neighbours' | 'unknown'
 
 export interface OomKill {
   /** Unix ms. */
@@ -27,6 +27,8 @@ export interface OomKill {
   readonly cgroup: string
   /** The cgroup that reached its limit, or '' if the host ran out of memory. */
   readonly limitedCgroup: string
+  /** True if the host may have run out of memory instead of `limitedCgroup`. */
+  readonly isGuess?: boolean
   readonly command: string
   readonly pid: number
   /** The memory that the victim used, if it is known. */

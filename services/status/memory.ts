@@ -31,15 +31,23 @@ export function killedProcessFinding(
     const node = nodes.get(task.nodeId)
     const killed = node?.description?.memory?.tasks.find(({ taskId }) => taskId === task.id)
     if (!node || !killed || !isRunnable(task) || isUnreachable(node)) continue
-    const cause = killed.atLimit
-      ? `${taskLabel(task, node)} reached its memory limit`
-      : `node ${nodeName(node)} ran out of memory`
+    const limit = {
+      cause: `${taskLabel(task, node)} reached its memory limit`,
+      remedy: 'raise the memory limit, or reduce what the application uses',
+    }
+    const shortage = {
+      cause: `node ${nodeName(node)} ran out of memory`,
+      remedy: `reserve the memory that it needs, and limit its neighbours; see: skein node ps ${shellQuote(nodeName(node))}`,
+    }
+    const either = {
+      cause: `either ${limit.cause} or ${shortage.cause}`,
+      remedy: "the node cannot read /dev/kmsg; find the cause in the host's kernel log",
+    }
+    const { cause, remedy } = killed.causeUnknown ? either : killed.atLimit ? limit : shortage
     return {
       code: 'processes-killed',
       message: `had ${processesText(killed.kills)} killed, because ${cause}`,
-      remedy: killed.atLimit
-        ? 'raise the memory limit, or reduce what the application uses'
-        : `reserve the memory that it needs, and limit its neighbours; see: skein node ps ${shellQuote(nodeName(node))}`,
+      remedy,
       sinceMs: killed.atMs,
     }
   }

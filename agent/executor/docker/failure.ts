@@ -84,10 +84,7 @@ export function exitFailure(inspect: Inspect): string {
   const detail = error ? `: ${error}` : ''
   const signal = signalOf(exitCode)
   if (oomKilled) {
-    const memory =
-      (inspect.oomCause ?? 'limit') !== 'limit'
-        ? 'the node ran out of memory'
-        : `out of memory${limitText(inspect.HostConfig.Memory ?? 0)}`
+    const memory = oomText(inspect)
     return signal === 'SIGKILL'
       ? `killed by SIGKILL: ${memory}`
       : `exited with code ${exitCode} after one of its processes was killed: ${memory}`
@@ -165,6 +162,12 @@ function busyPort(message: string): string | undefined {
   const bound =
     /(?:Bind for|listen \w+|host port(?: for)?|expose port)[^\d]*(?:[\d.]+|\[[\da-f:]*\]|:*):(\d+)/i
   return bound.exec(message)?.[1] ?? /:(\d+)/.exec(message)?.[1]
+}
+
+function oomText({ oomCause, HostConfig: { Memory } }: Inspect): string {
+  if (oomCause === 'node' || oomCause === 'neighbours') return 'the node ran out of memory'
+  const doubt = oomCause !== 'limit' && Memory ? ', either in the container or on the node' : ''
+  return `out of memory${limitText(Memory ?? 0)}${doubt}`
 }
 
 function limitText(memoryBytes: number): string {

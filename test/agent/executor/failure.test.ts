@@ -42,11 +42,11 @@ t.test('exit codes, signals and memory limits are explained', async t => {
   t.equal(exitFailure(inspect({ ExitCode: 255 })), 'exited with code 255')
   t.equal(
     exitFailure(inspect({ ExitCode: 137, OOMKilled: true }, 64 * 1_048_576)),
-    'killed by SIGKILL: out of memory (limit 64 MiB)',
+    'killed by SIGKILL: out of memory (limit 64 MiB), either in the container or on the node',
   )
   t.equal(
     exitFailure(inspect({ ExitCode: 1, OOMKilled: true }, 1_572_864)),
-    'exited with code 1 after one of its processes was killed: out of memory (limit 1.5 MiB)',
+    'exited with code 1 after one of its processes was killed: out of memory (limit 1.5 MiB), either in the container or on the node',
   )
   t.equal(
     exitFailure(inspect({ ExitCode: 127, Error: 'no such file' })),

@@ -269,3 +269,12 @@ t.test("repeated kills are the neighbours' fault only if they took the service's
   t.equal(await causeWith(50, 300, [700, 300]), 'node', 'both grow')
   t.equal(await causeWith(50, 80, [80, 80]), 'node', 'the release is too large for a full node')
 })
+
+t.test("without the kernel's log, a kill is blamed on neither the limit nor the node", async t => {
+  const { w, start, memory, exit } = aHost(2, false)
+  start(aTask('web'), 1)
+  memory.engineReportedKill('web')
+  await w.run(100)
+  t.match(memory.condition, { shortageAtMs: 0, tasks: [{ causeUnknown: true }] })
+  t.match(exit('web'), ['unknown', /either in the container or on the node$/])
+})

@@ -30,4 +30,11 @@ t.test('a shortage and a killed child process are problems', async t => {
     ],
   )
   t.equal(NODE.redact?.(w.store.view(tx => tx.resolve('node', 'n1'))).description?.memory, null)
+  await w.store.update(tx => {
+    const node = tx.resolve('node', 'n1')
+    const tasks = memory.tasks.map(each => ({ ...each, causeUnknown: true }))
+    const description = node.description && { ...node.description, memory: { ...memory, tasks } }
+    tx.update('node', { ...node, description })
+  })
+  t.match((await problemsIn(w))[1]?.message, /either web.1 reached .* or node .* ran out/)
 })
