@@ -4,6 +4,7 @@ import type { HostFiles } from '../../runtime/host-files.ts'
 import type { Commands } from '../tools/commands.ts'
 import { WORKSPACE_PREFIX } from '../../services/model/workspace-volume.ts'
 import type { LocalEngineVolume, EngineVolumes } from './engine-volumes.ts'
+import { markPath } from './marks.ts'
 import { STAGING_DIRECTORY, hasRecord, recordPath } from './seed/record.ts'
 
 export const QUICK_MS = 30_000
@@ -133,6 +134,7 @@ export class Workspace {
     if (!source || (await this.#isEmpty(source.path))) return
     const name = `${this.#name}-before-${this.#moveId.slice(0, 8)}`
     const kept = (await volumes.inspect(name)) ?? (await volumes.create({ ...source, name }))
+    await this.#unmark(source.path)
     await this.#run(QUICK_MS, 'mv', '-T', source.path, kept.path)
     await this.#run(QUICK_MS, 'mkdir', source.path)
     if (await hasRecord(this.#deps, source.path))
@@ -172,11 +174,17 @@ export class Workspace {
   }
 
   async #empty({ name, path }: LocalEngineVolume): Promise<void> {
+    await this.#unmark(path)
     // Remove the seed record first. If the record outlived the files that it lists, it would look
     // as if containers had deleted them.
     await this.#run(LONG_MS, 'rm', '-rf', recordPath(path), `${dirname(path)}/${STAGING_DIRECTORY}`)
     await this.#run(LONG_MS, 'find', path, '-mindepth', '1', '-delete')
     await this.#deps.volumes.remove(name)
+  }
+
+  /** A cluster that is restored to a time before the move must not take what is left for data. */
+  async #unmark(path: string): Promise<void> {
+    await this.#run(QUICK_MS, 'rm', '-f', markPath(path))
   }
 
   async #exists(path: string): Promise<boolean> {

@@ -13,7 +13,10 @@ import { displayName, nameOf, nodeName, specName } from '../../../services/model
 import { hasPlugin } from '../../../services/model/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
-import { volumeUses } from '../../data/volumes/users.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { isDesired, taskName } from '../../../services/model/task.ts'
+import { isPerNode } from '../../data/paths/task-paths.ts'
+import { tasksUsing, volumeUses } from '../../data/volumes/users.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
@@ -89,7 +92,7 @@ export async function listVolumes(
 /**
  * Selects which node's copy to use when several nodes have data under the same volume name.
  * @throws StatusError NotFound, or FailedPrecondition if the node has no data for the volume, the
- * volume is being moved, or replicas use separate copies
+ * volume is being moved, or another copy is in use
  */
 export async function settleVolume(
   deps: ControlDeps,
@@ -108,6 +111,7 @@ export async function settleVolume(
       )
     requireNoReplicaCopies(tx, volume)
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
+    for (const other of others) requireUnusedCopy(tx, volume, tx.get('node', other))
     const usedAtMs = deps.clock.now()
     const copies = [
       { nodeId: node.id, owner: '', usedAtMs, unclaimed: false },
@@ -117,6 +121,17 @@ export async function settleVolume(
     return volume.id
   })
   return { volume: readCommitted(deps.store, 'volume', id, request.id) }
+}
+
+/** What the task writes from now on would disappear at its next restart. */
+function requireUnusedCopy(tx: ReadTx, volume: Volume, node: Node | undefined): void {
+  if (!node || !isEngineUp(node)) return
+  const task = tasksUsing(tx, nameOf(volume), node.id).find(it => isDesired(it) && !isPerNode(it))
+  if (task) {
+    throw failedPrecondition(
+      `${taskName(task)} is using the copy of volume ${displayName(volume)} on node ${nodeName(node)}; to switch to another copy, first stop its stack, scale its service to 0, or remove the container`,
+    )
+  }
 }
 
 /** Settling would take all but one replica's data away, and make them write to the same files. */

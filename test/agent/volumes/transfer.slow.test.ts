@@ -7,6 +7,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { fetchVolume, offerVolume } from '../../../agent/volumes/transfer.ts'
+import { markPath } from '../../../agent/volumes/marks.ts'
 import { Workspace } from '../../../agent/volumes/workspace.ts'
 import { ensurePackages } from '../../lab/install.ts'
 import { wrapTools } from '../../support/wrapped-tools.ts'
@@ -114,6 +115,18 @@ t.test('reserves the volume name until the data arrives or the move fails', { sk
   await copy(from, to, true)
   t.same(readdirSync(to.path('db')), ['f'])
 })
+
+for (const action of ['removeSource', 'keepSource'] as const)
+  t.test(`${action} does not leave an empty volume that passes for the data`, { skip }, async t => {
+    const [from] = await twoNodes(t)
+    const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
+    for (const file of [`${path}/row`, markPath(path)]) writeFileSync(file, 'x')
+    // A stopped container prevents the removal.
+    t.capture(from.volumes, 'remove', async () => false)
+    await new Workspace(from, 'db', 'm1')[action]()
+    t.same(readdirSync(path), [])
+    t.notOk(readdirSync(`${path}/..`).includes('.skein-mark'))
+  })
 
 t.test('a full disk leaves nothing behind', { skip }, async t => {
   const [from, to] = await twoNodes(t)

@@ -70,8 +70,13 @@ function withAdoptedUpdate({ service, tasks, nodes, nowMs }: ReconcileInput): Se
     .filter(task => !isDirty(task, working, nodes.get(task.nodeId)))
   if (old.length === 0) return service
   const held = new Set(old.map(slotName))
-  const slots = tasks.filter(task => !isCanarySlot(service.rollout, task.slot)).map(slotName)
+  const hookRan = Boolean(spec?.rollout?.before)
+  // The upgrade must not replace a task that works.
+  const slots = tasks
+    .filter(task => !isCanarySlot(service.rollout, task.slot))
+    .filter(task => hookRan || writesData(task) || (isDesired(task) && hasWorked(task, nowMs)))
+    .map(slotName)
   const migratedSlots = [...new Set(slots)].filter(slot => !held.has(slot))
-  const watch = { ...blank, migratedSlots, hookRan: Boolean(spec?.rollout?.before) }
+  const watch = { ...blank, migratedSlots, hookRan }
   return { ...service, workingSpec, watch, rollbackVersion: 0 }
 }

@@ -3,7 +3,7 @@
 // Method: deploy and update services through the API of an in-memory manager with two nodes.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { v1 } from '../../../../proto/index.ts'
+import { TaskState, v1 } from '../../../../proto/index.ts'
 import { stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
 import { aNode } from '../../api/fixture.ts'
@@ -40,7 +40,7 @@ volumes: { data: { x-skein: { ${policy} } } }`,
     }
     return control.updateService(make(v1.UpdateServiceRequest, request as never), ROOT)
   }
-  return { control, deploy, scale }
+  return { store, control, deploy, scale }
 }
 
 t.test('a second replica is rejected until the replicas share one copy', async t => {
@@ -79,4 +79,17 @@ t.test('replicas that have their own copies cannot be made to share one', async 
   await t.rejects(settle(), /replicas of shop_db each have their own copy.*scale the service to 1/)
   await scale(1)
   await t.resolves(settle())
+})
+
+t.test('a copy cannot be chosen while a task writes to another one', async t => {
+  const { store, control } = await setUp(t, ['m1', 'n2'])
+  await store.update(tx => {
+    const { id: serviceId, spec } = tx.resolve('service', 'shop_db')
+    const slot = { id: 't1', serviceId, serviceName: 'shop_db', slot: 1, nodeId: 'n2' }
+    const state = TaskState.RUNNING
+    const task = make(v1.Task, { ...slot, desiredState: state, status: { state } })
+    tx.create('task', { ...task, spec: spec?.task ?? null })
+  })
+  await t.rejects(control.settleVolume({ id, nodeId: 'm1' }, ROOT), /shop_db.1 is using the copy/)
+  await t.resolves(control.settleVolume({ id, nodeId: 'n2' }, ROOT))
 })

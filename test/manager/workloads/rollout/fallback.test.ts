@@ -2,6 +2,8 @@
 // forbids that, and nothing is undone after the watch.
 // Method: send releases through the Control API to in-memory agents, which fail chosen tasks.
 import t, { type Test } from 'tap'
+import { withMigrations } from '../../../../manager/workloads/orchestrator/update/migration.ts'
+import { isDesired } from '../../../../services/model/task.ts'
 import {
   DependencyCondition,
   MountType,
@@ -181,6 +183,17 @@ t.test('a rollback reaches a revision that worked', async t => {
   await s.w.run(MINUTE)
   await s.rollBack()
   t.equal(s.serving(), 'good', 'after the watch')
+})
+
+t.test('an adopted update does not protect a failing slot that has no data', async t => {
+  const s = await aSite(t, THREE)
+  await s.release('bad')
+  const { rollbackVersion: _, ...known } = s.web()
+  const [first, ...others] = s.w.store.view(tx => tx.tasksOfService(known.id)).filter(isDesired)
+  const failing = { ...first, spec: known.spec?.task, status: null }
+  const service = { ...known, workingSpec: null, watch: null }
+  const input = { service, tasks: [failing, ...others], nodes: new Map(), nowMs: s.w.clock.now() }
+  t.same(withMigrations(input as never).watch?.migratedSlots, [])
 })
 
 t.test('an update that a 0.4 leader has written keeps its working revision', async t => {
