@@ -12,7 +12,12 @@ import {
   type RepositoryResponse,
   STATE_REPOSITORY,
 } from '../services/model/backup-repository.ts'
-import { listStates, STATE_FILE, downloadContent } from './member/state-repository.ts'
+import {
+  listStates,
+  requireOneCluster,
+  STATE_FILE,
+  downloadContent,
+} from './member/state-repository.ts'
 import {
   type ListRepository,
   parseRestoredRepository,
@@ -50,6 +55,7 @@ async function main(): Promise<void> {
       .map(({ id }) => `to read this repository's latest backup, use --snapshot ${id.slice(0, 8)}`)
     throw new StatusError('FailedPrecondition', [...warnings, ...here].join('; '))
   }
+  if (request.snapshot === 'latest') await requireOneCluster(restic)
   const fetched =
     request.snapshot === undefined
       ? {}

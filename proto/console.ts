@@ -236,6 +236,7 @@ export interface StackFiles {
 /** The console API's error response. */
 export interface ConsoleErrorResponse {
   readonly code: Code
+  readonly reason?: 'needs-force'
   readonly message: string
 }
 

@@ -26,6 +26,7 @@ import { recordDisks, removeDiskRecord } from './disks.ts'
 import { laterNetworks } from './endpoints.ts'
 import { filesToCopy, provideWritableCopy, sharedCopies, withCopiedFiles } from './host-files.ts'
 import { repeatUploads } from './uploads.ts'
+import { lostLeaseFile, restoreLeaseFile, writeLeaseFile } from './lease-file.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -63,7 +64,8 @@ export class ContainerController implements Controller {
   async observe(): Promise<Observation> {
     const found = await this.#find()
     if (!found) return ABSENT
-    const repaired = (await this.#repairAfterReboot(found)) ?? found
+    const awaitsLease = (await lostLeaseFile(this.#deps.files, this.#task, found)) !== undefined
+    const repaired = (await this.#repairAfterReboot(found, awaitsLease)) ?? found
     this.#deps.memory?.observed(this.#task, repaired)
     const inspect = withOomCause(this.#deps, this.#task.id, repaired)
     this.#noticeStart(inspect)
@@ -88,7 +90,7 @@ export class ContainerController implements Controller {
       },
       ...observedVolumes({ spec: null }, inspect),
       recheckInMs,
-      isSetAside: inspect.Name.endsWith(setAsideSuffix(inspect.Id)),
+      isSetAside: awaitsLease || inspect.Name.endsWith(setAsideSuffix(inspect.Id)),
       isMisconnected: networks.missing.length + networks.strays.length > 0,
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
     }
@@ -110,15 +112,21 @@ export class ContainerController implements Controller {
   async reinstate(): Promise<void> {
     const inspect = await this.#find()
     if (!inspect) return
-    const { adapter } = this.#deps
-    const policy = this.#task.engine?.restartPolicy || 'no'
-    await adapter.setRestartPolicy(inspect.Id, policy)
-    await adapter.rename(inspect.Id, inspect.Name.slice(1).replace(setAsideSuffix(inspect.Id), ''))
+    const { adapter, files } = this.#deps
+    const { Id: id, Name: name, State: state, HostConfig: host } = inspect
+    const isRenamed = name.endsWith(setAsideSuffix(id))
+    const policy = (isRenamed ? this.#task.engine?.restartPolicy : host.RestartPolicy?.Name) || 'no'
     // The task still has the status that the managers sent, which reflects the container's state
-    // before Executor.setAside() stopped it.
-    if (policy === 'no' || !hasProcess(this.#task)) return
-    await this.#deps.networks.prepare(this.#task, NETWORKS_TIMEOUT_MS)
-    await adapter.start(inspect.Id)
+    // before Executor.setAside() stopped it. Without a lease file, the engine's restart has failed.
+    const wasRunning = isRenamed ? hasProcess(this.#task) : !state.Running && state.Error !== ''
+    const starts = wasRunning && policy !== 'no'
+    if (starts) await this.#deps.networks.prepare(this.#task, NETWORKS_TIMEOUT_MS)
+    await restoreLeaseFile(files, this.#task, inspect)
+    if (isRenamed) {
+      await adapter.setRestartPolicy(id, policy)
+      await adapter.rename(id, name.slice(1).replace(setAsideSuffix(id), ''))
+    }
+    if (starts) await adapter.start(id)
   }
 
   missing(): readonly string[] {
@@ -145,13 +153,15 @@ export class ContainerController implements Controller {
     const kept = await Promise.all(writable.map(file => provideWritableCopy(this.#deps, file)))
     const readOnly = copies.filter(file => !writable.includes(file))
     const files = await this.#deps.files.writeToDisk(task.id, [...resolv, ...readOnly])
-    const context = { clusterId, networking, files: files.slice(0, resolv.length), apiVersion }
+    const lease = await writeLeaseFile(this.#deps.files, task).catch(failAs('mount'))
+    const added = [...files.slice(0, resolv.length), ...lease]
+    const context = { clusterId, networking, files: added, apiVersion }
     const body = withCopiedFiles(runBody(task, context), [...files.slice(resolv.length), ...kept])
     requireNativeSubpaths(body, apiVersion)
     for (const volume of task.volumes)
       await adapter.createVolume(createdVolumeBody(volume)).catch(failAs('mount'))
     this.#id = await this.#create(image === spec.image ? body : { ...body, Image: image }, spec)
-    await this.#deps.files.grant(this.#id, files).catch(failAs('mount'))
+    await this.#deps.files.grant(this.#id, [...files, ...lease]).catch(failAs('mount'))
     this.#warnings = [
       ...this.#warnings,
       ...readOnly.map(
@@ -173,6 +183,7 @@ export class ContainerController implements Controller {
     const inspect = await this.#find()
     if (!inspect) return
     await requireTaskData(this.#deps, this.#task)
+    await restoreLeaseFile(this.#deps.files, this.#task, inspect)
     try {
       await this.#deps.adapter.start(inspect.Id)
     } catch (error) {
@@ -261,10 +272,12 @@ export class ContainerController implements Controller {
    */
   async #repairAfterReboot(
     inspect: ContainerInspectData,
+    awaitsLease: boolean,
   ): Promise<ContainerInspectData | undefined> {
     if (this.#wasRepaired) return undefined
     this.#wasRepaired = true
     await this.#rejoin()
+    if (awaitsLease) return undefined
     const { Id: id, State: state, HostConfig: host } = inspect
     const { adapter, files, log } = this.#deps
     const policy = host.RestartPolicy?.Name ?? ''

@@ -47,8 +47,8 @@ export interface Observation {
    */
   readonly isMisconnected?: boolean
   /**
-   * True if Executor.setAside() has stopped and renamed the container. Applies only to standalone
-   * containers.
+   * True if Executor.setAside() has stopped and renamed the container, or a reboot has removed its
+   * lease file. Applies only to standalone containers.
    */
   readonly isSetAside?: boolean
 }
@@ -147,7 +147,7 @@ export interface Controller {
    */
   connect?(): Promise<void>
   /**
-   * Restores a container that Executor.setAside() stopped and renamed, and starts it if its restart
+   * Restores a container that is set aside (Observation.isSetAside), and starts it if its restart
    * policy requires.
    */
   reinstate?(): Promise<void>

@@ -9,7 +9,7 @@ import type {
   VolumeBackup,
   VolumeReport,
 } from '../../proto/index.ts'
-import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import { hasCode, StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
@@ -19,10 +19,12 @@ import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, withDataIds } from './restic/history.ts'
 import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
 import { Restic } from './restic/restic.ts'
-import { tagValue } from './restic/snapshots.ts'
+import { isOfOtherCluster, tagValue } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
 import { allFinished, type SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
+import { mayBeTorn } from './torn-read.ts'
+import { pausesIfNeeded } from '../../services/model/backup-mode.ts'
 
 /**
  * Tag for a backup whose root directory includes the volume's seed record, which lists the files
@@ -40,12 +42,15 @@ export const SET_TAG = 'set='
  */
 const LAST_PASS_MS = 600_000
 const LAST_PASS_FACTOR = 3
+/** Limit for a pause that the user did not request. */
+const AUTO_PAUSE_MS = 20_000
 /** Number of volumes that the final backup pass reads concurrently. */
 const CONCURRENT_READS = 4
 
 export interface BackupDeps extends TransferDeps, SuspensionDeps {
   readonly hostPaths: HostPaths
   readonly caches: ResticCaches
+  readonly clusterId?: string
 }
 
 export interface BackupSet {
@@ -121,7 +126,7 @@ async function runSteps(
     const atMs = clock.monotonic()
     const set = { id, atMs: clock.now() }
     const live = await forEach(opened, each => readLive(deps, each, set))
-    return readFinalPass(deps, { reads: live, atMs, pausedMs: 0 }, signal, onPhase)
+    return readFinalPass(deps, { reads: live, atMs, pausedMs: 0 }, set.atMs, signal, onPhase)
   })
   const damage = new Map<string, string>()
   await forEach(capture.reads, async ({ volume, restic, reading }) =>
@@ -182,19 +187,22 @@ async function readLive(
 async function readFinalPass(
   deps: BackupDeps,
   live: Capture,
+  startedAtMs: number,
   signal: AbortSignal,
   onPhase: (phase: BackupPhase) => void,
 ): Promise<Capture> {
   const { clock } = deps
   const stop = live.reads.flatMap(({ volume, backup }) => (backup.stop ? volume : []))
   const pause = live.reads.flatMap(({ volume, backup }) =>
-    backup.pause && !backup.stop ? volume : [],
+    (backup.pause && !backup.stop) || pausesIfNeeded(backup) ? volume : [],
   )
-  if (stop.length + pause.length === 0) return live
-  const limitMs = Math.max(
-    LAST_PASS_MS,
-    Math.ceil(clock.monotonic() - live.atMs) * LAST_PASS_FACTOR,
-  )
+  const isRequested = live.reads.some(({ backup }) => backup.pause || backup.stop)
+  const needsPause = async ({ backup, data }: Read): Promise<boolean> =>
+    pausesIfNeeded(backup) && mayBeTorn(deps, data, startedAtMs)
+  if (!isRequested && !(await forEach(live.reads, needsPause)).includes(true)) return live
+  const limitMs = isRequested
+    ? Math.max(LAST_PASS_MS, Math.ceil(clock.monotonic() - live.atMs) * LAST_PASS_FACTOR)
+    : AUTO_PAUSE_MS
   await forEach(live.reads, ({ restic }) => restic.stage())
   const reading = new AbortController()
   const either = AbortSignal.any([signal, reading.signal])
@@ -207,7 +215,13 @@ async function readFinalPass(
   const { result, pausedMs } = await whileQuiesced(deps, standstill, async () => ({
     atMs: clock.monotonic(),
     reads: await forEach(live.reads, readAgain, CONCURRENT_READS),
-  })).finally(() => reading.abort())
+  }))
+    .catch((cause: unknown) => {
+      if (isRequested || !hasCode(cause, 'DeadlineExceeded')) throw cause
+      const message = `files changed during the backup, and could not be read in a pause of ${AUTO_PAUSE_MS / 1_000} s; allow a longer pause with --pause, dump the database with --before, or accept inconsistent backups with --live`
+      throw new StatusError('FailedPrecondition', message, { cause })
+    })
+    .finally(() => reading.abort())
   const reads = await forEach(result.reads, async read => ({
     ...read,
     reading: await read.restic.upload(read.reading),
@@ -238,7 +252,7 @@ async function forEach<Member extends { readonly volume: string }, Result>(
 
 /** Lists the backups in a repository. @throws StatusError if the repository cannot be read */
 export async function listBackups(
-  deps: Pick<BackupDeps, 'commands' | 'clock'>,
+  deps: Pick<BackupDeps, 'commands' | 'clock' | 'clusterId'>,
   { backup, environment }: BackupOrder,
   signal: AbortSignal,
 ): Promise<Partial<VolumeReport>> {
@@ -251,6 +265,7 @@ export async function listBackups(
     atMs: Date.parse(time),
     setId: tagValue(tags, SET_TAG) ?? '',
     ...(dataId !== '' && { dataId }),
+    ...(isOfOtherCluster(tags, deps.clusterId) && { ofOtherCluster: true }),
   }))
   return { snapshots, ...(restoreIds.length > 0 && { restoreIds }) }
 }

@@ -44,7 +44,7 @@ export async function withDirectories<Deps extends BackupDeps, T>(
     const refresh = async (): Promise<void> => {
       await runTool(commands, LONG_MS, ['sh', '-c', STAGE, 'sh', path, staging, basename(given)])
     }
-    return { ...volume, path: `${staging}/data`, refresh }
+    return { ...volume, path: `${staging}/data`, refresh, original: path }
   }
   const sourceOf = (name: string): string => paths.get(name) ?? name
   const volumes: EngineVolumes = {

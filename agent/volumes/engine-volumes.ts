@@ -18,6 +18,8 @@ export interface LocalEngineVolume {
   readonly isHostPath?: boolean
   /** Set if `path` holds a copy of the data. It must be called before each read. */
   readonly refresh?: () => Promise<void>
+  /** The file that `refresh` copies. */
+  readonly original?: string
 }
 
 /** A running container that mounts a volume. */

@@ -3,8 +3,10 @@ import { posix } from 'node:path'
 import type { OpenFile } from '../../runtime/open-files.ts'
 
 /** Logs, PID files and unfinished uploads. */
-const TRANSIENT = /(?:^|[/._-])(?:logs?|out|err|pid|lock|te?mp|part|cache|uploads?)(?:$|[/._\d-])/i
-const JOURNAL = /(?:^|[/._-])(?:wal|journal|commit|redo)(?:$|[/._\d-])|(?:^|\/)0\d{3,}\.log$/i
+export const TRANSIENT =
+  /(?:^|[/._-])(?:logs?|out|err|pid|lock|te?mp|part|cache|uploads?)(?:$|[/._\d-])/i
+export const JOURNAL =
+  /(?:^|[/._-])(?:wal|journal|commit|redo)(?:$|[/._\d-])|(?:^|\/)0\d{3,}\.log$/i
 /** SQLite takes its locks only during a transaction. */
 const SQLITE_HEADER = 'SQLite format 3\0'
 const LOG_MOUNT = /[/.]logs?(?:$|\/)/

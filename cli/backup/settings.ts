@@ -3,6 +3,7 @@ import { type BackupUpdate, v1, type VolumeBackup } from '../../proto/index.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { CommandContext } from '../context.ts'
 import { wholeNumber } from '../flags/values.ts'
+import { updatedFields } from '../../services/model/backup-mode.ts'
 
 type Specified = { readonly [Field in keyof VolumeBackup]?: VolumeBackup[Field] | undefined }
 
@@ -16,7 +17,7 @@ export function settingsUpdate(
 } {
   const entries = Object.entries(specified).filter(([, value]) => value !== undefined)
   const settings = entries.length === 0 ? null : make(v1.VolumeBackup, Object.fromEntries(entries))
-  return { settings, update: { fields: entries.map(([field]) => field), newRepository } }
+  return { settings, update: { fields: updatedFields(Object.fromEntries(entries)), newRepository } }
 }
 
 /** Parses the value of `--keep`. @throws Failure unless the value is "all" or a positive number */

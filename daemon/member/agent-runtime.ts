@@ -325,6 +325,7 @@ export class AgentRuntime {
     this.#cacheLoop.trigger()
     const orders = new VolumeOrders({
       ...storage,
+      clusterId: currentIdentity().clusterId,
       caches,
       hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),

@@ -170,7 +170,7 @@ export class ManagerRuntime {
       state: () => backupOf(manager, { stale: false, clock }),
       content: signal => exportContent(managing, options, signal),
     }
-    const save = stateSaver(streams, config, clock)
+    const save = stateSaver(streams, config, clock, () => options.identity().clusterId)
     const dialer = new Dialer(options.clientCredentials)
     const dialLeader: DialLeader = (...call) => dialer.relay(...call)
     const own = { observer: metrics.observer, save, listSaved: stateLister(clock), dialLeader }

@@ -31,10 +31,12 @@ export function stateSaver(
   streams: BackupStreams,
   config: Directories & Pick<DaemonConfig, 'minFreeMib'>,
   clock: Clock,
+  clusterId: () => string,
 ): SaveState {
   return async (settings, environment, signal) => {
     const location = { repository: settings.repository, environment }
-    const restic = new Restic({ commands: hostCommands, clock }, location, signal)
+    const deps = { commands: hostCommands, clock, clusterId: clusterId() }
+    const restic = new Restic(deps, location, signal)
     const knownRepositories = await restic.open(settings)
     await mkdir(config.runDir, { recursive: true })
     const runDir = await realpath(config.runDir)

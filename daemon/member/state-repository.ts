@@ -5,7 +5,7 @@ import { abortAfter } from '../../runtime/deadline.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import type { ResticLocation } from '../../agent/volumes/restic/process.ts'
 import { Restic } from '../../agent/volumes/restic/restic.ts'
-import { tagValue } from '../../agent/volumes/restic/snapshots.ts'
+import { CLUSTER_TAG, tagValue } from '../../agent/volumes/restic/snapshots.ts'
 import type { ListSavedStates } from '../../manager/api/deps.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../proto/timeouts.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -27,6 +27,22 @@ export async function listStates(restic: Restic): Promise<RepositoryListing> {
     .map(({ id, time }) => ({ id, atMs: Date.parse(time), setId: '' }))
     .toReversed()
   return { backups, restoreIds }
+}
+
+/** @throws StatusError FailedPrecondition, with the choices, if several clusters have backups */
+export async function requireOneCluster(restic: Restic): Promise<void> {
+  const latest = new Map<string, string>()
+  for (const { id, time, tags } of await restic.list()) {
+    const cluster = tagValue(tags, CLUSTER_TAG)
+    if (cluster === undefined || !tags.includes(STATE_TAG)) continue
+    const at = new Date(time).toISOString()
+    latest.set(cluster, `--snapshot ${id.slice(0, 8)} (cluster ${cluster}, ${at})`)
+  }
+  if (latest.size > 1)
+    throw new StatusError(
+      'FailedPrecondition',
+      `the repository has backups of several clusters; choose one with ${[...latest.values()].join(' or ')}`,
+    )
 }
 
 /** Creates `target` if the backup has a content file. */

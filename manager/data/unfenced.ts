@@ -22,6 +22,7 @@ import type { ReadTx } from '../state/store/types.ts'
 import { isPerNode, pathsOfTask } from './paths/task-paths.ts'
 import { containerVolumes, expandedMounts, mayWriteTo } from './volumes/mounted.ts'
 import { firstTask } from './paths/advice.ts'
+import { mayUseVolumes } from './volumes/exclusive.ts'
 
 export const UNFENCED_REMEDY =
   'for automatic replacement, use a volume with exclusive: true, or set locality: preferred if two writers are safe'
@@ -36,6 +37,12 @@ export interface StorageFacts {
 export function isUnfencedWriter(tx: ReadTx, task: Task): boolean {
   const facts = storedFacts(tx, tx.get('service', task.serviceId))
   return unfencedStorage(task, tx.get('node', task.nodeId), facts) !== undefined
+}
+
+/** Whether giving up a task on a DOWN node could let a second writer start. */
+export function mayStillWrite(tx: ReadTx, task: Task): boolean {
+  if (hasExclusiveVolume(task)) return mayUseVolumes(task, tx.get('node', task.nodeId))
+  return tx.get('service', task.serviceId) !== undefined && isUnfencedWriter(tx, task)
 }
 
 /** @param nodes those that may run the service */

@@ -42,7 +42,7 @@ const REQUESTED_BACKUP = message<P.RequestedBackup>({
   extra: message<P.ExtraBackup>({
     repository: REPOSITORY,
     retention: RETENTION,
-    ...plain('secret keep pause stop before beforeService confined withContent'),
+    ...plain('secret keep live pause stop before beforeService confined withContent'),
   }),
 })
 
@@ -53,7 +53,7 @@ const BACKUP = message<P.VolumeBackup>({
   ...status('cancelled readBytes manual'),
   ...plain('copies'),
   ...status('holders copiesError copyingSinceMs holderFailures damage'),
-  ...plain('everyMs keep pause stop before secret confined'),
+  ...plain('everyMs keep live pause stop before secret confined'),
   ...status('runId askedAtMs succeededAtMs scheduledAtMs stoppedSinceMs'),
   ...status('error snapshot totalBytes addedBytes late'),
   ...status('knownRepositories'),

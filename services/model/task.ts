@@ -92,12 +92,12 @@ export function isActive(task: Task): boolean {
 /**
  * Whether the task's process can serve requests. An unhealthy service task cannot. A standalone
  * container's task is RUNNING for as long as the container exists, regardless of health, so the
- * engine's container state is used instead.
+ * engine's container state is used instead. Connections wait while a backup pauses a container.
  */
 export function isServing(task: Task): boolean {
   if (observedState(task) !== TaskState.RUNNING) return false
   const { state, health } = task.status?.container ?? {}
-  return isStandalone(task) ? state === 'running' : health !== 'unhealthy'
+  return isStandalone(task) ? state === 'running' || state === 'paused' : health !== 'unhealthy'
 }
 
 /**

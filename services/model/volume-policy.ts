@@ -32,7 +32,8 @@ function declaredForm({ spec }: Volume, backup: VolumeBackup): VolumeBackup {
   const { everyMs, keep, copies, pause, stop, before, beforeService, secret } = backup
   const repository = destinationOf(backup.repository, specName(spec))
   const settings = { repository, everyMs, keep, copies, pause, stop, before, beforeService, secret }
-  return make(v1.VolumeBackup, { ...settings, retention: backup.retention })
+  const live = backup.live && { live: true }
+  return make(v1.VolumeBackup, { ...settings, ...live, retention: backup.retention })
 }
 
 /**
@@ -54,6 +55,7 @@ function describeBackup(backup: VolumeBackup): string {
   const kept = describeRetention(backup)
   const parts = [
     `backup to ${backup.repository.replace(/\/\/[^/]*@/, '//')} every ${formatDuration(backup.everyMs)}`,
+    backup.live === true && 'never pauses its containers',
     backup.pause && 'pauses its containers',
     backup.stop && 'stops its containers',
     backup.before !== '' && 'runs a command first',

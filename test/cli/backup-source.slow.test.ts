@@ -74,3 +74,11 @@ t.test('reports a source that cannot be read, and restores nothing', async t => 
   await fails(source, 1, /does not contain a RESTIC_PASSWORD/)
   t.same(daemon.calls, [])
 })
+
+t.test('the backups of two clusters require a choice', async t => {
+  writeFileSync(keys, `RESTIC_PASSWORD="${PASSWORD}"`)
+  const [a, b] = ['a', 'b'].map(id => save(released, `cluster,cluster=${id}`))
+  const stderr = new RegExp(`several clusters.*${a}.*${b}`, 's')
+  t.match(await skein('restore', ...source), { code: 1, stderr })
+  t.match(await skein('backup', 'verify', ...source, '--snapshot', a ?? ''), { code: 0 })
+})

@@ -31,11 +31,12 @@ t.test('stores content with the state', { timeout: 240_000 }, async t => {
     content: () => Readable.from([Buffer.from('content')]),
   }
   const save = (minFreeMib: number) =>
-    stateSaver(streams, { runDir, dataDir, minFreeMib }, clock)(
-      settings,
-      location.environment,
-      signal,
-    )
+    stateSaver(
+      streams,
+      { runDir, dataDir, minFreeMib },
+      clock,
+      () => 'c1',
+    )(settings, location.environment, signal)
   const { snapshot } = await save(0)
   await t.rejects(save(2 ** 40), { message: /not enough free space/ })
   t.same([...readdirSync(runDir), ...readdirSync(join(dataDir, 'backup-content'))], [])

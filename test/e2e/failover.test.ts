@@ -45,6 +45,21 @@ t.test('a container is fenced, and moves on a forced failover', { timeout: LIMIT
   await skein('volume backup data')
   t.equal(await running(h2), first, 'setting the policy does not restart the container')
 
+  const sole = '--name sole --restart always -l io.skein.exclusive=sole -v sole:/data skein/tools:1'
+  await skein('node update --availability pause h1')
+  const runSole = [...docker.slice(0, 4), '-d', ...sole.split(' '), 'sleep', '100000']
+  t.match(await h1.exec(runSole), { code: 0 })
+  await skein('node update --availability active h1')
+  const source = '{{range .Mounts}}{{if eq .Destination "/.skein-lease"}}{{.Source}}{{end}}{{end}}'
+  await cluster.stopDaemon(h2)
+  // A reboot empties the tmpfs.
+  await h2.exec(['rm', (await h2.docker('inspect', '-f', source, 'sole')).trim()])
+  await t.rejects(h2.docker('restart', '-t', '0', 'sole'), /no such file|does not exist/)
+  await cluster.startDaemon(h2)
+  const isSoleUp = async () => (await h2.docker('ps', '-q', '-f', 'name=sole')) !== ''
+  await waitFor('the exclusive container runs with a lease', isSoleUp)
+  t.match(await h1.exec([...docker.slice(0, 3), 'rm', '-f', 'sole']), { code: 0 })
+
   const ledger = (): Promise<string> => h2.docker('ps', '-q', '-f', 'name=ledger')
   await skein('network create --driver overlay inner')
   await skein(

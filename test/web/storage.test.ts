@@ -3,7 +3,11 @@
 // Method: call the pure functions behind the pages, and apply their requests with the managers'
 // own merge logic.
 import t from 'tap'
-import { mergeSettings, specifiedSettings } from '../../manager/data/volumes/backup/settings.ts'
+import {
+  mergeSettings,
+  withSettings,
+  specifiedSettings,
+} from '../../manager/data/volumes/backup/settings.ts'
 import { make } from '../../proto/codec.ts'
 import { v1, type VolumeBackup } from '../../proto/index.ts'
 import { environmentOf, locationOf } from '../../services/model/backup-repository.ts'
@@ -58,6 +62,18 @@ t.test('saving an unedited schedule changes nothing', async t => {
   t.same(intervalOptions(form.every)[0], ['1h30m', 'Every 1h30m'])
 })
 
+t.test('every mode replaces every other, in a request that 0.4 accepts', async t => {
+  const modes = ['auto', 'live', 'pause', 'stop'] as const
+  let stored = aBackup({ repository: '/mnt/db' })
+  for (const mode of modes.flatMap(first => modes.flatMap(second => [first, second]))) {
+    const request = settingsRequest(volumeSettings({ ...scheduleFormOf(stored), mode }, {}, stored))
+    const update = make(v1.BackupUpdate, request.update)
+    const specified = specifiedSettings({ settings: aBackup(request.settings), update })
+    stored = withSettings(stored, mergeSettings(stored, specified).settings, 0)
+    t.same([scheduleFormOf(stored).mode, update.fields.includes('live')], [mode, false])
+  }
+})
+
 t.test('the form leaves retention by age in place unless a number is entered', async t => {
   const stored = make(v1.VolumeBackup, { repository: 'cluster', retention: { daily: 7 } })
   const form = scheduleFormOf(stored)
@@ -76,7 +92,7 @@ t.test('the command matches the schedule form', async t => {
   const stored = aBackup({ repository: '/mnt/db', before: 'dump' })
   t.equal(
     backupCommand(volumeSettings({ ...scheduleFormOf(stored), before: '' }, {}, stored), 'db'),
-    'skein volume backup --every 0s --keep all --live --before= db',
+    'skein volume backup --every 0s --keep all --auto-pause --before= db',
   )
   t.throws(() => settingsRequest(volumeSettings({ ...form, keep: '-1' }, {}, null)), /whole number/)
 })

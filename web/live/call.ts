@@ -71,7 +71,7 @@ export async function apiResponse(path: string, init: RequestInit = {}): Promise
   if (response.ok || response.status === 304) return response
   const payload = (await response.json().catch(() => ({}))) as Partial<ConsoleErrorResponse>
   const { code = 'Unknown', message = `the manager returned HTTP ${response.status}` } = payload
-  throw new StatusError(code, message)
+  throw new StatusError(code, message, { reason: payload.reason })
 }
 
 /** Encodes a string for a byte field of a request. */

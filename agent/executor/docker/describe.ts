@@ -3,6 +3,7 @@ import { type GenericResource, type NodeDescription, v1 } from '../../../proto/i
 import { mergeGeneric } from '../devices.ts'
 import type { EngineInfo, EngineVersion } from './adapter.ts'
 import type { EngineNetworks } from './local-networks.ts'
+import { rootIds } from './file-access.ts'
 
 const NANO = 1_000_000_000
 
@@ -31,6 +32,7 @@ export function describeNode(
   more: NodeExtras = {},
 ): NodeDescription {
   const { devices = { found: [], declared: [] }, networks } = more
+  const root = rootIds(info)
   return make(v1.NodeDescription, {
     hostname: info.Name,
     platform: { architecture: info.Architecture, os: info.OSType },
@@ -47,6 +49,7 @@ export function describeNode(
       storageDriver: info.Driver,
       cgroupVersion: info.CgroupVersion ?? '1',
       ...(info.MemoryLimit === false && { discardsMemoryLimits: true }),
+      ...(root && { rootIds: `${root.uid}:${root.gid}` }),
       kernel: info.KernelVersion,
       operatingSystem: info.OperatingSystem,
       labels: labels(info.Labels ?? []),

@@ -31,12 +31,19 @@ export function engineFileAccess(deps: FileAccessDeps): FileAccess {
  */
 function idOffset(info: SecurityInfo, usernsMode: string): IdOffset | undefined {
   if (!hasOption(info, 'userns') || usernsMode === 'host') return undefined
-  const [, uid, gid] = /\/(\d+)\.(\d+)\/?$/.exec(info.DockerRootDir ?? '') ?? []
-  if (uid !== undefined) return { uid: Number(uid), gid: Number(gid) }
+  const offset = rootIds(info)
+  if (offset) return offset
   throw new StatusError(
     'FailedPrecondition',
     `Docker Engine uses userns-remap, but its data root ${info.DockerRootDir} does not end with the remapped IDs, so the owner of secrets and configs cannot be set`,
   )
+}
+
+/** Returns the host IDs of a container's root user, or undefined if they are unknown. */
+export function rootIds(info: SecurityInfo): IdOffset | undefined {
+  if (!hasOption(info, 'userns')) return { uid: 0, gid: 0 }
+  const [, uid, gid] = /\/(\d+)\.(\d+)\/?$/.exec(info.DockerRootDir ?? '') ?? []
+  return uid === undefined ? undefined : { uid: Number(uid), gid: Number(gid) }
 }
 
 /**

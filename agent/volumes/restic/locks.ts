@@ -19,7 +19,7 @@ const UNCHANGED_MS = 6 * 60_000
 const EXPIRED_MS = 15 * 60_000
 /**
  * Time allowed for a cancelled backup to exit. The managers run only one backup per repository at a
- * time, so a lock held by another backup must come from one that was killed or cancelled.
+ * time, so another lock of this cluster must come from one that was killed or cancelled.
  */
 const SUPERSEDED_MS = 60_000
 const LOCK_WAIT_MS = UNCHANGED_MS + 60_000
@@ -28,9 +28,10 @@ const SHORT = { limitMs: REQUEST_MS }
 
 /**
  * Prints whether the restic process with PID $2 on host $1 is running. Prints nothing if $1 is a
- * different host.
+ * different host. $3 is the cluster's hostname prefix.
  */
-const HOLDER_STATE = `case $1 in "$(uname -n)" | "$(printf %.63s "${LOCK_OWNER}$(uname -n)")")
+const HOLDER_STATE = `case $1 in "$(uname -n)" | "$(printf %.63s "${LOCK_OWNER}$(uname -n)")" |\\
+  "$(printf %.63s "$3$(uname -n)")")
   grep -q '(restic.*) [^Z]' "/proc/$2/stat" 2>/dev/null && echo running || echo gone
 esac`
 
@@ -94,10 +95,12 @@ async function removeStaleLocks(
 
 async function isStale(restic: ResticProcess, lock: Lock, watchedMs: number): Promise<boolean> {
   const ageMs = Math.max(watchedMs, restic.clock.now() - Date.parse(lock.time))
-  const holder = [lock.hostname, String(lock.pid)]
+  const holder = [lock.hostname, String(lock.pid), restic.lockOwner]
   const state = (await restic.script('checking a lock', HOLDER_STATE, holder, SHORT)).trim()
   if (state === 'running') return false
-  if (lock.hostname.startsWith(LOCK_OWNER)) return state === 'gone' || ageMs >= SUPERSEDED_MS
+  // Locks of releases before 0.5 do not identify their cluster.
+  const owner = lock.hostname.includes('@') ? restic.lockOwner : LOCK_OWNER
+  if (lock.hostname.startsWith(owner)) return state === 'gone' || ageMs >= SUPERSEDED_MS
   return watchedMs >= UNCHANGED_MS || ageMs >= EXPIRED_MS
 }
 
@@ -106,7 +109,7 @@ async function lockIds(restic: ResticProcess): Promise<readonly string[]> {
 }
 
 function lockedError(restic: ResticProcess, stderr: string): StatusError {
-  const holder = /by (PID \d+ on [\w.-]+)/.exec(stderr)?.[1] ?? 'another process'
+  const holder = /by (PID \d+ on [\w.@-]+)/.exec(stderr)?.[1] ?? 'another process'
   return new StatusError(
     'FailedPrecondition',
     `${restic.name} is locked by restic (${holder}); wait for it to finish, or stop it`,

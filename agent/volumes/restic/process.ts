@@ -37,7 +37,7 @@ const START = `command -v restic >/dev/null || exit 127
 eval "$(cat)"; cd "$1" && shift || exit 1
 setpriv --pdeathsig INT true 2>/dev/null && set -- setpriv --pdeathsig INT "$@"`
 /** Runs restic in a separate UTS namespace with its own hostname, if the host permits that. */
-const AS_LOCK_OWNER = `name=$(printf %.63s "${LOCK_OWNER}$(uname -n)")
+const asLockOwner = (owner: string): string => `name=$(printf %.63s "${owner}$(uname -n)")
 rename='echo "$0" >/proc/sys/kernel/hostname && exec "$@"'
 unshare --uts sh -c "$rename" "$name" true 2>/dev/null &&
   set -- unshare --uts sh -c "$rename" "$name" "$@"`
@@ -52,6 +52,8 @@ const HEAP_GROWTH = '[ -n "$GOGC" ] || export GOGC=25'
 export interface ResticDeps {
   readonly commands: Commands
   readonly clock: Clock
+  /** Marks snapshots and locks, so that clusters with a common repository remove only their own. */
+  readonly clusterId?: string
   /** Receives the number of bytes that the current pass of a backup has read. */
   readonly onProgress?: (readBytes: number) => void
 }
@@ -116,6 +118,16 @@ export class ResticProcess {
     return this.local(repository, this.#environment)
   }
 
+  get clusterId(): string | undefined {
+    return this.#deps.clusterId
+  }
+
+  /** The hostname prefix of this cluster's locks. */
+  get lockOwner(): string {
+    const cluster = this.clusterId?.replace(/\W/g, '').slice(0, 12)
+    return cluster ? `${LOCK_OWNER}${cluster}@` : LOCK_OWNER
+  }
+
   /** The repository's address with any password masked, for use in messages. */
   get name(): string {
     return withoutPassword(this.repository)
@@ -134,7 +146,7 @@ export class ResticProcess {
       START,
       HEAP_GROWTH,
       rate,
-      options.isWriter === true ? AS_LOCK_OWNER : '',
+      options.isWriter === true ? asLockOwner(this.lockOwner) : '',
       exec,
     ].join('\n')
     const cache = options.skipsCache === true ? undefined : this.cache

@@ -11,6 +11,7 @@ import { runLocking } from './locks.ts'
 import type { ResticProcess, RunOptions } from './process.ts'
 import {
   ATTRIBUTES_TAG,
+  CLUSTER_TAG,
   EMPTY_TAG,
   FLUSHED_TAG,
   ROOT_TAG,
@@ -124,6 +125,7 @@ export async function readDirectory(
   const flushed = after ? since : (Number(await script('sync', FLUSH)) - TICK_S).toFixed(3)
   const described = (await script('reading attributes', DESCRIBE)).trim().split('\n')
   const tags = [...given.tags, ...described, `${FLUSHED_TAG}${flushed}`, UNVERIFIED_TAG]
+  if (restic.clusterId) tags.push(`${CLUSTER_TAG}${restic.clusterId}`)
   const backup = ['backup', '--json', '--host', 'skein', '--tag', tags.join(',')]
   const base = parent && isIncremental ? ['--parent', parent.id] : ['--force']
   const paths = ['.', ...siblings.map(name => `../${name}`)]

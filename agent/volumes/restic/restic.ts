@@ -23,6 +23,7 @@ import {
 import { restoreSnapshot } from './restore.ts'
 import {
   FLUSHED_TAG,
+  isOfOtherCluster,
   isVerified,
   parseSnapshots,
   type ResticSnapshot,
@@ -223,8 +224,8 @@ export class Restic {
   async #parent(): Promise<ResticSnapshot | undefined> {
     const all = await this.#snapshots()
     await evictSnapshots(this.#restic, new Set(all.map(({ id }) => id)))
-    const parent = all.findLast(({ tags }) => tagValue(tags, FLUSHED_TAG) !== undefined)
-    if (all.filter(each => !isVerified(each)).length >= MAX_UNVERIFIED)
+    const parent = this.#own(all).findLast(({ tags }) => tagValue(tags, FLUSHED_TAG) !== undefined)
+    if (this.#own(all).filter(each => !isVerified(each)).length >= MAX_UNVERIFIED)
       await this.#retain(all, { keep: 0 }, [parent?.id ?? ''])
     return parent
   }
@@ -252,7 +253,7 @@ export class Restic {
   ): Promise<void> {
     // Limit the number of snapshots to stay within the maximum command line length. The next backup
     // removes the rest.
-    const expired = expiredSnapshots(all, scope, pinned).slice(0, 1_000)
+    const expired = expiredSnapshots(this.#own(all), scope, pinned).slice(0, 1_000)
     if (expired.length === 0) return
     const forget = ['forget', '--prune', ...expired.map(({ id }) => id)]
     const { code, stderr } = await runLocking(this.#restic, forget)
@@ -260,6 +261,10 @@ export class Restic {
     // requires deleting verified backups.
     if (code !== 0 && expired.some(isVerified))
       throw explained('failed to remove old backups', this.#restic.failure(stderr))
+  }
+
+  #own(all: readonly ResticSnapshot[]): readonly ResticSnapshot[] {
+    return all.filter(({ tags }) => !isOfOtherCluster(tags, this.#restic.clusterId))
   }
 
   async #snapshots(

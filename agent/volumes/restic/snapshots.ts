@@ -24,6 +24,8 @@ export const ATTRIBUTES_TAG = 'root-attributes='
  * disk by the time the backup read the files.
  */
 export const FLUSHED_TAG = 'flushed='
+/** Tag that stores the ID of the cluster that made the snapshot. Not set before 0.5. */
+export const CLUSTER_TAG = 'cluster='
 
 export interface ResticSnapshot {
   readonly id: string
@@ -50,4 +52,8 @@ export function isVerified({ tags }: ResticSnapshot): boolean {
 
 export function tagValue(tags: readonly string[], prefix: string): string | undefined {
   return tags.find(tag => tag.startsWith(prefix))?.slice(prefix.length)
+}
+
+export function isOfOtherCluster(tags: readonly string[], clusterId: string | undefined): boolean {
+  return clusterId !== undefined && (tagValue(tags, CLUSTER_TAG) ?? clusterId) !== clusterId
 }

@@ -20,6 +20,7 @@ interface BackupFlags extends RetentionFlags, WaitFlags {
   readonly to?: string
   readonly every?: string
   readonly copies?: string
+  readonly autoPause?: boolean
   readonly pause?: boolean
   readonly stop?: boolean
   readonly live?: boolean
@@ -60,7 +61,11 @@ export function command(context: CommandContext): Command {
       '--stop',
       "stop the volume's containers during the final incremental pass, then restart them",
     )
-    .option('--live', 'leave the containers running during the backup (default)')
+    .option('--live', 'never pause the containers, even if the backup may be inconsistent')
+    .option(
+      '--auto-pause',
+      'pause for up to 20s if a database changed during the backup, unless --before is set (default)',
+    )
     .option(
       '--before <command>',
       'command to run before each backup in a container that mounts the volume, e.g. pg_dump',
@@ -132,14 +137,14 @@ async function endBackups(context: CommandContext, id: string, flags: BackupFlag
  */
 function settingsOf(flags: BackupFlags): ReturnType<typeof settingsUpdate> {
   const { to, every, pause, stop, live, before, secret } = flags
-  const modes = [pause, stop, live].filter(flag => flag === true)
-  if (modes.length > 1) throw usage('use only one of --pause, --stop and --live')
+  const modes = [pause, stop, live, flags.autoPause].filter(flag => flag === true)
+  if (modes.length > 1) throw usage('use only one of --pause, --stop, --live and --auto-pause')
   return settingsUpdate(
     {
       repository: to,
       everyMs: durationMs('--every', every),
       ...retentionOfFlags(flags),
-      ...(modes.length > 0 && { pause: pause ?? false, stop: stop ?? false }),
+      ...(modes.length > 0 && { pause: pause ?? false, stop: stop ?? false, live }),
       copies: flags.copies === undefined ? undefined : wholeNumber('--copies', flags.copies, 1),
       before,
       beforeService: flags.beforeService,

@@ -122,6 +122,7 @@ function backupObject(backup: VolumeBackup, node: (nodeId: string) => string): o
     ...(everyMs > 0 && { Every: formatDuration(everyMs) }),
     ...(keep > 0 && { Keep: keep }),
     ...(backup.retention && { Retention: describeRetention(backup) }),
+    ...(backup.live && { Live: true }),
     ...(pause && { Pause: true }),
     ...(stop && { Stop: true }),
     ...(before !== '' && { Before: before }),

@@ -60,8 +60,12 @@ export const UNCACHED = {
 
 /** Creates an error response in the format that the console expects. */
 export function errorWithCode(thrown: unknown): HttpResponse {
-  const { code, message } = toStatusError(thrown)
-  const json = { code, message } satisfies ConsoleErrorResponse
+  const { code, message, reason } = toStatusError(thrown)
+  const json = {
+    code,
+    message,
+    ...(reason === 'needs-force' && { reason }),
+  } satisfies ConsoleErrorResponse
   return { status: httpStatus(code), json, headers: UNCACHED }
 }
 

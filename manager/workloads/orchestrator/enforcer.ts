@@ -17,6 +17,7 @@ import type { StoreChange, Tx } from '../../state/store/types.ts'
 import { stopTask } from '../../gate/stop.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { unfitOn } from './unfit.ts'
+import { mayStillWrite } from '../../data/unfenced.ts'
 
 const REJECTION = 'task rejected by constraint enforcer'
 const UNFIT = 'assigned node no longer meets constraints'
@@ -28,16 +29,20 @@ export const ORPHAN_AFTER_MS = 24 * 3_600_000
  * Returns the tasks that are given up, because their node has been removed or has been DOWN for a
  * day. A task that has not been replaced is kept for as long as its node exists, unless it belongs
  * to a job, whose run has to end.
+ * @param holdsStorage whether a task must be kept because it keeps a second writer from starting
  */
 export function orphans(
   node: Node | undefined,
   tasks: readonly Task[],
   nowMs: number,
+  holdsStorage: (task: Task) => boolean = () => false,
 ): readonly Task[] {
   if (node === undefined) return tasks.filter(isWithAgent)
   const { state, sinceMs = nowMs } = node.status ?? {}
   if (state !== NodeState.DOWN || nowMs - sinceMs < ORPHAN_AFTER_MS) return []
-  return tasks.filter(task => isWithAgent(task) && task.desiredState > TaskState.RUNNING)
+  return tasks.filter(
+    task => isWithAgent(task) && task.desiredState > TaskState.RUNNING && !holdsStorage(task),
+  )
 }
 
 function isWithAgent(task: Task): boolean {
@@ -138,7 +143,7 @@ function enforce(
   const node = tx.get('node', nodeId)
   const tasks = tx.tasksOnNode(nodeId)
   const nowMs = downtime.clock.now()
-  for (const task of orphans(node, tasks, downtime.nowFor(node))) {
+  for (const task of orphans(node, tasks, downtime.nowFor(node), each => mayStillWrite(tx, each))) {
     if (load.isFull) return false
     const message = node
       ? "the task's node has been down for 24 hours"

@@ -8,6 +8,7 @@ import type { ComposeReader } from '../reader/reader.ts'
 import { duration, type ComposeMapping } from '../write/values.ts'
 import { positiveMs, readRetention, writeRetention } from './retention.ts'
 import { backupsOf } from '../../model/backup-destinations.ts'
+import { backupMode } from '../../model/backup-mode.ts'
 
 export const VOLUME_EXTENSION = keys('backup failover')
 export const VOLUME_BACKUP = keys('to every keep mode copies before before_service secret')
@@ -61,7 +62,7 @@ export function writeVolumePolicy(
     to: backup.repository,
     every: duration(backup.everyMs),
     keep: writeRetention(backup),
-    mode: backup.stop ? MODES.stop : backup.pause ? MODES.pause : undefined,
+    mode: backupMode(backup) === 'auto' ? undefined : backupMode(backup),
     copies: backup.copies > 1 ? backup.copies : undefined,
     before: backup.before,
     before_service: backup.beforeService,
@@ -84,6 +85,7 @@ function backupOf(backup: ComposeReader, secrets: Secrets): VolumeBackup {
     everyMs: positiveMs(backup.get('every') ?? backup.fail('"every" is required')),
     ...readRetention(backup.get('keep')),
     copies: backup.get('copies')?.integer(1, COUNT_MAX) ?? 0,
+    ...(mode === MODES.live && { live: true }),
     pause: mode === MODES.pause,
     stop: mode === MODES.stop,
     before: backup.get('before')?.text() ?? '',

@@ -11,9 +11,10 @@ import type { Engine, EngineApiRequest } from '../../../agent/executor/docker/en
 import { LocalNetworks } from '../../../agent/executor/docker/local-networks.ts'
 import type { TaskNetworking } from '../../../agent/network/types.ts'
 import { make } from '../../../proto/codec.ts'
-import { type Task, v1 } from '../../../proto/index.ts'
+import { type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
+import { isServing } from '../../../services/model/task.ts'
 
 const NETWORKING: TaskNetworking = {
   attachments: [{ networkId: 'net', engineNetwork: 'redis', address: '172.38.0.11', mac: 'm' }],
@@ -24,7 +25,10 @@ const NETWORKING: TaskNetworking = {
 interface Held {
   readonly id: string
   readonly name: string
-  readonly body: { readonly Labels: Record<string, string>; readonly HostConfig: object }
+  readonly body: {
+    readonly Labels: Record<string, string>
+    readonly HostConfig: { readonly Mounts?: readonly { readonly Target: string }[] }
+  }
   state: { Status: string; Running: boolean; Error: string; ExitCode: number; StartedAt: string }
 }
 
@@ -73,7 +77,10 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
       Config: {},
       State: one.state,
       HostConfig: one.body.HostConfig,
-      Mounts: [{ Source: '/state/files/t1/0', Destination: '/etc/resolv.conf' }],
+      Mounts: [
+        { Source: '/state/files/t1/0', Destination: '/etc/resolv.conf' },
+        ...(one.body.HostConfig.Mounts ?? []).map(each => ({ ...each, Destination: each.Target })),
+      ],
       NetworkSettings: { Ports: {}, Networks: {} },
     }
   }
@@ -95,6 +102,8 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
     files: {
       writeToDisk: async (_id: string, given: readonly { target: string }[]) =>
         given.map(({ target }, index) => ({ source: `/state/files/t1/${index}`, target })),
+      write: async (_id: string, given: readonly { target: string }[]) =>
+        given.map(({ target }) => ({ source: '/tmpfs/t1/0', target })),
       grant: async () => undefined,
       has: () => true,
       isLost: async () => reboot.lost,
@@ -450,4 +459,35 @@ t.test('writes to a copied file outlive the container', async t => {
   await controller.prepare(new AbortController().signal)
   t.has([...held.values()][0]?.body.HostConfig, { Binds: [`${copy}:/b`] })
   t.equal(onHost.get(copy), 'rewritten')
+})
+
+for (const [policy, error, expected] of [
+  ['always', 'no such file', 'running'],
+  ['on-failure', 'no such file', 'running'],
+  ['unless-stopped', '', 'exited'],
+  ['no', 'port in use', 'exited'],
+] as const)
+  t.test(`after a reboot, an exclusive container (${policy}) waits for the lease`, async t => {
+    const plain = aTask({ ...CONFIG, HostConfig: { RestartPolicy: { Name: policy } } })
+    const container = { image: 'redis:5', labels: { 'io.skein.exclusive': 'db' } }
+    const task = make(v1.Task, { ...plain, spec: { ...plain.spec, container } })
+    const { controller, held, files } = rig(task, { lost: true, mountinfo: '' })
+    await controller.prepare(new AbortController().signal)
+    for (const made of held.values()) made.state = { ...made.state, Status: 'exited', Error: error }
+    t.match(await controller.observe(), { isSetAside: true, container: { state: 'exited' } })
+    t.notOk(files.includes('/tmpfs/t1/0'))
+    await controller.reinstate()
+    t.ok(files.includes('/tmpfs/t1/0'))
+    t.equal((await controller.observe()).container?.state, expected)
+  })
+
+t.test('a container stays in service discovery while a backup pauses it', async t => {
+  const serves = (state: string): boolean =>
+    isServing(
+      make(v1.Task, {
+        ...aTask(CONFIG),
+        status: { state: TaskState.RUNNING, container: { state } },
+      }),
+    )
+  t.same(['paused', 'exited'].map(serves), [true, false])
 })

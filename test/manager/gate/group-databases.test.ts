@@ -35,13 +35,13 @@ async function setUp(t: Test) {
   new DataWorld(g.w).write()
   const backup = { repository: 's3:host/bucket', snapshot: 'a1' }
   await g.changeVolumes(() => ({ backup: make(v1.VolumeBackup, backup) }))
-  const restore = (volume: string) =>
+  const restore = (volume: string, force = true) =>
     g.w.store.update(tx =>
       restoreInPlace(tx, tx.resolve('volume', volume), {
         restore: make(v1.VolumeRestore, { ...backup, volume }),
         isForeign: false,
         node: '',
-        force: false,
+        force,
         listed: new Map(),
         user: undefined,
         id: volume,
@@ -54,16 +54,27 @@ async function setUp(t: Test) {
   return { ...g, restore, drain, results }
 }
 
-t.test('restores stop one member at a time, and warn that its peers are running', async t => {
+t.test('a restore is rejected while peers are running', async t => {
   const g = await setUp(t)
-  g.startAs(TaskState.STARTING)
-  for (const name of ['data1', 'data2'])
-    t.match((await g.restore(name)).warnings, [/overwrite .*skein stack stop shop/])
-  await g.run(5 * SECOND)
-  g.startAs(TaskState.RUNNING)
-  await g.run(15 * SECOND)
-  t.same([g.results(), g.seen.fewest], [['', ''], 2])
+  await t.rejects(g.restore('data1', false), {
+    reason: 'needs-force',
+    message: /overwrite .*skein stack stop shop.*--force/,
+  })
 })
+
+t.test(
+  'forced restores stop one member at a time, and warn that its peers are running',
+  async t => {
+    const g = await setUp(t)
+    g.startAs(TaskState.STARTING)
+    for (const name of ['data1', 'data2'])
+      t.match((await g.restore(name)).warnings, [/overwrite .*skein stack stop shop/])
+    await g.run(5 * SECOND)
+    g.startAs(TaskState.RUNNING)
+    await g.run(15 * SECOND)
+    t.same([g.results(), g.seen.fewest], [['', ''], 2])
+  },
+)
 
 t.test('a restore does not stop a member that the group cannot spare', async t => {
   const g = await setUp(t)
@@ -81,7 +92,7 @@ t.test('the members of a stopped group are restored without a warning', async t 
   const g = await setUp(t)
   await g.w.store.update(tx => tx.update('service', { ...g.service('db'), stopped: true }))
   await g.run(30 * SECOND)
-  for (const n of [1, 2, 3]) t.same((await g.restore(`data${n}`)).warnings, [])
+  for (const n of [1, 2, 3]) t.same((await g.restore(`data${n}`, false)).warnings, [])
   await g.run(5 * SECOND)
   t.same(g.results(), ['', '', ''])
 })

@@ -28,6 +28,8 @@ import { CUSTOM } from './schedule.tsx'
 import { showWarnings } from './warnings.tsx'
 import { hasMixedData } from '../../../services/model/backup-data.ts'
 import { destinationFlag } from './schedule-form.ts'
+import { useState } from 'preact/hooks'
+import { toStatusError } from '../../../runtime/errors.ts'
 
 const MODES = [
   ['new', 'A new volume'],
@@ -72,6 +74,7 @@ export function Restore({
     node: '',
     force: false,
   })
+  const [hasRunningPeers, setHasRunningPeers] = useState(false)
   const repository = destinationFlag(volume, backup)
   const isInPlace = form.mode === 'replace'
   const as = isInPlace ? '' : form.as.trim()
@@ -93,7 +96,14 @@ export function Restore({
         // The managers would treat an empty name as a request to restore in place.
         if (!isInPlace && as === '') throw new Error('enter a name for the new volume')
         const request = { id: volume.id, name: as, snapshot: form.snapshot, node: form.node, force }
-        showWarnings(`Restore of ${name}`, await control.restoreVolume({ ...request, repository }))
+        const response = await control
+          .restoreVolume({ ...request, repository })
+          .catch((error: unknown) => {
+            if (toStatusError(error).reason === 'needs-force') setHasRunningPeers(true)
+            throw error
+          })
+        showWarnings(`Restore of ${name}`, response)
+        setHasRunningPeers(false)
         reset()
         return `${as || name}: restore started`
       }}
@@ -115,6 +125,13 @@ export function Restore({
         />
       )}
       <NodeChoice label="Node" automatic="Automatic" {...fields.node} />
+      {isInPlace && hasRunningPeers && !isNodeLost(volume) && (
+        <CheckInput
+          label="Restore only this member"
+          hint="The running members of its group may overwrite the restored data."
+          {...fields.force}
+        />
+      )}
       {isInPlace && isNodeLost(volume) && (
         <CheckInput
           label="The volume’s node is powered off"

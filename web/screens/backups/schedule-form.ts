@@ -7,6 +7,7 @@ import { defaultBackup, destinationName } from '../../../services/model/backup-d
 import { nameOf } from '../../../services/model/object-names.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { shortDuration } from './status.ts'
+import { type BackupMode, backupMode, updatedFields } from '../../../services/model/backup-mode.ts'
 
 const INTERVALS = [
   ['1m', 'Every minute'],
@@ -24,7 +25,7 @@ export interface ScheduleForm {
   /** A number or `all`. Empty means all too, unless there are default or stored rules by age. */
   readonly keep: string
   readonly copies: string
-  readonly mode: 'live' | 'pause' | 'stop'
+  readonly mode: BackupMode
   readonly before: string
   readonly beforeService: string
 }
@@ -43,6 +44,7 @@ type Settings = Partial<
     | 'everyMs'
     | 'keep'
     | 'copies'
+    | 'live'
     | 'pause'
     | 'stop'
     | 'before'
@@ -52,13 +54,13 @@ type Settings = Partial<
 
 export function scheduleFormOf(backup: VolumeBackup | null): ScheduleForm {
   if (!backup)
-    return { every: '24h', keep: '14', copies: '1', mode: 'live', before: '', beforeService: '' }
-  const { everyMs, keep, copies, pause, stop, before, beforeService } = backup
+    return { every: '24h', keep: '14', copies: '1', mode: 'auto', before: '', beforeService: '' }
+  const { everyMs, keep, copies, before, beforeService } = backup
   return {
     every: shortDuration(everyMs),
     keep: keep > 0 ? String(keep) : '',
     copies: String(copies || 1),
-    mode: pause ? 'pause' : stop ? 'stop' : 'live',
+    mode: backupMode(backup),
     before,
     beforeService,
   }
@@ -105,6 +107,7 @@ export function volumeSettings(
     ...common,
     ...((form.keep.trim() !== '' || !hasRules) && { keep }),
     ...(isHeld && { copies: Number(form.copies) }),
+    ...(form.mode === 'live' && { live: true }),
     pause: form.mode === 'pause',
     stop: form.mode === 'stop',
     ...(isCommandEdited && { before: form.before.trim() }),
@@ -130,7 +133,7 @@ export function settingsRequest(settings: Settings): {
       'InvalidArgument',
       'the number of backups to keep must be a whole number of at least 1; leave it empty to keep all',
     )
-  return { settings, update: { fields: Object.keys(settings) } }
+  return { settings, update: { fields: updatedFields(settings) } }
 }
 
 /** @param backup the destination to change, or null to add one */
@@ -168,7 +171,8 @@ export function backupCommand(settings: Settings, volume?: string, replaced?: st
     '--copies': copies,
     '--pause': pause,
     '--stop': stop,
-    '--live': pause === false && stop === false,
+    '--live': settings.live,
+    '--auto-pause': pause === false && backupMode(settings) === 'auto',
     '--before': before,
     '--before=': before === '',
     '--before-service': beforeService,

@@ -34,7 +34,8 @@ export const CUSTOM = '(custom)'
 const NAMED_TARGET = '(target)'
 
 const MODES = [
-  ['live', 'Keep running'],
+  ['auto', 'Pause briefly if a database changed'],
+  ['live', 'Keep running (unsafe for databases)'],
   ['pause', 'Pause briefly (consistent)'],
   ['stop', 'Stop and restart (consistent)'],
 ] as const
@@ -181,7 +182,7 @@ function ConsistencyInputs({
     <>
       <SelectInput
         label="Containers during the backup"
-        hint="For a database, pause its containers or dump it with a command."
+        hint="A command that runs first, such as a dump, replaces the automatic pause."
         options={MODES}
         {...fields.mode}
       />

@@ -39,6 +39,7 @@ import {
   RemoveSchedule,
 } from '../backups/destination-actions.tsx'
 import { destinationFlag } from '../backups/schedule-form.ts'
+import { pausesIfNeeded } from '../../../services/model/backup-mode.ts'
 
 const ABOVE = [['Volumes', '#/volumes']] as const
 
@@ -165,7 +166,9 @@ function BackupSettings({
                 ? 'Paused briefly'
                 : backup.stop
                   ? 'Stopped and restarted'
-                  : 'Keep running'),
+                  : pausesIfNeeded(backup)
+                    ? 'Paused briefly if a database changed'
+                    : 'Keep running'),
           ],
           ['Runs first', backup?.before && <code>{backup.before}</code>],
         ]}

@@ -128,7 +128,9 @@ async function clusterFacts({ control }: Backend): Promise<ClusterFacts | undefi
   if (responses === undefined || responses[0].cluster === null) return undefined
   const [{ cluster }, { nodes }, { tasks }] = responses
   const withContainer = tasks.filter(task => (task.status?.container?.containerId ?? '') !== '')
-  const running = withContainer.filter(isServing).length
+  const running = withContainer.filter(
+    task => isServing(task) && task.status?.container?.state !== 'paused',
+  ).length
   const paused = withContainer.filter(({ status }) => status?.container?.state === 'paused').length
   return {
     nodes,

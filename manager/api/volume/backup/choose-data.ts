@@ -55,5 +55,7 @@ export function restoredData(
 ): Pick<VolumeRestore, 'dataId' | 'unconfirmed'> {
   if (!listed) return isLatest(request) ? { unconfirmed: true } : {}
   const backup = listed.find(({ id }) => id.startsWith(snapshot))
+  // The original may live on, and the two must not be mistaken for each other.
+  if (backup?.ofOtherCluster) return { dataId: newId }
   return backup ? { dataId: backup.dataId || newId } : {}
 }

@@ -53,7 +53,7 @@ export function requestedDestination(volume: Volume, request: SettingsRequest): 
   if (!severalDestinations || !isAdded) return usual
   const { pause, stop, before, beforeService, confined, secret } = usual
   const inherited = { pause, stop, before, beforeService, confined, secret }
-  return make(v1.VolumeBackup, { ...inherited, manual: true })
+  return make(v1.VolumeBackup, { ...inherited, ...(usual.live && { live: true }), manual: true })
 }
 
 /** Returns the volume with the new state of the destination that requestedDestination() chose. */

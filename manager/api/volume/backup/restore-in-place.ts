@@ -20,6 +20,7 @@ import { hasEnforcedLeases, isLostNode } from '../../../../services/model/node.t
 import type { ListedBackup } from './choose-data.ts'
 import { sourcesTogether } from './source.ts'
 import { restoreGroupObstacle, runningPeerWarnings } from '../../../data/volumes/restore/group.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
 
 export interface InPlaceRequest {
   readonly restore: VolumeRestore
@@ -69,13 +70,20 @@ export function restoreInPlace(
   const names = volumes.map(each => nameOf('volume', each))
   const obstacle = restoreGroupObstacle(tx, tasksUsingAny(tx, names, homeId), nowMs)
   if (obstacle) throw failedPrecondition(obstacle)
+  const peers = runningPeerWarnings(tx, volumes, homeId)
+  if (peers.length > 0 && !request.force)
+    throw new StatusError(
+      'FailedPrecondition',
+      `${peers[0]}. To restore only this member, use --force`,
+      { reason: 'needs-force' },
+    )
   const snapshots = selected.snapshotsFor(toNodeId)
   const copy = request.isCopy && { origin: restore, reason: `copy of ${restore.volume}` }
   const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }), ...copy }
   const [stored = volume] = beginRestore(tx, volumes, plan)
   return {
     volume: stored,
-    warnings: [...selected.warnings, ...runningPeerWarnings(tx, volumes, homeId)],
+    warnings: [...selected.warnings, ...peers],
   }
 }
 

@@ -9,6 +9,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { tasksUsing } from '../users.ts'
 import type { SetMember } from './set.ts'
+import { pausesIfNeeded } from '../../../../services/model/backup-mode.ts'
 
 /** After this wait, the backup fails, so that users learn why they have none. */
 const WAIT_LIMIT_MS = 5 * 60_000
@@ -22,7 +23,9 @@ export function usersOfAll(tx: ReadTx, volumes: readonly Volume[]): readonly Tas
 
 /** Backups that share a key run in turn. A slow nightly one does not hold up the frequent ones. */
 export function groupKeys(tx: ReadTx, set: readonly SetMember[]): readonly string[] {
-  const interrupting = set.filter(({ backup }) => backup.stop || backup.pause)
+  const interrupting = set.filter(
+    ({ backup }) => backup.stop || backup.pause || pausesIfNeeded(backup),
+  )
   return groupsOfTasks(tx, usersOfAll(tx, interrupting)).map(
     ([{ services }]) => `group ${services[0]?.id} ${set[0]?.backup.everyMs}`,
   )

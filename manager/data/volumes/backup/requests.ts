@@ -83,7 +83,7 @@ export function runSettings(backup: VolumeBackup): VolumeBackup {
 export function extraBackupOf(settings: VolumeBackup): ExtraBackup {
   const { repository, secret, keep, pause, stop, before, beforeService, confined } = settings
   const content = settings.withContent === true && { withContent: true }
-  const kept = { keep, retention: settings.retention }
+  const kept = { keep, retention: settings.retention, ...(settings.live && { live: true }) }
   return { repository, secret, ...kept, pause, stop, before, beforeService, confined, ...content }
 }
 

@@ -26,7 +26,7 @@ const SETTINGS = [
   'copies',
 ] as const satisfies readonly (keyof VolumeBackup)[]
 
-export type BackupSettings = Pick<VolumeBackup, (typeof SETTINGS)[number] | 'confined'>
+export type BackupSettings = Pick<VolumeBackup, (typeof SETTINGS)[number] | 'confined' | 'live'>
 
 export interface SettingsRequest {
   readonly settings: VolumeBackup | null
@@ -54,7 +54,8 @@ export function specifiedSettings({ settings, update }: SettingsRequest): Partia
       'InvalidArgument',
       `backup interval must be at least 1 minute (got ${everyMs} ms)`,
     )
-  return { ...specified, ...specifiedRetention(specified) }
+  const live = fields.includes('pause') && settings.live && { live: true }
+  return { ...specified, ...live, ...specifiedRetention(specified) }
 }
 
 /**
@@ -73,7 +74,7 @@ export function mergeSettings(
   const isHeld = repository === CLUSTER_REPOSITORY
   const isScheduleMoved = isElsewhere && (everyMs ?? 0) > 0
   const settings = make(v1.VolumeBackup, {
-    ...settingsOf(stored),
+    ...settingsOf({ ...stored, ...(specified.pause !== undefined && { live: false }) }),
     // A one-off backup must not prune another repository or open it with the wrong password.
     ...(isElsewhere && !isScheduleMoved && { everyMs: 0, keep: 0, retention: null, secret: '' }),
     ...(isElsewhere && { copies: 0 }),
@@ -122,11 +123,12 @@ export function withSettings(
     return { ...make(v1.VolumeBackup, {}), ...settingsOf(settings), ...kept }
   }
   const scheduledAtMs = settings.everyMs === stored.everyMs ? stored.scheduledAtMs : nowMs
-  return { ...stored, ...settingsOf(settings), scheduledAtMs }
+  const { live: _, ...others } = stored
+  return { ...others, ...settingsOf(settings), scheduledAtMs }
 }
 
 function settingsOf(backup: BackupSettings): Partial<BackupSettings> {
-  return pick(backup, [...SETTINGS, 'confined'])
+  return { ...pick(backup, [...SETTINGS, 'confined']), ...(backup.live && { live: true }) }
 }
 
 function pick(

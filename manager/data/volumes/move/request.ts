@@ -21,6 +21,7 @@ import { isEngineUp, isReady } from '../../../../services/model/node.ts'
 import { isOutOfService } from '../restore/state.ts'
 import { lastBackupMs } from '../restore/lost-home.ts'
 import { localPreferredPath, isDataGivenUp } from '../../slot-data.ts'
+import { idRangeObstacle } from '../id-ranges.ts'
 
 /** Returns the reason why the volumes cannot move between these nodes, or '' if they can. */
 export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node, to: Node): string {
@@ -28,6 +29,7 @@ export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node,
     const obstacle =
       nodeObstacle(volume, from, to) ||
       relocationObstacle(tx, volume, to) ||
+      idRangeObstacle(tx, volume, from, to) ||
       releaseObstacle(volume, from) ||
       taskObstacle(tx, volume, from, to) ||
       staleHostObstacle(tx, volume, from)

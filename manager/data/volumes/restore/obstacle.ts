@@ -1,8 +1,13 @@
 import type { Node, Volume } from '../../../../proto/index.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { relocationObstacle } from '../directories/limits.ts'
+import { idRangeObstacle } from '../id-ranges.ts'
+import { homeNodeIds } from './state.ts'
 
 /** Returns the reason why the volumes cannot be restored in place on the node, or ''. */
 export function restoreObstacle(tx: ReadTx, volumes: readonly Volume[], to: Node): string {
-  return volumes.map(volume => relocationObstacle(tx, volume, to)).find(Boolean) ?? ''
+  const obstacleOf = (volume: Volume): string =>
+    relocationObstacle(tx, volume, to) ||
+    idRangeObstacle(tx, volume, tx.get('node', homeNodeIds(volume)[0] ?? ''), to)
+  return volumes.map(obstacleOf).find(Boolean) ?? ''
 }

@@ -11,6 +11,7 @@ interface Overrides {
   readonly repository?: string
   readonly environment?: Readonly<Record<string, string>>
   readonly commands?: Commands
+  readonly clusterId?: string
   readonly clock?: Clock
   readonly signal?: AbortSignal
 }
@@ -39,7 +40,7 @@ export class Fixture {
   restic(overrides: Overrides = {}): Restic {
     const { commands = hostCommands, clock = systemClock, environment = {} } = overrides
     const { repository = this.repository, signal = new AbortController().signal } = overrides
-    return new Restic({ commands, clock }, { repository, environment }, signal)
+    return new Restic({ ...overrides, commands, clock }, { repository, environment }, signal)
   }
 
   async backup(restic = this.restic(), keep = 0, snapshot = ''): Promise<ResticBackupSummary> {

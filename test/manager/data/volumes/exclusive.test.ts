@@ -9,6 +9,8 @@ import { observedState } from '../../../../services/model/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { aPathWorld, service } from '../paths/path-world.ts'
 import { HostLossAdvisor } from '../../../../manager/workloads/host-loss/advisor.ts'
+import { ORPHAN_AFTER_MS, orphans } from '../../../../manager/workloads/orchestrator/enforcer.ts'
+import { mayStillWrite } from '../../../../manager/data/unfenced.ts'
 
 /** Builds the spec that `docker run --name … --label io.skein.exclusive=… -v db:/data` produces. */
 function container(name: string, exclusive: string): StandaloneContainerSpec {
@@ -147,4 +149,32 @@ for (const setting of ['exclusive: true', 'locality: preferred'])
       `${service('db', ['db:/data'], `x-skein: { volumes: { db: { ${setting} } } }`)}volumes: { db: { driver_opts: { type: nfs, device: ":/db" } } }`,
     )
     t.notMatch(warnings.join(), /is not replaced/)
+  })
+
+for (const [setting, count] of [
+  ['locality: required', 0],
+  ['exclusive: true', 0],
+  ['locality: preferred', 2],
+] as const)
+  t.test(`${setting}: a day without a fence gives up ${count} writers on NFS`, async t => {
+    const p = await aPathWorld(t)
+    await p.deploy(
+      `${service('db', ['db:/data'], `x-skein: { volumes: { db: { ${setting} } } }`)}volumes: { db: { driver_opts: { type: nfs, device: ":/db" } } }`,
+    )
+    const [home = ''] = p.where('db')
+    const tasks = [TaskState.SHUTDOWN, TaskState.COMPLETE].flatMap(desiredState =>
+      p.tasks('db').map(task => ({ ...task, desiredState })),
+    )
+    await p.lose(home)
+    const laterMs = p.world.clock.now() + ORPHAN_AFTER_MS
+    p.world.store.view(tx => {
+      t.equal(
+        orphans(tx.get('node', home), tasks, laterMs, task => mayStillWrite(tx, task)).length,
+        count,
+      )
+      t.same(
+        orphans(undefined, tasks, laterMs, task => mayStillWrite(tx, task)),
+        tasks,
+      )
+    })
   })
