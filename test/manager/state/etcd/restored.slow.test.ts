@@ -24,7 +24,7 @@ for (const snapshotEntries of [10_000, 2])
     const members = [first, await group.join(2, { snapshotEntries })]
     for (const id of 'bcde') await create(first, id)
     await first.transferLeadership()
-    const expected = [...'abcde']
+    const expected = ['a', 'b', 'c', 'd', 'e']
 
     for (const id of 'fg') {
       const leader = () => members.find(({ leadership }) => leadership.leader)
