@@ -1,92 +1,23 @@
-// Goal: a restart replaces running tasks and nothing else. A stop keeps all data and settings, and
-// a start brings back what ran, in dependency order.
+// Goal: a stop keeps all data and settings, and a start brings back what ran, in dependency order.
 // Method: run the leader's loops and the Control API with in-memory agents in virtual time.
-import t, { type Test } from 'tap'
+import t from 'tap'
+import { type Test } from 'tap'
 import { volumeUses } from '../../../../manager/data/volumes/users.ts'
 import { leaderLoops } from '../../../../manager/leader-loops.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
-  DependencyCondition,
   DeployState,
   RestartCondition,
-  type Service,
   type ServiceSpec,
   type ServiceSpecInit,
   TaskState,
-  UpdateOrder,
   v1,
-  type Volume,
 } from '../../../../proto/index.ts'
 import { problemsIn } from '../../../services/status/support.ts'
-import { aSpec } from '../../api/fixture.ts'
 import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
-import { aWorld, SECOND } from '../../world.ts'
-import { drainCluster, LOCAL, mounting } from '../drain/cluster.ts'
-
-const MINUTE = 60 * SECOND
-const SHOP = { name: 'shop' }
-const DATA = { annotations: { name: 'data' } }
-const ONCE = { replicatedJob: { maxConcurrent: 1, totalCompletions: 1 } }
-const NEVER = { condition: RestartCondition.NONE }
-const NEEDS_DB = { service: 'shop_db', condition: DependencyCondition.DEPENDENCY_HEALTHY }
-
-const spec = (name: string, more: ServiceSpecInit = {}): ServiceSpec =>
-  aSpec(`shop_${name}`, { task: { container: { image: `${name}:1` } }, ...more })
-
-async function aShop(t: Test, services: readonly ServiceSpec[]) {
-  const w = await aWorld(t, ['n1', 'n2'])
-  const { control } = drainCluster(w)
-  for (const agent of w.agents.values()) {
-    const { outcome } = agent
-    agent.outcome = task => (task.serviceName === 'shop_setup' ? TaskState.COMPLETE : outcome(task))
-  }
-  const settled = async <T>(call: T, ms = 20 * SECOND): Promise<Awaited<T>> => {
-    const response = await call
-    await w.run(ms)
-    return response
-  }
-  const deploy = (specs: readonly ServiceSpec[], more: object = {}) =>
-    control.deployStack(make(v1.DeployStackRequest, { ...SHOP, services: specs, ...more }), LOCAL)
-  const service = (name: string): Service =>
-    w.store.view(tx => tx.resolve('service', `shop_${name}`))
-  await control.createVolume(make(v1.CreateVolumeRequest, { spec: DATA }), LOCAL)
-  await settled(deploy(services))
-  return {
-    w,
-    control,
-    service,
-    settled,
-    deploy,
-    stop: (ms?: number) => settled(control.stopStack(SHOP, LOCAL), ms),
-    start: (ms?: number) => settled(control.startStack(SHOP, LOCAL), ms),
-    tasks: (name: string) => w.tasks(service(name).id),
-    up: (name: string) => w.running(service(name).id),
-    running: (): readonly string[] =>
-      w.store
-        .view(tx => tx.list('task'))
-        .filter(task => task.status?.state === TaskState.RUNNING)
-        .map(task => `${task.serviceName}.${task.slot || task.nodeId}`)
-        .toSorted(),
-    /** The services of the tasks that had this event, after the version that `mark` returned. */
-    order: (action: string, since: number): readonly string[] =>
-      w.store.events
-        .filter(event => event.kind === 'task' && event.action === action && event.version > since)
-        .map(event => event.serviceName),
-    mark: (): number => w.store.events.at(-1)?.version ?? 0,
-    changeVolume: (name: string, change: Partial<Volume>) =>
-      w.store.update(tx => tx.update('volume', { ...tx.resolve('volume', name), ...change })),
-    volume: (name: string): Volume => w.store.view(tx => tx.resolve('volume', name)),
-  }
-}
-
-const MIXED = [
-  spec('web', { replicated: { replicas: 2 }, endpoint: { ports: [{ target: 80 }] } }),
-  spec('agent', { global: {} }),
-  spec('worker', { task: { container: { image: 'worker:1' }, restart: NEVER } }),
-  spec('setup', { task: { container: { image: 'setup:1' }, restart: NEVER } }),
-  spec('migrate', ONCE),
-]
-const ALL = ['shop_agent.n1', 'shop_agent.n2', 'shop_web.1', 'shop_web.2', 'shop_worker.1']
+import { SECOND } from '../../world.ts'
+import { LOCAL, mounting } from '../drain/cluster.ts'
+import { MINUTE, SHOP, ONCE, NEEDS_DB, spec, aShop, MIXED, ALL } from './lifecycle-fixture.ts'
 
 t.test('a start brings back what ran, with the same settings and ports', async t => {
   const { stop, start, running, service, tasks, w } = await aShop(t, MIXED)
@@ -356,68 +287,4 @@ t.test('a scheduled backup that needs a running container waits for the start', 
   t.has(shop.volume('data').backup, { askedAtMs, runId: '', error: '', late: false })
   await shop.start(5 * SECOND)
   t.not(shop.volume('data').backup?.askedAtMs, askedAtMs)
-})
-
-t.test('a restart replaces running tasks, and repeats no job, hook or canary', async t => {
-  const rollout = {
-    dependsOn: [NEEDS_DB],
-    before: { command: ['migrate'] },
-    canary: { tasks: 1, manual: true },
-  }
-  const update = { order: UpdateOrder.START_FIRST, parallelism: 1 }
-  const app = spec('app', { rollout, update })
-  const shop = await aShop(t, [...MIXED, spec('db'), app])
-  const [before, since] = [shop.running(), shop.mark()]
-  const { services } = await shop.settled(shop.control.restartStack(SHOP, LOCAL), 2 * MINUTE)
-  t.equal(services?.length, 5)
-  t.same(shop.running(), before)
-  const started = shop.order('create', since)
-  t.same(started.toSorted(), [
-    'shop_agent',
-    'shop_agent',
-    'shop_app',
-    'shop_db',
-    'shop_web',
-    'shop_web',
-    'shop_worker',
-  ])
-  const runningAtMs = shop.up('db')[0]?.status?.runningAtMs ?? Infinity
-  t.ok(runningAtMs <= (shop.up('app')[0]?.meta?.createdAtMs ?? 0), 'dependencies restart first')
-  const { steps } = await shop.deploy([...MIXED, spec('db'), app], { dryRun: true })
-  t.notOk(
-    steps?.some(step => step.replacesTasks),
-    'the next deploy changes nothing',
-  )
-  await shop.settled(shop.deploy([{ ...app, task: spec('other').task }]))
-  t.equal(shop.order('create', since).filter(name => name === 'shop_app-before').length, 1)
-})
-
-t.test('a restart of one service includes only dependents with `restart: true`', async t => {
-  const shop = await aShop(t, [
-    spec('db'),
-    spec('web', { rollout: { dependsOn: [{ ...NEEDS_DB, restart: true }] } }),
-    spec('api', { rollout: { dependsOn: [NEEDS_DB] } }),
-    spec('migrate', ONCE),
-  ])
-  const restart = async (id: string): Promise<readonly string[]> => {
-    const since = shop.mark()
-    await shop.settled(shop.control.restartService({ id }, LOCAL))
-    return shop.order('create', since)
-  }
-  t.same(await restart('shop_db'), ['shop_db', 'shop_web'])
-  await t.rejects(restart('shop_migrate'), /skein job run shop_migrate$/)
-  await shop.control.removeService({ id: 'shop_db' }, LOCAL)
-  t.same(await restart('shop_api'), ['shop_api'], 'a missing dependency does not block it')
-})
-
-t.test('a rollback skips restarts', async t => {
-  const web = (image: string) => spec('web', { task: { container: { image } } })
-  const { control, deploy, settled, service, up } = await aShop(t, [web('web:1')])
-  await settled(deploy([web('web:2')]))
-  await settled(control.restartStack(SHOP, LOCAL))
-  await settled(control.restartStack(SHOP, LOCAL))
-  const { id, meta } = service('web')
-  const request = { id, specVersion: meta?.specVersion ?? 0, rollback: true }
-  await settled(control.updateService(make(v1.UpdateServiceRequest, request), LOCAL))
-  t.equal(up('web')[0]?.spec?.container?.image, 'web:1')
 })
