@@ -22,7 +22,7 @@ import { engineResolvConf } from '../network/dns/resolv-conf.ts'
 import { configOf, runBody } from './body.ts'
 import { ContainerConnections, mountedFile } from './connections.ts'
 import { CrashLoopDetector } from './crash-loop.ts'
-import { recordDisks, removeDiskRecord } from './disks.ts'
+import { DiskWatch, recordDisks, removeDiskRecord } from './disks.ts'
 import { laterNetworks } from './endpoints.ts'
 import { filesToCopy, provideWritableCopy, sharedCopies, withCopiedFiles } from './host-files.ts'
 import { repeatUploads } from './uploads.ts'
@@ -39,6 +39,7 @@ const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stoppe
 export class ContainerController implements Controller {
   #task: Task
   readonly #deps: TaskDeps
+  readonly #disks: DiskWatch
   readonly #ports: PortWatch
   readonly #connections: ContainerConnections
   readonly #crashLoops = new CrashLoopDetector()
@@ -57,6 +58,7 @@ export class ContainerController implements Controller {
   constructor(task: Task, deps: TaskDeps) {
     this.#task = task
     this.#deps = deps
+    this.#disks = new DiskWatch(deps, task.id)
     this.#ports = new PortWatch(task, deps)
     this.#connections = new ContainerConnections(deps)
   }
@@ -73,6 +75,7 @@ export class ContainerController implements Controller {
     const { crashLoop, recheckInMs } = this.#crashLoops.observe(inspect, this.#deps.clock.now())
     const lastLines = await this.#linesIfFailing(inspect, crashLoop !== null)
     const networks = await this.#connections.compare(this.#task, inspect)
+    const dataError = await this.#disks.check(inspect)
     const isToStart = this.#task.engine?.start === true && inspect.State.Status === 'created'
     const seen: Observation = {
       phase: isToStart ? 'created' : 'running',
@@ -91,6 +94,7 @@ export class ContainerController implements Controller {
       ...observedVolumes({ spec: null }, inspect),
       recheckInMs,
       isSetAside: awaitsLease || inspect.Name.endsWith(setAsideSuffix(inspect.Id)),
+      ...(dataError && { dataError }),
       isMisconnected: networks.missing.length + networks.strays.length > 0,
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
     }

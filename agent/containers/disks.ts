@@ -8,6 +8,12 @@ import { asObject, tryParseJson } from '../../runtime/json.ts'
 import { isSystemPath, isVolatile } from '../../services/model/host-path.ts'
 import { comparePath } from '../volumes/marks.ts'
 import { writtenPaths } from './host-files.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import {
+  type ContainerInspectData,
+  type EngineAdapter,
+  graceMsOf,
+} from '../executor/docker/adapter.ts'
 
 interface DiskRecordDeps {
   readonly fs: Fs
@@ -27,13 +33,51 @@ export async function recordDisks(deps: DiskRecordDeps, task: Task): Promise<voi
 
 /** @throws StatusError FailedPrecondition if one of the container's disks is not mounted */
 export async function requireRecordedDisks(deps: DiskRecordDeps, taskId: string): Promise<void> {
+  const message = await missingDisk(deps, taskId)
+  if (message) throw new StatusError('FailedPrecondition', message, { reason: 'data-missing' })
+}
+
+/** A container that has run for longer may have started before its disk was detached. */
+const RECENT_START_MS = 600_000
+
+interface DiskWatchDeps extends DiskRecordDeps {
+  readonly adapter: Pick<EngineAdapter, 'stop'>
+  readonly clock: Pick<Clock, 'now'>
+}
+
+/** Stops a container that the engine has restarted without one of its disks, as after a reboot. */
+export class DiskWatch {
+  readonly #deps: DiskWatchDeps
+  readonly #taskId: string
+  #startedAt: string | undefined
+  #error = ''
+
+  constructor(deps: DiskWatchDeps, taskId: string) {
+    this.#deps = deps
+    this.#taskId = taskId
+  }
+
+  /** Returns what was missing at the container's last start, or ''. */
+  async check(inspect: ContainerInspectData): Promise<string> {
+    const { Running, StartedAt } = inspect.State
+    if (!Running || StartedAt === this.#startedAt) return this.#error
+    // A disk that cannot be examined is not known to be missing.
+    this.#error = await missingDisk(this.#deps, this.#taskId).catch(() => '')
+    if (this.#error && this.#deps.clock.now() - Date.parse(StartedAt) < RECENT_START_MS)
+      await this.#deps.adapter.stop(inspect.Id, graceMsOf(inspect))
+    this.#startedAt = StartedAt
+    return this.#error
+  }
+}
+
+async function missingDisk(deps: DiskRecordDeps, taskId: string): Promise<string> {
   const text = new TextDecoder().decode(await deps.fs.read(recordPath(deps, taskId)))
   for (const [path, mark] of Object.entries(asObject(tryParseJson(text)))) {
     const { missing } = await comparePath(deps, path, String(mark))
     if (missing === '') continue
-    const message = `the data of path ${path} is missing: ${missing}; mount the disk, or recreate the container to start with what is there now`
-    throw new StatusError('FailedPrecondition', message, { reason: 'data-missing' })
+    return `the data of path ${path} is missing: ${missing}; mount the disk, or recreate the container to start with what is there now`
   }
+  return ''
 }
 
 export async function removeDiskRecord(deps: DiskRecordDeps, task: Task): Promise<void> {

@@ -27,6 +27,8 @@ export interface Observation {
   readonly portWait?: 'awaiting-port' | 'not-listening'
   /** Describes the ports on which the container should listen but does not. */
   readonly portError?: string
+  /** Describes the disk without which the engine has restarted a standalone container. */
+  readonly dataError?: string
   /** Meaningful only if the container has exited. */
   readonly exitCode: number
   /** True if the container was killed because others had used up the node's memory. */

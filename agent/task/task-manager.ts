@@ -219,7 +219,8 @@ export class TaskManager {
     for (const ms of [lingersMs, this.#periods.provenInMs(this.#task), this.seen.recheckInMs ?? 0])
       if (ms > 0 && ms < Infinity) this.#loop.triggerIn(ms)
     const missing = this.#missing().join(', ')
-    if (missing === '') this.#note(this.#observer.problem, this.seen.portWait)
+    if (this.seen.dataError) this.#note(this.seen.dataError, 'data-missing')
+    else if (missing === '') this.#note(this.#observer.problem, this.seen.portWait)
     else this.#note(`waiting for ${missing} from the managers`)
     if (missing !== '' || this.seen.needsHealthPolling === true) this.#loop.triggerIn(RETRY_MS)
   }

@@ -19,7 +19,7 @@ import {
 import { nodeReference } from '../model/node.ts'
 import { nodeName } from '../model/object-names.ts'
 import { tolerance } from '../model/quorum.ts'
-import { isRunnable } from '../model/task.ts'
+import { hasProcess, isRunnable, isStandalone } from '../model/task.ts'
 import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 import { shortageFinding } from './memory.ts'
 
@@ -49,6 +49,7 @@ export function nodeFindings(
         ...hostFindings(state, node, name, nowMs),
         shortageFinding(node),
         natFinding(state, node, name),
+        leftContainersFinding(state, node, name),
         promotionFinding(node, name, nowMs),
         pathFinding(paths.get(node.id)),
       ],
@@ -153,6 +154,21 @@ function natFinding(state: StatusState, node: Node, name: string): Finding | und
     message:
       "has lost Docker Engine's NAT rules, so its containers cannot reach external addresses",
     remedy: `on ${name}, run: skein doctor`,
+  }
+}
+
+/** The message has no names, because a user who may see the node may not see its containers. */
+function leftContainersFinding(state: StatusState, node: Node, name: string): Finding | undefined {
+  if (node.spec?.availability !== NodeAvailability.DRAIN) return undefined
+  const tasks = state
+    .tasksOnNode(node.id)
+    .filter(task => isStandalone(task) && isRunnable(task) && hasProcess(task)).length
+  if (tasks === 0) return undefined
+  return {
+    code: 'drain-incomplete',
+    message: `is drained, but still runs ${pluralize(tasks, 'standalone container')}`,
+    remedy: `stop or recreate each one; to list them, run: skein node drain --dry-run ${name}`,
+    tasks,
   }
 }
 

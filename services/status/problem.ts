@@ -41,6 +41,7 @@ export const PROBLEM_CODES = {
   'node-out-of-memory': 'warning',
   'node-certificate-expiring': 'critical',
   'drain-stopped': 'warning',
+  'drain-incomplete': 'warning',
   'proxy-failing': 'critical',
   'path-broken': 'critical',
   blocked: 'critical',

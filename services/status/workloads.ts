@@ -41,6 +41,7 @@ import { outageFinding, slowStartFinding, isSlowToStart } from './starts.ts'
 import { dataFinding, pauseFinding, waitFinding } from './updates.ts'
 import { sparedText } from '../model/group-health.ts'
 import { isDataOnItsWay } from '../model/drain.ts'
+import { lackedData } from '../model/missing-data.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -327,6 +328,13 @@ export function containerFinding(
       message: 'is stuck: its interrupted edit cannot be finished or undone',
       remedy: 'fix the cause, or remove the container',
       output: [container.edit.error],
+    }
+  if (lackedData(task))
+    return {
+      code: 'blocked',
+      message: 'is missing its data',
+      remedy: `mount the disk, then run: docker restart ${shellQuote(displayName(container))}`,
+      output: [task.status?.error ?? ''],
     }
   const { restarts: failures = 0, exitCode, oomKilled } = status.crashLoop ?? {}
   if (failures > 0) {

@@ -1,9 +1,10 @@
+import type { IncomingMessage } from 'node:http'
 import type { Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
 import { Registry } from 'prom-client'
 import type { LogsQuery } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { hasCode, StatusError } from '../../../runtime/errors.ts'
+import { hasCode, ignoreCodes, StatusError } from '../../../runtime/errors.ts'
 import { RESOURCE_LIMITS } from '../../../runtime/resource-limits.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { writeRestartPolicy } from '../../../services/docker/containers/restart-policy.ts'
@@ -15,11 +16,12 @@ import type { FileLink } from '../files.ts'
 import type { ContainerSummary } from '../types.ts'
 import type { ConnectBody, VolumeBody } from './body.ts'
 import { ConcurrencyLimiter } from './concurrency-limiter.ts'
-import { del, type Engine, get, post, put } from './engine.ts'
+import { del, type Engine, get, head, post, put } from './engine.ts'
 import { type Hook, runHooks, succeeds } from './hooks.ts'
 import { CLUSTER, TASK_ID } from './labels.ts'
 import { linkArchive } from './links.ts'
 import { type ContainerListEntry, summaryOf } from './summary.ts'
+import { asObject, tryParseJson } from '../../../runtime/json.ts'
 
 /**
  * Bounds on the number of containers that the engine creates or starts concurrently. Within these
@@ -105,6 +107,16 @@ export class EngineAdapter {
     archive: Buffer,
   ): Promise<void> {
     await this.#engine.call(put('copy files', `/containers/${id}/archive`, { query, archive }))
+  }
+
+  /** Returns the target of a symbolic link in a container, or '' if the path is not a link. */
+  async linkTarget(id: string, path: string): Promise<string> {
+    const request = head('stat path', `/containers/${id}/archive`, { query: { path } })
+    const response = await this.#engine.stream(request).catch(ignoreCodes('NotFound'))
+    if (!response) return ''
+    const stat = (response.resume() as IncomingMessage).headers['x-docker-container-path-stat']
+    const { linkTarget } = asObject(tryParseJson(Buffer.from(String(stat), 'base64').toString()))
+    return typeof linkTarget === 'string' ? linkTarget : ''
   }
 
   async connect(network: string, body: ConnectBody): Promise<void> {

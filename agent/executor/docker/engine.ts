@@ -11,7 +11,7 @@ const CALL_MS = 60_000
 export interface EngineApiRequest {
   /** Name of the operation for errors and metrics, such as `create container`. */
   readonly operation: string
-  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
+  readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
   readonly path: string
   readonly query?: Readonly<Record<string, string | number | boolean>>
   readonly body?: object
@@ -39,6 +39,7 @@ const requestBy =
   })
 
 export const get = requestBy('GET')
+export const head = requestBy('HEAD')
 export const post = requestBy('POST')
 export const put = requestBy('PUT')
 export const del = requestBy('DELETE')

@@ -42,6 +42,7 @@ import { recordAnonymousVolumes } from './anonymous-volumes.ts'
 import { recordReplacement, requireUnreservedName, storeEditStep, checkTrialPorts } from './edit.ts'
 import { currentFiles, withUpload } from './files.ts'
 import { withRouteHold } from '../../../services/model/route-hold.ts'
+import { checkNewContainerPaths } from '../../data/paths/unchecked.ts'
 
 /**
  * Maximum long-poll duration. A much longer poll would exceed the timeout that followers apply to
@@ -74,7 +75,8 @@ export async function createContainer(
   await discoverVolumes(deps, volumes)
   if (deps.permits?.('deploy', ALL_STACKS) === false) await recordAnonymousVolumes(deps, volumes)
   const paths = pathsOfContainer(requested.engineConfig).map(({ path }) => path)
-  if (deps.permits?.('host') ?? true) await discoverPaths(deps, paths)
+  const mayUseHost = deps.permits?.('host') ?? true
+  if (mayUseHost) await discoverPaths(deps, paths)
   await deps.store.update(tx => {
     checkName(tx, name)
     recordReplacement(tx, name, id, caller)
@@ -93,7 +95,9 @@ export async function createContainer(
     tx.create('container', container)
     const stored = tx.get('container', id) ?? container
     checkContainerRoutes(tx, stored, deps.clock.now())
-    tx.create('task', taskOf(stored, taskId, createdOrder(tx)))
+    const first = taskOf(stored, taskId, createdOrder(tx))
+    tx.create('task', first)
+    if (mayUseHost) checkNewContainerPaths(tx, first)
     checkContainerWriters(tx, stored)
   })
   return { container: redact('container', readCommitted(deps.store, 'container', id, name)) }

@@ -7,8 +7,10 @@ import { pathsOfTask } from '../paths/task-paths.ts'
 import { findMark } from '../volumes/marks.ts'
 import { lastBackupMs } from '../volumes/restore/lost-home.ts'
 import { dataVolumeNames } from '../volumes/mounted.ts'
+import { withNodeSources } from './node-names.ts'
 
-export function missingDataNotes(tx: ReadTx, task: Task): readonly string[] {
+export function missingDataNotes(tx: ReadTx, stored: Task): readonly string[] {
+  const task = withNodeSources(stored, tx.get('node', stored.nodeId))
   const ofVolumes = dataVolumeNames(task)
     .flatMap(name => tx.byName('volume', name))
     .flatMap(volume => {

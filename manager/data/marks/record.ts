@@ -11,6 +11,7 @@ import { volumeWithoutCopies } from '../volumes/record.ts'
 import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
 import { isDiskMark } from '../../../services/model/missing-data.ts'
 import { dataIdOf } from '../volumes/identity.ts'
+import { withNodeSources } from './node-names.ts'
 
 /** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
@@ -18,10 +19,11 @@ const MARKS_MAX = 1_000
 /** Returns an assigned task with the marks of the data that it requires on its node. */
 export function withDataMarks(tx: ReadTx, task: Task): Task {
   const { nodeId } = task
-  const ofVolumes = dataVolumeNames(task)
+  const expanded = withNodeSources(task, tx.get('node', nodeId))
+  const ofVolumes = dataVolumeNames(expanded)
     .flatMap(name => tx.byName('volume', name))
     .map(volume => [markedSource(volume, nodeId), markOn(volume, nodeId)] as const)
-  const ofPaths = pathsOfTask(task)
+  const ofPaths = pathsOfTask(expanded)
     .filter(({ isOptional }) => !isOptional)
     .map(({ path, writes }) => {
       const mark = markOn(tx.get('path', path), nodeId)
@@ -55,6 +57,7 @@ export function recordMark(
   if (kind === 'path') {
     const record = tx.get('path', name)
     if (record) tx.update('path', { ...record, marks: marksOf(record) })
+    else tx.create('path', make(v1.HostPath, { id: name, marks: own }))
     return
   }
   const [volume] = tx.byName('volume', name)

@@ -1,5 +1,12 @@
 // Lists the data that should have a mark. A site is one volume or host path on one node.
-import { type DataMark, type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
+import {
+  type DataMark,
+  type Service,
+  type Task,
+  TaskState,
+  v1,
+  type Volume,
+} from '../../../proto/index.ts'
 import { directoryOn, volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { isVolatile } from '../../../services/model/host-path.ts'
 import { isExactMark, lackedData } from '../../../services/model/missing-data.ts'
@@ -20,6 +27,8 @@ import { findMark, markedSource, markOn } from '../volumes/marks.ts'
 import { mountedVolumes, serviceVolumes, dataVolumeNames } from '../volumes/mounted.ts'
 import { hasWrongDataOn } from '../volumes/restore/state.ts'
 import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
+import { isNamedByNode, withNodeSources } from './node-names.ts'
+import { make } from '../../../proto/codec.ts'
 
 export interface DataSite {
   readonly kind: 'volume' | 'path'
@@ -66,7 +75,10 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
     for (const { nodeId, users } of copies)
       if (!ofVolumes.has(id) && users.some(user => !user.startsWith('/'))) add('path', id, nodeId)
   for (const { kind, name, nodeId } of markedByServices(tx)) add(kind, name, nodeId)
-  const placed = tx.list('task').filter(task => task.nodeId !== '' && mountsData(task))
+  const placed = tx
+    .list('task')
+    .filter(task => task.nodeId !== '' && mountsData(task))
+    .map(task => withNodeSources(task, tx.get('node', task.nodeId)))
   // No copies are recorded for global services, nor for paths on a network file system.
   for (const task of placed.filter(each => isDesired(each) && !isStandalone(each))) {
     if (isPerNode(task))
@@ -95,6 +107,7 @@ function writtenVolumes(tx: ReadTx): ReadonlyMap<string, boolean> {
 }
 
 export function mountsData(task: Task): boolean {
+  if (task.spec?.container?.mounts.some(isNamedByNode)) return true
   return mountedVolumes(task).length > 0 || inheritsVolumes(task) || pathsOfTask(task).length > 0
 }
 
@@ -102,14 +115,33 @@ export function mountsData(task: Task): boolean {
 function markedByServices(tx: ReadTx): readonly Omit<DataSite, 'tasks'>[] {
   const on = (kind: DataSite['kind'], name: string, marks: readonly DataMark[] = []) =>
     marks.flatMap(({ nodeId }) => (tx.get('node', nodeId) ? { kind, name, nodeId } : []))
-  return tx.list('service').flatMap(({ spec }) => {
-    const volumes = spec && isGlobal(spec) ? serviceVolumes(spec) : []
-    const paths = pathsOfService(spec).filter(({ writes }) => writes)
+  return tx.list('service').flatMap(service => {
+    const { spec } = service
+    const tasks = tasksNamedByNode(tx, service)
+    const volumes =
+      spec && isGlobal(spec) ? [...serviceVolumes(spec), ...tasks.flatMap(dataVolumeNames)] : []
+    const paths = [...pathsOfService(spec), ...tasks.flatMap(pathsOfTask)].filter(
+      ({ writes }) => writes,
+    )
     return [
       ...volumes.flatMap(name => on('volume', name, tx.byName('volume', name)[0]?.marks)),
       ...paths.flatMap(({ path }) => on('path', path, tx.get('path', path)?.marks)),
     ]
   })
+}
+
+/** Returns a placeholder task for each node, with the mounts that are named after that node. */
+function tasksNamedByNode(tx: ReadTx, service: Service): readonly Task[] {
+  const { id: serviceId, spec } = service
+  const mounts = spec?.task?.container?.mounts.filter(isNamedByNode) ?? []
+  if (!spec || !isGlobal(spec) || mounts.length === 0) return []
+  const names = {
+    serviceId,
+    serviceName: nameOf(service),
+    serviceLabels: spec.annotations?.labels ?? {},
+  }
+  const task = make(v1.Task, { ...names, spec: { container: { mounts } } })
+  return tx.list('node').map(node => withNodeSources({ ...task, nodeId: node.id }, node))
 }
 
 export function storedMark(tx: ReadTx, { kind, name, nodeId }: DataSite): DataMark | undefined {

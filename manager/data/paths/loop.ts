@@ -26,6 +26,7 @@ import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
 import { pathsOfContainer, pathsOfService, pathsOfTask } from './task-paths.ts'
 import { formerWriters, type WriterContext } from './writers.ts'
+import { awaitsResponse } from './unchecked.ts'
 
 /** Interval between checks of all host paths that are in use. */
 const PERIOD_MS = 600_000
@@ -40,7 +41,7 @@ const PAUSE_MS = 10_000
  */
 const RETRY_MIN_MS = 2_000
 const RETRY_MAX_MS = 60_000
-/** How long a task waits for a host path check on nodes that are up but do not respond. */
+/** How long a task waits for unresponsive nodes, unless it would create the path. */
 const SURVEY_TIMEOUT_MS = 30_000
 /**
  * Maximum number of unused path records to retain. They are retained so that a redeployed stack can
@@ -152,6 +153,7 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
     for (const [task, nodes] of writers)
       if (isFinal(task, nodes))
         for (const path of store.view(tx => outdatedFor(tx, task))) {
+          if (store.view(tx => awaitsResponse(tx, task, path, result))) continue
           const atMs = store.view(tx => requiredAtMs(tx, task, path))
           times.set(path, Math.max(times.get(path) ?? 0, startedAtMs, atMs))
         }

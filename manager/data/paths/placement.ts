@@ -49,7 +49,7 @@ export function pathLimits(
     ({ bound, home }) =>
       writerLimit(task, bound, context) ??
       (awaitsSurvey(task, bound, context)
-        ? { path: bound.path, nodeIds: [], reason: `checking which nodes have path ${bound.path}` }
+        ? { path: bound.path, nodeIds: [], reason: surveyReason(bound, context) }
         : (withAdvice(limitOf(bound.path, home, context), task, context) ?? [])),
   )
   const consumer = consumerOf(task, context)
@@ -92,6 +92,11 @@ export function pathLimits(
         true,
       )
   return limits
+}
+
+function surveyReason({ path, writes }: BoundPath, { paths }: HostPathContext): string {
+  const advice = '; to start empty without waiting for all nodes, create the directory on one'
+  return `checking which nodes have path ${path}${writes && paths.copies(path).length === 0 ? advice : ''}`
 }
 
 /** Replicas that share an empty directory would split its data if they left it one at a time. */

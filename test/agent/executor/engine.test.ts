@@ -83,6 +83,18 @@ t.test('a call times out even in the middle of a response', async t => {
   }
 })
 
+t.test("a link's target is read from the engine's header", async t => {
+  const stat = { 'X-Docker-Container-Path-Stat': btoa('{"linkTarget":"/data"}') }
+  const { engine } = await engineAt(t, {
+    '/containers/c1/archive': (_, response) => void response.writeHead(200, stat).end(),
+  })
+  const adapter = new EngineAdapter(engine, systemClock)
+  t.same(
+    [await adapter.linkTarget('c1', '/a'), await adapter.linkTarget('c2', '/a')],
+    ['/data', ''],
+  )
+})
+
 t.test('queries and bodies reach the engine', async t => {
   let body = ''
   const { engine, asked } = await engineAt(t, {

@@ -10,7 +10,7 @@ import { make } from '../../../proto/codec.ts'
 import { v1, type StreamFrame } from '../../../proto/index.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { directoryNode } from './two-nodes.ts'
-import { recordDisks, requireRecordedDisks } from '../../../agent/containers/disks.ts'
+import { DiskWatch, recordDisks, requireRecordedDisks } from '../../../agent/containers/disks.ts'
 import { mayHaveKeptVolumes } from '../../../agent/executor/docker/anonymous-volumes.ts'
 import { VolumeOrders } from '../../../agent/volumes/orders.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
@@ -115,6 +115,16 @@ t.test("docker start requires a container's disk, but not its directory", async 
   writeFileSync(`${root}/proc/1/mountinfo`, '')
   await t.rejects(requireRecordedDisks(node, 't1'), MISSING)
   await t.resolves(requireRecordedDisks(node, 'other'))
+
+  const stopped: string[] = []
+  const adapter = { stop: async (id: string) => void stopped.push(id) }
+  const deps = { ...node, adapter, clock: { now: () => 3_600_000 } }
+  const startedAt = (Id: string, ms: number) =>
+    ({ Id, Config: {}, State: { Running: true, StartedAt: new Date(ms).toISOString() } }) as never
+  t.match(await new DiskWatch(deps, 't1').check(startedAt('old', 0)), 'nothing is mounted')
+  t.match(await new DiskWatch(deps, 't1').check(startedAt('new', 3_590_000)), 'nothing is mounted')
+  t.equal(await new DiskWatch(deps, 'other').check(startedAt('other', 3_590_000)), '')
+  t.same(stopped, ['new'], 'only a container that the engine has just restarted is stopped')
 })
 
 t.test('a stray container is removed with its volumes only if none is kept', async t => {

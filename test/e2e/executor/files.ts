@@ -5,6 +5,12 @@ import { make } from '../../../proto/codec.ts'
 import { MountType, TaskState, v1 } from '../../../proto/index.ts'
 import { systemPrivateFiles } from '../../../runtime/private-files.ts'
 import { agent, eventually, task } from './fixture.ts'
+import { Registry } from 'prom-client'
+import { EngineAdapter } from '../../../agent/executor/docker/adapter.ts'
+import { Engine } from '../../../agent/executor/docker/engine.ts'
+import { AgentMetrics } from '../../../agent/metrics.ts'
+import { systemClock } from '../../../runtime/clock.ts'
+import { containerName } from '../../../services/model/task.ts'
 
 t.test('secrets and configs are files on a tmpfs, with owner, mode and templates', async t => {
   const secret = make(v1.Secret, { id: 'sec', spec: { data: Buffer.from('s3cret') } })
@@ -107,6 +113,14 @@ t.test(
       'changed',
       'single',
     ])
+    const metrics = new AgentMetrics(new Registry())
+    const adapter = new EngineAdapter(new Engine(agent.docker, systemClock, metrics), systemClock)
+    for (const [path, target] of Object.entries({
+      '/ro/start': '/ro/run.sh',
+      '/ro': '',
+      '/no': '',
+    }))
+      t.equal(await adapter.linkTarget(containerName(one), path), target)
     agent.assign({ ...one, desiredState: TaskState.SHUTDOWN })
     await agent.until(one.id, TaskState.SHUTDOWN)
   },

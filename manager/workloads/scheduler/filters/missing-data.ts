@@ -5,9 +5,11 @@ import { lastBackupMs } from '../../../data/volumes/restore/lost-home.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
 import { dataVolumeNames } from '../../../data/volumes/mounted.ts'
+import { withNodeSources } from '../../../data/marks/node-names.ts'
 
 /** Rejects the nodes that no longer find data that the task requires. */
-export function missingDataFilter(task: Task, view: ClusterView): Filter | undefined {
+export function missingDataFilter(stored: Task, view: ClusterView): Filter | undefined {
+  const task = withNodeSources(stored, view.nodes.get(stored.nodeId)?.node)
   const reasons = new Map<string, string>()
   const add = (source: string, marks: readonly DataMark[], hasBackup: boolean): void => {
     for (const mark of marks) {

@@ -7,6 +7,8 @@ import { repeatUploads } from '../../../../agent/containers/uploads.ts'
 import { taskOf } from '../../../../manager/workloads/containers/reconcile.ts'
 import { redact } from '../../../../services/kinds/redact.ts'
 import { BODY, ID, image, rig } from './engines.ts'
+import { make } from '../../../../proto/codec.ts'
+import { v1 } from '../../../../proto/index.ts'
 
 function archiveOf(files: Readonly<Record<string, string>>): Promise<string> {
   const pack = tar.pack()
@@ -25,10 +27,18 @@ t.test('a replacement gets the uploaded files, except for those in volumes', asy
     api.ask('PUT', '/containers/box/archive?path=/', await archiveOf(files))
   await api.ask('POST', '/containers/create?name=box', BODY)
   const secret = { '/run/secrets/env': 'token'.repeat(20_000) }
-  await upload({ ...secret, 'data/db': 'seed' })
+  await upload({ ...secret, 'data/db': 'seed', 'app/storage/db': 'seed', 'run/state/db': 'seed' })
   const extracted: string[] = []
   const adapter = {
-    inspect: async () => ({ Mounts: [{ Name: 'data', Destination: '/data' }] }) as never,
+    inspect: async () =>
+      ({
+        Mounts: [
+          { Name: 'data', Destination: '/data' },
+          { Name: 'state', Destination: '/var/run/state' },
+        ],
+      }) as never,
+    linkTarget: async (_id: string, path: string) =>
+      ({ '/app/storage': '/data/app', '/var/run': '/run' })[path] ?? '',
     extract: async (_id: string, _query: object, archive: Buffer) =>
       void extracted.push(String(archive)),
   }
@@ -40,6 +50,24 @@ t.test('a replacement gets the uploaded files, except for those in volumes', asy
   t.equal((await upload(large)).json, (await archiveOf(large)).length)
   await upload({ small: 'x' })
   t.same(stored().spec?.task?.placement?.constraints, ['node.id==w1'])
+})
+
+t.test('an uploaded link does not lead later files into a volume', async t => {
+  const pack = tar.pack()
+  pack.entry({ name: 'store', type: 'symlink', linkname: '../data' })
+  pack.entry({ name: 'store/db' }, 'seed')
+  pack.finalize()
+  const archives = [{ path: '/app', tar: Buffer.from(await text(pack)) }]
+  const task = make(v1.Task, { engine: { config: Buffer.from('{}'), uploads: { archives } } })
+  let extracted = ''
+  const adapter = {
+    inspect: async () => ({ Mounts: [{ Name: 'data', Destination: '/data' }] }) as never,
+    linkTarget: async () => '',
+    extract: async (_id: string, _query: object, archive: Buffer) =>
+      void (extracted += String(archive)),
+  }
+  await repeatUploads(adapter, task, ID)
+  t.same([extracted.includes('../data'), extracted.includes('seed')], [true, false])
 })
 
 t.test('a restart stores an edited file, and is rejected if it would use a copy', async t => {

@@ -16,7 +16,7 @@ import { aPathWorld, service } from '../paths/path-world.ts'
 const ON_N1 = 'placement: { constraints: [node.hostname==n1] }'
 
 function stack(source: string, deploy = '', more = ''): string {
-  return `${service('db', [`${source}:/data`], `deploy: { ${ON_N1}, ${deploy} }, ${more}`)}volumes: { data: {} }\n`
+  return `${service('db', [`${source}:/data`], `deploy: { ${ON_N1}, ${deploy} }, ${more}`)}volumes: { data: {}, own: { name: "db-{{.Node.Hostname}}" } }\n`
 }
 
 /** What a node reports if it has one of these tokens in the place of the data. */
@@ -47,8 +47,10 @@ function equip(agent: FakeAgent, data: Map<string, string>): void {
       agent.report(task, TaskState.FAILED, 'data-missing')
       return TaskState.STARTING
     }
-    for (const { source } of task.spec?.container?.mounts ?? [])
-      if (!data.has(source)) data.set(source, task.id)
+    for (const { source } of task.spec?.container?.mounts ?? []) {
+      const name = source.replace('{{.Node.Hostname}}', nodeId)
+      if (!data.has(name)) data.set(name, task.id)
+    }
     return outcome(task)
   }
 }
@@ -86,6 +88,8 @@ for (const [source, name, deploy] of [
   ['./db', 'shop_path-db', ''],
   ['/mnt/db', '/mnt/db', ''],
   ['/mnt/db', '/mnt/db', 'mode: global'],
+  ['/mnt/{{.Node.Hostname}}', '/mnt/n1', 'mode: global'],
+  ['own', 'db-n1', 'mode: global'],
 ] as const)
   t.test(`a task waits for ${name} until the loss is accepted (${deploy})`, async t => {
     const r = await rig(t)

@@ -133,6 +133,8 @@ t.test('no directory is created while a node that may have the data is down', as
   const p = await aPathWorld(t, { 'n3 /opt/db': 'directory' })
   await p.lose('n3')
   await t.rejects(p.deploy(DB), /path \/opt\/db, and n3 could not be checked/)
+  await t.rejects(run(p, 'box', '/opt/db:/d', ''), /n3 could not be checked/)
+  t.equal(await run(p, 'own', '/opt/own:/d', 'n1'), 'n1')
   await p.deploy(service('web', ['./a:/a', './a/b:/b']), { on: 'n1' })
   await p.deploy(service('api', ['/opt/api:/a'], constrained('n2')))
   p.disk.set('n2 /opt/db', 'empty')
@@ -242,15 +244,26 @@ t.test('nothing is created while a node that is up has not responded', async t =
   const p = await aPathWorld(t, { 'n3 /opt/db': 'directory' })
   p.mute.add('n3')
   await p.deploy(DB)
-  await p.world.run(8 * SECOND)
+  await p.world.run(45 * SECOND)
   t.match(p.where('db')[0], 'checking which nodes have path /opt/db')
   p.mute.clear()
   await p.world.run(8 * SECOND)
   t.same([p.where('db'), p.having('/opt/db')], [['n3'], ['n3']])
 })
 
+t.test('nothing is created if that node then goes down, until the user does it', async t => {
+  const p = await aPathWorld(t, { 'n3 /opt/db': 'directory' })
+  p.mute.add('n3')
+  await p.deploy(DB)
+  await p.lose('n3')
+  t.match(p.where('db')[0], 'create the directory')
+  p.disk.set('n2 /opt/db', 'empty')
+  await p.world.run(30 * SECOND)
+  t.same(p.where('db'), ['n2'])
+})
+
 t.test('the wait for an unresponsive node ends even if the clock is set back', async t => {
-  const p = await aPathWorld(t, {})
+  const p = await aPathWorld(t, { 'n1 /opt/db': 'empty' })
   p.mute.add('n3')
   p.world.clock.wrongMs = 3_600 * SECOND
   await p.deploy(DB)
