@@ -19,7 +19,7 @@ import { stackOf } from '../../workloads/stack/labels.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition } from '../sequence.ts'
-import { restoreFilesOf } from '../../workloads/stack/returning-files.ts'
+import { restoreFilesOf } from '../../workloads/revisions/returning-files.ts'
 
 /**
  * Promotes or reverts a service's pending revision.

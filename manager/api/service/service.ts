@@ -47,7 +47,7 @@ import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
-import { restoreFilesOf } from '../../workloads/stack/returning-files.ts'
+import { restoreFilesOf } from '../../workloads/revisions/returning-files.ts'
 
 interface ServiceResponse {
   readonly service: Service

@@ -20,7 +20,6 @@ import { proxyPortAmong } from '../../allocator/ports.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { isUpdating, isPaused } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import { historyOf } from '../../workloads/revisions/history.ts'
 
 export function takesRequests(task: Task): boolean {
   return isDesired(task) && isServing(task)
@@ -79,7 +78,8 @@ function tasksBySpec(tx: ReadTx, service: Service): ReadonlyMap<Service['spec'],
   // A revision that has not worked is not retained, but its tasks serve until they are replaced.
   const isOutdated = (task: Task): boolean => isDirty(task, service, tx.get('node', task.nodeId))
   const outdated = tx.tasksOfService(service.id).filter(task => isServing(task) && isOutdated(task))
-  const history = outdated.length > 0 ? historyOf(tx, service) : []
+  const history =
+    outdated.length > 0 ? tx.list('revision').filter(each => each.serviceId === service.id) : []
   return groupBy(
     outdated,
     task => history.findLast(({ spec }) => !isDirty(task, { ...service, spec }))?.spec ?? null,

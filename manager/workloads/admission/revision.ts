@@ -12,8 +12,8 @@ import { historyOf } from '../revisions/history.ts'
 import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
-import { withRestoredLogin } from '../stack/logins.ts'
-import { stackOf } from '../stack/labels.ts'
+import { withRestoredLogin } from './logins.ts'
+import { stackOf } from '../revisions/stacks.ts'
 
 const MESSAGE_BYTES = 1_024
 

@@ -52,7 +52,7 @@ import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.t
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
-import { restoreFilesOf } from '../stack/returning-files.ts'
+import { restoreFilesOf } from '../revisions/returning-files.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */

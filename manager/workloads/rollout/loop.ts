@@ -24,7 +24,7 @@ import { waitsForMember } from './group-wait.ts'
 import type { ServiceTasks } from './input.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import { stopTask } from '../../gate/stop.ts'
-import { restoreFilesOf } from '../stack/returning-files.ts'
+import { restoreFilesOf } from '../revisions/returning-files.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20

@@ -64,7 +64,7 @@ import { deployRenames } from './renames.ts'
 import { holderWarnings } from '../../data/volumes/holders/placement.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
-import { withLogins, withRestoredLogin } from './logins.ts'
+import { withLogins, withRestoredLogin } from '../admission/logins.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]

@@ -3,17 +3,13 @@
 import { codec, make } from '../../../proto/codec.ts'
 import {
   type Revision,
-  type Service,
   ServiceResult,
-  type ServiceSpec,
   type Stack,
   type StackContent,
   type StackPart,
   v1,
 } from '../../../proto/index.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
-import { redacted } from '../../../services/fields/field.ts'
-import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import {
   isProvisional,
   isUnfinished,
@@ -21,7 +17,6 @@ import {
 } from '../../../services/model/deploy-outcome.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
-import { withPlainBinds } from '../../../services/model/bound-volume.ts'
 import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
@@ -29,6 +24,9 @@ import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
 import { fits } from './size.ts'
 import { volumesWithPolicy } from './volumes.ts'
+import { servicesOf, revisionsOf, portable } from '../revisions/stacks.ts'
+
+export { servicesOf, revisionsOf, portable }
 
 /** Maximum size of a revision, which must fit in the deploy's transaction. */
 const REVISION_BYTES = 512 * 1024
@@ -39,11 +37,6 @@ export interface RevisionMetadata {
   readonly nowMs: number
   readonly author: string
   readonly message: string
-}
-
-/** Returns a stack's retained revisions, oldest first. */
-export function revisionsOf(tx: ReadTx, stackId: string): readonly Revision[] {
-  return tx.list('revision').filter(revision => revision.stackId === stackId)
 }
 
 /**
@@ -132,11 +125,6 @@ function awaited(
   return services.map(specName).filter(name => names.has(name))
 }
 
-/** Returns a stack's services, excluding hook jobs and services that a deploy has removed. */
-export function servicesOf(tx: ReadTx, stack: string): readonly Service[] {
-  return partsOf(tx, 'service', stack).filter(each => !each.rollout?.hookOf && !each.retiring)
-}
-
 /** Returns the stack's contents, excluding resources that are pending removal. */
 export function contentOf(tx: ReadTx, stack: Stack): StackContent {
   const name = nameOf(stack)
@@ -159,20 +147,6 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
       versionedVolumes(tx, name, specs).map(volume => [nameOf(volume), volume.seed?.version ?? 0]),
     ),
   }
-}
-
-/**
- * Returns the spec with network IDs replaced by names, because a recreated network has a different
- * ID.
- */
-export function portable(tx: ReadTx, stored: ServiceSpec): ServiceSpec {
-  const spec = withPlainBinds(stored)
-  if (!spec.task) return spec
-  const networks = spec.task.networks.map(each => ({
-    ...each,
-    target: tx.get('network', each.target)?.spec?.annotations?.name ?? each.target,
-  }))
-  return { ...spec, task: redacted(TASK_SPEC, { ...spec.task, networks }) }
 }
 
 /** @throws StatusError NotFound if the stack or the revision does not exist */

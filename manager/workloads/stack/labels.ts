@@ -2,25 +2,14 @@ import { SOURCE_LABEL, STACK_LABEL } from '../../../services/compose/stack.ts'
 import type { Annotations } from '../../../proto/index.ts'
 import { PART_KINDS, type PartKind, isPartKind } from '../../../services/kinds/descriptors.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import type { ReadTx, Tables } from '../../state/store/types.ts'
+import type { Tables } from '../../state/store/types.ts'
+import { stackOf, partsOf } from '../revisions/stacks.ts'
+
+export { stackOf, partsOf }
 
 export { PART_KINDS, SOURCE_LABEL, type PartKind, isPartKind }
 
 export type StackResource = Tables[PartKind]
-
-/** Returns the name of the object's stack, or undefined if it does not belong to a stack. */
-export function stackOf(object: StackResource): string | undefined {
-  return labelsOf(object)[STACK_LABEL]
-}
-
-/** Returns a stack's objects of the given kind. */
-export function partsOf<K extends PartKind>(
-  tx: ReadTx,
-  kind: K,
-  stack: string,
-): readonly Tables[K][] {
-  return tx.list(kind).filter(part => stackOf(part) === stack)
-}
 
 /** Returns the labels in the object's spec. */
 export function labelsOf(object: StackResource): Readonly<Record<string, string>> {

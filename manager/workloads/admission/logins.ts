@@ -5,9 +5,8 @@ import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import { credentialsOf, registryKey, withRegistryAuth } from '../../../services/spec/credentials.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { keepCredentials } from '../admission/service.ts'
-import { revisionsOf } from './history.ts'
-import { partsOf } from './labels.ts'
+import { keepCredentials } from './service.ts'
+import { partsOf, revisionsOf } from '../revisions/stacks.ts'
 
 /** @param services the stack's services before and after a deploy, in that order */
 export function withLogins(tx: ReadTx, stack: Stack, services: readonly Service[]): Stack {

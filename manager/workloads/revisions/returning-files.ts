@@ -8,8 +8,7 @@ import { hasFallenBack } from '../../../services/model/working-revision.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { beginRevert, versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { portable, revisionsOf, servicesOf } from './history.ts'
-import { stackOf } from './labels.ts'
+import { portable, revisionsOf, servicesOf, stackOf } from './stacks.ts'
 
 /** Call this after storing a change of the service that is not a newly submitted spec. */
 export function restoreFilesOf(tx: Tx, before: Service): void {
