@@ -26,6 +26,8 @@ import { serveDocker } from './api/docker/listen.ts'
 import { clusterMetrics } from './api/monitoring/cluster-metrics.ts'
 import { discoverTargets } from './api/monitoring/discovery.ts'
 import { httpServer, listen } from './api/monitoring/server.ts'
+import { StandbyProcess } from './dns/standby-process.ts'
+import { agentDir } from './member/agent-runtime.ts'
 import { entryChecks } from './doctor/entry-checks.ts'
 import { isHostShuttingDown } from './host/shutdown.ts'
 import { SkeinNode } from './node/node.ts'
@@ -55,7 +57,8 @@ async function main(): Promise<void> {
   const file = await configFile(systemFs, String(flags['config']))
   const config = resolveConfig(flags, process.env, file)
   await checkGrpcInternals(systemClock)
-  await lockDataDir(config.dataDir, 'skein daemon')
+  // The version tells the DNS standby that this daemon will take the port over.
+  await lockDataDir(config.dataDir, `skein daemon ${VERSION}`)
   await lockNetwork(`skein daemon with data directory ${config.dataDir}`)
   const niceness = raisePriority()
   const threads = toolThreads(totalmem(), availableParallelism())
@@ -79,6 +82,7 @@ async function main(): Promise<void> {
     ...effects,
     fs: systemFs,
     commands: persistentCommands(systemClock, systemKernelFiles),
+    dnsStandby: new StandbyProcess({ ...effects, stateDir: agentDir(config.dataDir) }),
     checks: entryChecks(config),
     processRegistry: registry,
     onFatal: error => die('fatal manager error', error),

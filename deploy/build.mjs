@@ -75,6 +75,8 @@ const cliSource = readFileSync(cliBundle, 'utf8').replace(/[\x80-\uffff]/g, esca
 writeFileSync(cliBundle, `(function (module, require, __filename) {${cliSource}\n})\n`)
 writeFileSync(join(root, 'dist', 'cli', 'package.json'), '{ "type": "commonjs" }\n')
 bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts', 'check-passwords.ts'])
+// The DNS standby is one file, so that the daemon can keep it open while the package is replaced.
+bundle('daemon', ['dns/standby.ts'], { ...script('dns-standby'), outExtension: { '.js': '.cjs' } })
 
 // Build the console and precompress its assets, so that they are not compressed on every request.
 run('vite', 'build', 'web')

@@ -47,6 +47,7 @@ export function agentNetworks(
     log: networkLog,
     sockets,
     forwarder,
+    standby: options.dnsStandby,
     metrics,
   })
   return new OverlayNetworks({

@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client'
 import type { Identity } from '../../agent/identity/identity.ts'
+import type { DnsStandby } from '../../agent/network/dns/server.ts'
 import type { Commands } from '../../agent/tools/commands.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import type { LoopContext } from '../../runtime/loop.ts'
@@ -12,6 +13,8 @@ export interface NodeDeps extends LoopContext {
   readonly fs: Fs
   /** The runner for networking commands on the host. */
   readonly commands: Commands
+  /** Absent if the node does not have a process of its own. */
+  readonly dnsStandby?: DnsStandby
   /** Runs the checks of `skein doctor` before the node enters a cluster. */
   readonly checks: EntryChecks
   /**

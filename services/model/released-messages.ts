@@ -1,5 +1,5 @@
 // This is the only module that parses Skein's own message strings. It reads the events that release
-// 0.2 stored, and errors that have no structured violations. Do not reword the patterns.
+// 0.2 stored, old locks, and errors without structured violations. Do not reword the patterns.
 import type { Event } from '../../proto/index.ts'
 import type { FieldViolation } from '../../runtime/errors.ts'
 
@@ -22,4 +22,9 @@ export function releasedFaults(message: string): readonly FieldViolation[] {
 export function releasedChange({ message }: Event): { from: string; to: string } {
   const [, from = '', to = ''] = /^(\S+).* → (\S+)/.exec(message) ?? []
   return { from, to }
+}
+
+/** Whether a data directory's lock names a daemon that cannot take over from a DNS standby. */
+export function isOlderDaemonLock(text: string): boolean {
+  return /^\d+ skein daemon\n$/.test(text)
 }

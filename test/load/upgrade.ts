@@ -131,8 +131,8 @@ export async function untilReady(
 }
 
 async function answersNames(host: Host): Promise<boolean> {
-  const { stdout } = await host.exec(['ss', '-Hlun', 'sport = :53'])
-  return stdout.trim() !== ''
+  const { stdout } = await host.exec(['ss', '-Hlunp', 'sport = :53'])
+  return stdout.trim() !== '' && !stdout.includes('dns-standby')
 }
 
 /** Returns the ID and start time of each running container. */

@@ -16,9 +16,9 @@ import { CachedAddresses } from './cached-addresses.ts'
 import { type Forwarder, responseCode } from './forward.ts'
 import { encodeAnswer, parseQuery } from './message.ts'
 import { configuredServers, type ResolvConf } from './resolv-conf.ts'
-import type { DnsSockets, Listener, Transport } from './sockets.ts'
+import type { DnsHandler, DnsSockets, Listener, Transport } from './sockets.ts'
 
-const MAX_STREAM_BYTES = 65_535
+export const MAX_STREAM_BYTES = 65_535
 /**
  * Timeout for upstream lookups of single-label names. Clients retry a query after one second, so
  * they should receive NXDOMAIN before then.
@@ -32,10 +32,26 @@ export interface DnsMetrics {
   malformed(): void
 }
 
+/** Another process, which serves DNS while this server is stopped. No method fails. */
+export interface DnsStandby {
+  /** Ends a standby that is serving, and returns the problems from `listen`. */
+  takeOver(
+    addresses: readonly string[],
+    handler: DnsHandler,
+    listen: () => Promise<readonly string[]>,
+  ): Promise<readonly string[]>
+  /** Makes sure that a standby starts when this process exits. */
+  arm(nodeId: string): void
+  dismiss(): void
+  /** Starts the armed standby, and waits for a limited time until it is listening. */
+  handOver(): Promise<void>
+}
+
 export interface DnsServerDeps extends LoopContext {
   readonly sockets: DnsSockets
   readonly forwarder: Forwarder
   readonly metrics: DnsMetrics
+  readonly standby?: DnsStandby | undefined
   /** Port to listen on. Defaults to 53. */
   readonly port?: number
 }
@@ -86,6 +102,16 @@ export class DnsServer {
    * @returns an error message for each address that could not be bound
    */
   async listenOn(addresses: readonly string[]): Promise<readonly string[]> {
+    const { standby } = this.#deps
+    const listen = (): Promise<readonly string[]> => this.#listenOn(addresses)
+    if (!standby || this.#stopped) return listen()
+    const problems = await standby.takeOver(addresses, this.handle.bind(this), listen)
+    if (this.#listeners.size > 0) standby.arm(this.#tables.nodeId)
+    else standby.dismiss()
+    return problems
+  }
+
+  async #listenOn(addresses: readonly string[]): Promise<readonly string[]> {
     const problems: string[] = []
     for (const address of this.#listeners.keys())
       if (!addresses.includes(address)) await this.#close(address)
@@ -101,7 +127,10 @@ export class DnsServer {
   }
 
   async stop(): Promise<void> {
+    const { standby } = this.#deps
     this.#stopped = true
+    if (this.#listeners.size > 0) standby?.arm(this.#tables.nodeId)
+    await standby?.handOver()
     for (const address of this.#listeners.keys()) await this.#close(address)
   }
 
@@ -111,12 +140,7 @@ export class DnsServer {
       log.warn('dns: socket failed, rebinding', { address })
       detach(log, 'closing a DNS socket', this.#close(address))
     }
-    return sockets.listen(
-      address,
-      port,
-      (message, source, via) => this.#handle(message, source, via),
-      onDead,
-    )
+    return sockets.listen(address, port, this.handle.bind(this), onDead)
   }
 
   async #close(address: string): Promise<void> {
@@ -156,7 +180,8 @@ export class DnsServer {
     return known !== undefined && responseCode(known) === 0 ? known : undefined
   }
 
-  async #handle(
+  /** @see DnsHandler */
+  async handle(
     message: Uint8Array,
     source: string,
     transport: Transport,

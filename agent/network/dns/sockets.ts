@@ -67,14 +67,15 @@ function unavailable(what: string, error: Error): StatusError {
   return new StatusError('Unavailable', `DNS socket error on ${what}: ${reason}`, { cause: error })
 }
 
-function listenUdp(
+/** The port can be shared, so that the daemon and its standby overlap. */
+export function listenUdp(
   address: string,
   port: number,
   handler: DnsHandler,
   onDead: () => void,
 ): Promise<Listener> {
   return new Promise((resolve, reject) => {
-    const socket = createSocket('udp4')
+    const socket = createSocket({ type: 'udp4', reuseAddr: true })
     let bound = false
     socket.on('error', error => {
       if (bound) {
@@ -105,7 +106,7 @@ function listenUdp(
   })
 }
 
-function listenTcp(
+export function listenTcp(
   { clock, pool }: { readonly clock: Clock; readonly pool: ResourcePool },
   address: string,
   port: number,

@@ -378,7 +378,7 @@ t.test('reports a port in use as a problem until the port is free', async t => {
   t.teardown(() => Promise.all([first.server.stop(), second.server.stop()]))
   t.strictSame(await first.server.listenOn(['127.0.0.1', '127.0.0.2']), [])
   t.match(await second.server.listenOn(['127.0.0.1']), [
-    /^DNS socket error on 127.0.0.1:\d+\/udp: the port is in use by another process$/,
+    /^DNS socket error on 127.0.0.1:\d+\/tcp: the port is in use by another process$/,
   ])
   t.strictSame(await first.server.listenOn(['127.0.0.2']), [])
   t.strictSame(await second.server.listenOn(['127.0.0.1']), [])
