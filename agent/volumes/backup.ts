@@ -23,7 +23,7 @@ import { isOfOtherCluster, tagValue } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
 import { allFinished, type SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
-import { mayBeTorn } from './torn-read.ts'
+import { mayBeTorn, rereadMs } from './torn-read.ts'
 import { pausesIfNeeded } from '../../services/model/backup-mode.ts'
 
 /**
@@ -44,6 +44,9 @@ const LAST_PASS_MS = 600_000
 const LAST_PASS_FACTOR = 3
 /** Limit for a pause that the user did not request. */
 const AUTO_PAUSE_MS = 20_000
+/** After such a pause has failed, the next one waits for this time and this many intervals. */
+const PAUSE_RETRY_MS = 6 * 3_600_000
+const PAUSE_RETRY_INTERVALS = 10
 /** Number of volumes that the final backup pass reads concurrently. */
 const CONCURRENT_READS = 4
 
@@ -71,6 +74,7 @@ interface OpenRepository {
 interface Read extends OpenRepository {
   readonly options: ReadOptions
   readonly reading: UnverifiedSnapshot
+  readonly firstPassMs: number
 }
 
 interface Accepted {
@@ -84,6 +88,8 @@ interface Capture {
   /** The backup includes all writes made before this monotonic time. */
   readonly atMs: number
   readonly pausedMs: number
+  /** Set if the first pass is kept although it needed an automatic pause. */
+  readonly fallback?: Pick<VolumeReport, 'torn' | 'nextPauseAtMs'>
 }
 
 /**
@@ -135,9 +141,10 @@ async function runSteps(
   // An accepted snapshot expires older ones, and the data may have disappeared during the backup.
   await forEach(members, requireMember)
   return forEach(capture.reads, async ({ volume, restic, reading, backup, knownRepositories }) => {
-    const { summary, prune } = await restic.accept(reading, backup)
+    const { summary, prune } = await restic.accept(reading, backup, capture.fallback?.torn)
     const report = {
       ...summary,
+      ...capture.fallback,
       volume,
       knownRepositories,
       capturedAfterMs: Math.floor(capture.atMs - orderedAtMs),
@@ -176,7 +183,9 @@ async function readLive(
   const siblings = !isHostPath && (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
   if (siblings.length > 0) tags.push(SEEDED_TAG)
   const options = { tags, siblings, readAll: opened.order.readAll === true }
-  return { ...opened, options, reading: await restic.read(path, options) }
+  const sinceMs = deps.clock.monotonic()
+  const reading = await restic.read(path, options)
+  return { ...opened, options, reading, firstPassMs: deps.clock.monotonic() - sinceMs }
 }
 
 /**
@@ -200,6 +209,8 @@ async function readFinalPass(
   const needsPause = async ({ backup, data }: Read): Promise<boolean> =>
     pausesIfNeeded(backup) && mayBeTorn(deps, data, startedAtMs)
   if (!isRequested && !(await forEach(live.reads, needsPause)).includes(true)) return live
+  if (!isRequested && !(await isPauseFeasible(deps, live.reads)))
+    return { ...live, fallback: { torn: true } }
   const limitMs = isRequested
     ? Math.max(LAST_PASS_MS, Math.ceil(clock.monotonic() - live.atMs) * LAST_PASS_FACTOR)
     : AUTO_PAUSE_MS
@@ -212,21 +223,44 @@ async function readFinalPass(
     return { ...read, reading: await read.restic.read(read.data.path, options) }
   }
   const standstill = { pause, stop, limitMs, signal, onPhase }
-  const { result, pausedMs } = await whileQuiesced(deps, standstill, async () => ({
-    atMs: clock.monotonic(),
-    reads: await forEach(live.reads, readAgain, CONCURRENT_READS),
-  }))
-    .catch((cause: unknown) => {
-      if (isRequested || !hasCode(cause, 'DeadlineExceeded')) throw cause
-      const message = `files changed during the backup, and could not be read in a pause of ${AUTO_PAUSE_MS / 1_000} s; allow a longer pause with --pause, dump the database with --before, or accept inconsistent backups with --live`
-      throw new StatusError('FailedPrecondition', message, { cause })
+  const sinceMs = clock.monotonic()
+  let pass = Promise.resolve(live.reads)
+  const quiesced = await whileQuiesced(deps, standstill, async () => {
+    const atMs = clock.monotonic()
+    pass = forEach(live.reads, readAgain, CONCURRENT_READS)
+    return { atMs, reads: await pass }
+  })
+    .catch((error: unknown) => {
+      // An internal error includes a container that is still paused.
+      if (isRequested || signal.aborted || hasCode(error, 'Internal')) throw error
     })
     .finally(() => reading.abort())
+  if (!quiesced) {
+    const capture = afterFailedPause(deps, live, Math.ceil(clock.monotonic() - sinceMs))
+    // The cancelled pass must release the repository before the first one is verified.
+    await Promise.allSettled([pass])
+    return capture
+  }
+  const { result, pausedMs } = quiesced
   const reads = await forEach(result.reads, async read => ({
     ...read,
     reading: await read.restic.upload(read.reading),
   }))
   return { ...result, reads, pausedMs }
+}
+
+async function isPauseFeasible(deps: BackupDeps, reads: readonly Read[]): Promise<boolean> {
+  if (reads.some(({ backup }) => deps.clock.now() < (backup.nextPauseAtMs ?? 0))) return false
+  const times = await forEach(reads, read =>
+    rereadMs(deps, read.data, read.reading, read.firstPassMs),
+  )
+  return times.every(ms => ms <= AUTO_PAUSE_MS)
+}
+
+function afterFailedPause({ clock }: BackupDeps, live: Capture, pausedMs: number): Capture {
+  const everyMs = live.reads[0]?.backup.everyMs ?? 0
+  const nextPauseAtMs = clock.now() + Math.max(PAUSE_RETRY_MS, PAUSE_RETRY_INTERVALS * everyMs)
+  return { ...live, pausedMs, fallback: { torn: true, nextPauseAtMs } }
 }
 
 /**

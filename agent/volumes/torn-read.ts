@@ -2,6 +2,8 @@
 import { relative } from 'node:path'
 import type { LocalEngineVolume } from './engine-volumes.ts'
 import { JOURNAL, TRANSIENT } from './open-databases.ts'
+import type { UnverifiedSnapshot } from './restic/read.ts'
+import { FLUSHED_TAG, tagValue } from './restic/snapshots.ts'
 import type { TransferDeps } from './transfer.ts'
 import { LONG_MS, runTool } from './workspace.ts'
 
@@ -13,6 +15,14 @@ const WRITTEN = String.raw`LC_ALL=C find "$1" -ignore_readdir_race -type f -newe
   -newermt "@$2" -exec stat --printf '%.3W %n\0' {} + 2>/dev/null | head -z -n ${FILES_MAX}`
 /** The last name is ClickHouse's, which replaces its files instead of changing them. */
 const DATABASE_FILE = /\.(?:[lm]?db|sqlite3?|aof|sst|ibd|wt)$|\/checksums\.txt$/i
+const CHANGED_BYTES = String.raw`find "$1" -ignore_readdir_race -type f -newerct "@$2" \
+  -printf '%s\n' 2>/dev/null | awk '{ sum += $1 } END { printf "%.0f", sum }'`
+/**
+ * Bounds on the read rate, in bytes per millisecond. The first pass appears slower than the disk if
+ * it waits for uploads, and faster if it skips unchanged files.
+ */
+const RATE_MIN = 50_000
+const RATE_MAX = 1_000_000
 const SESSION = /(?:^|\/)sess(?:ions\/|_)/
 
 /** New files, such as uploads, and changes to logs and caches do not count. */
@@ -32,4 +42,16 @@ export async function mayBeTorn(
     return existed && !TRANSIENT.test(file) && !SESSION.test(file)
   }
   return entries.length === FILES_MAX || entries.some(isOfDatabase)
+}
+
+/** Estimates how long it takes to read the files that have changed since the first pass began. */
+export async function rereadMs(
+  { commands }: Pick<TransferDeps, 'commands'>,
+  { path, original = path }: LocalEngineVolume,
+  first: UnverifiedSnapshot,
+  firstMs: number,
+): Promise<number> {
+  const since = tagValue(first.tags, FLUSHED_TAG) ?? '0'
+  const bytes = await runTool(commands, LONG_MS, ['sh', '-c', CHANGED_BYTES, 'sh', original, since])
+  return Number(bytes) / Math.min(RATE_MAX, Math.max(RATE_MIN, first.totalBytes / firstMs))
 }

@@ -5,7 +5,10 @@ import { Failure } from '../failure.ts'
 import { bytesText } from '../output/pretty.ts'
 import { type OperationState, percentOf, type WatchedOperation } from '../wait/operation.ts'
 
-type BackupResult = Pick<VolumeBackup, 'snapshot' | 'repository' | 'totalBytes' | 'addedBytes'>
+type BackupResult = Pick<
+  VolumeBackup,
+  'snapshot' | 'repository' | 'totalBytes' | 'addedBytes' | 'torn'
+>
 
 /** Watches a cluster backup. The result is a one-line summary. */
 export function clusterBackup(
@@ -48,10 +51,10 @@ export function backupState(
     )
   // Fall back to the overall backup state, because individual requests are not stored until all
   // managers have been upgraded.
-  const { error, snapshot, totalBytes, addedBytes } = request ?? backup
+  const { error, snapshot, totalBytes, addedBytes, torn } = request ?? backup
   if (error !== '') throw failure(error)
   const { repository } = request?.extra ?? backup
-  return { result: { snapshot, repository, totalBytes, addedBytes } }
+  return { result: { snapshot, repository, totalBytes, addedBytes, ...(torn && { torn }) } }
 }
 
 /** Estimates progress, using the size of the previous backup as the total. */

@@ -7,6 +7,7 @@ import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { leftDirectoryNote } from '../../services/model/bound-volume.ts'
 import { backupsOf } from '../../services/model/backup-destinations.ts'
+import { TORN_BACKUP } from '../../services/model/backup-mode.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
 import { bytesText } from '../output/pretty.ts'
@@ -108,7 +109,8 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
       const copies = repository === backup?.repository ? backup.copies : 0
       const rest =
         copies > 1 ? `; 1 of ${copies} copies done, the rest continue in the background` : ''
-      return { result: `${snapshot} in ${repository}: ${sizes}; verified${rest}` }
+      const warning = state.result.torn ? `; ${TORN_BACKUP}` : ''
+      return { result: `${snapshot} in ${repository}: ${sizes}; verified${rest}${warning}` }
     },
   }
 }

@@ -38,11 +38,11 @@ const RETENTION = message<P.BackupRetention>(
 )
 
 const REQUESTED_BACKUP = message<P.RequestedBackup>({
-  ...status('id startedAtMs ended error snapshot totalBytes addedBytes newRepository'),
+  ...status('id startedAtMs ended error snapshot totalBytes addedBytes newRepository torn'),
   extra: message<P.ExtraBackup>({
     repository: REPOSITORY,
     retention: RETENTION,
-    ...plain('secret keep live pause stop before beforeService confined withContent'),
+    ...plain('secret keep autoPause pause stop before beforeService confined withContent'),
   }),
 })
 
@@ -53,12 +53,12 @@ const BACKUP = message<P.VolumeBackup>({
   ...status('cancelled readBytes manual'),
   ...plain('copies'),
   ...status('holders copiesError copyingSinceMs holderFailures damage'),
-  ...plain('everyMs keep live pause stop before secret confined'),
+  ...plain('everyMs keep autoPause pause stop before secret confined'),
   ...status('runId askedAtMs succeededAtMs scheduledAtMs stoppedSinceMs'),
   ...status('error snapshot totalBytes addedBytes late'),
   ...status('knownRepositories'),
-  ...plain('newRepository'),
-  ...status('setId capturedAtMs pausedMs'),
+  ...plain('newRepository defaultMode'),
+  ...status('setId capturedAtMs pausedMs torn nextPauseAtMs'),
   ...plain('beforeService withContent'),
 })
 

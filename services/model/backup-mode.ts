@@ -3,8 +3,11 @@ import type { VolumeBackup } from '../../proto/index.ts'
 
 export type BackupMode = 'auto' | 'live' | 'pause' | 'stop'
 
-export function backupMode({ stop, pause, live }: Partial<VolumeBackup>): BackupMode {
-  return stop ? 'stop' : pause ? 'pause' : live ? 'live' : 'auto'
+export const TORN_BACKUP =
+  'the latest backup may be inconsistent, because a database changed and could not be read in a short pause; allow a longer one with --pause, dump the database with --before, or accept this with --live'
+
+export function backupMode({ stop, pause, autoPause }: Partial<VolumeBackup>): BackupMode {
+  return stop ? 'stop' : pause ? 'pause' : autoPause ? 'auto' : 'live'
 }
 
 /** A command that runs first, such as a dump, provides the consistent copy instead. */
@@ -12,7 +15,7 @@ export function pausesIfNeeded(backup: VolumeBackup): boolean {
   return backupMode(backup) === 'auto' && backup.before === ''
 }
 
-/** Lists the fields of an update. `pause` covers `live`, whose name a 0.4 manager would reject. */
+/** Lists the fields of an update. `pause` covers `autoPause`, which a 0.4 manager would reject. */
 export function updatedFields(settings: object): string[] {
-  return Object.keys(settings).filter(field => field !== 'live')
+  return Object.keys(settings).filter(field => field !== 'autoPause')
 }

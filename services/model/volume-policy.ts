@@ -9,6 +9,7 @@ import {
 } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { destinationOf } from './backup-repository.ts'
+import { backupMode } from './backup-mode.ts'
 import { specName } from './object-names.ts'
 import { describeRetention } from './retention.ts'
 import { backupsOf } from './backup-destinations.ts'
@@ -32,8 +33,8 @@ function declaredForm({ spec }: Volume, backup: VolumeBackup): VolumeBackup {
   const { everyMs, keep, copies, pause, stop, before, beforeService, secret } = backup
   const repository = destinationOf(backup.repository, specName(spec))
   const settings = { repository, everyMs, keep, copies, pause, stop, before, beforeService, secret }
-  const live = backup.live && { live: true }
-  return make(v1.VolumeBackup, { ...settings, ...live, retention: backup.retention })
+  const mode = backup.autoPause && { autoPause: true }
+  return make(v1.VolumeBackup, { ...settings, ...mode, retention: backup.retention })
 }
 
 /**
@@ -55,7 +56,7 @@ function describeBackup(backup: VolumeBackup): string {
   const kept = describeRetention(backup)
   const parts = [
     `backup to ${backup.repository.replace(/\/\/[^/]*@/, '//')} every ${formatDuration(backup.everyMs)}`,
-    backup.live === true && 'never pauses its containers',
+    backupMode(backup) === 'live' && 'never pauses its containers',
     backup.pause && 'pauses its containers',
     backup.stop && 'stops its containers',
     backup.before !== '' && 'runs a command first',

@@ -2,6 +2,7 @@
 import type { Volume, VolumeBackup } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { backupsOf, destinationName } from '../model/backup-destinations.ts'
+import { TORN_BACKUP } from '../model/backup-mode.ts'
 import { displayName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
@@ -26,6 +27,7 @@ export function volumeFindings(
     // A damaged copy on a node is repaired automatically.
     ...damage.filter(({ nodeId }) => nodeId === '').map(({ detail }) => detail),
   ])
+  const isTorn = backups.some(({ torn }) => torn)
   const commandFor = (backup: VolumeBackup): string =>
     `skein volume backup ${name}${backups.length > 1 ? ` --to ${shellQuote(destinationName(volume, backup))}` : ''}`
   return [
@@ -42,11 +44,14 @@ export function volumeFindings(
       output: [failoverObstacle],
     },
     ...backupFindings(backups, commandFor, () => groupWaitOf(volume)),
-    exposed.length > 0 && {
+    (exposed.length > 0 || isTorn) && {
       code: 'backup-unprotected',
-      message: 'has backups that are damaged or have too few copies',
+      message:
+        exposed.length > 0
+          ? 'has backups that are damaged or have too few copies'
+          : 'has a backup that may be inconsistent',
       remedy: `skein volume inspect ${name}`,
-      output: exposed,
+      output: isTorn ? [...exposed, TORN_BACKUP] : exposed,
     },
   ]
 }

@@ -70,7 +70,7 @@ t.test('every mode replaces every other, in a request that 0.4 accepts', async t
     const update = make(v1.BackupUpdate, request.update)
     const specified = specifiedSettings({ settings: aBackup(request.settings), update })
     stored = withSettings(stored, mergeSettings(stored, specified).settings, 0)
-    t.same([scheduleFormOf(stored).mode, update.fields.includes('live')], [mode, false])
+    t.same([scheduleFormOf(stored).mode, update.fields.includes('autoPause')], [mode, false])
   }
 })
 
@@ -92,7 +92,7 @@ t.test('the command matches the schedule form', async t => {
   const stored = aBackup({ repository: '/mnt/db', before: 'dump' })
   t.equal(
     backupCommand(volumeSettings({ ...scheduleFormOf(stored), before: '' }, {}, stored), 'db'),
-    'skein volume backup --every 0s --keep all --auto-pause --before= db',
+    'skein volume backup --every 0s --keep all --live --before= db',
   )
   t.throws(() => settingsRequest(volumeSettings({ ...form, keep: '-1' }, {}, null)), /whole number/)
 })

@@ -2,7 +2,7 @@
 // determines which data each snapshot belongs to, and which snapshots expire.
 import type { BackupOrder } from '../../../proto/index.ts'
 import { type RetentionScope, retainedBackups } from '../../../services/model/retention.ts'
-import { isVerified, type ResticSnapshot, tagValue } from './snapshots.ts'
+import { isVerified, type ResticSnapshot, tagValue, TORN_TAG } from './snapshots.ts'
 
 /** Tag that stores the identity of the data. See Volume.data_id. */
 export const DATA_TAG = 'data='
@@ -64,10 +64,14 @@ export function expiredSnapshots(
   const dated = withDataIds(all.filter(isVerified)).map(({ id, dataId, tags, time }) => ({
     id,
     dataId,
+    isTorn: tags.includes(TORN_TAG),
     atMs: Number(tagValue(tags, SET_TIME_TAG)) || Date.parse(time),
   }))
   const latest = dated.find(({ id }) => matches(id, pinned[0]))
   const kept = new Set(retainedBackups(dated, scope, latest?.atMs).map(({ id }) => id))
+  // Backups that may be inconsistent never replace the last good one.
+  const good = dated.findLast(({ dataId, isTorn }) => dataId === (scope.dataId ?? '') && !isTorn)
+  if (good) kept.add(good.id)
   return all.filter(({ id }) => !kept.has(id) && !pinned.some(prefix => matches(id, prefix)))
 }
 

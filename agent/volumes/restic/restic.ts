@@ -28,6 +28,7 @@ import {
   parseSnapshots,
   type ResticSnapshot,
   tagValue,
+  TORN_TAG,
   UNVERIFIED_TAG,
 } from './snapshots.ts'
 import { StagingRepository } from './staging.ts'
@@ -121,8 +122,9 @@ export class Restic {
   async accept(
     reading: UnverifiedSnapshot,
     { keep, retention = null, snapshot: previous }: Retention,
+    isTorn = false,
   ): Promise<{ readonly summary: ResticBackupSummary; readonly prune: () => Promise<void> }> {
-    const { snapshot, all } = await this.#mark(reading.snapshot, reading.staged)
+    const { snapshot, all } = await this.#mark(reading, isTorn)
     const dataId = tagValue(reading.tags, DATA_TAG)
     return {
       summary: { snapshot, totalBytes: reading.totalBytes, addedBytes: reading.addedBytes },
@@ -231,10 +233,10 @@ export class Restic {
   }
 
   async #mark(
-    id: string,
-    original = id,
+    { snapshot: id, staged: original = id }: UnverifiedSnapshot,
+    isTorn: boolean,
   ): Promise<{ snapshot: string; all: readonly ResticSnapshot[] }> {
-    const tag = ['tag', '--remove', UNVERIFIED_TAG, id]
+    const tag = ['tag', '--remove', UNVERIFIED_TAG, ...(isTorn ? ['--add', TORN_TAG] : []), id]
     // The listing must read the new snapshot from the destination.
     const { stderr } = await runLocking(this.#restic, tag, { skipsCache: true })
     // restic's exit code does not indicate whether the new snapshot was saved.

@@ -10,6 +10,8 @@ export const UNVERIFIED_TAG = 'unverified'
  * contains only a placeholder file.
  */
 export const EMPTY_TAG = 'empty'
+/** Tag for a snapshot that may be inconsistent. See VolumeReport.torn. */
+export const TORN_TAG = 'torn'
 /** Tag for a snapshot that contains no sparse files. */
 export const SOLID_TAG = 'solid'
 /** Tag that stores the owner and mode of the top-level directory. */

@@ -64,7 +64,7 @@ export function command(context: CommandContext): Command {
     .option('--live', 'never pause the containers, even if the backup may be inconsistent')
     .option(
       '--auto-pause',
-      'pause for up to 20s if a database changed during the backup, unless --before is set (default)',
+      'pause for up to 20s if a database changed during the backup, unless --before is set (default for new backups)',
     )
     .option(
       '--before <command>',
@@ -136,15 +136,15 @@ async function endBackups(context: CommandContext, id: string, flags: BackupFlag
  * @throws Failure if the flags are invalid or conflict with each other
  */
 function settingsOf(flags: BackupFlags): ReturnType<typeof settingsUpdate> {
-  const { to, every, pause, stop, live, before, secret } = flags
-  const modes = [pause, stop, live, flags.autoPause].filter(flag => flag === true)
+  const { to, every, pause, stop, live, autoPause, before, secret } = flags
+  const modes = [pause, stop, live, autoPause].filter(flag => flag === true)
   if (modes.length > 1) throw usage('use only one of --pause, --stop, --live and --auto-pause')
   return settingsUpdate(
     {
       repository: to,
       everyMs: durationMs('--every', every),
       ...retentionOfFlags(flags),
-      ...(modes.length > 0 && { pause: pause ?? false, stop: stop ?? false, live }),
+      ...(modes.length > 0 && { pause: pause ?? false, stop: stop ?? false, autoPause }),
       copies: flags.copies === undefined ? undefined : wholeNumber('--copies', flags.copies, 1),
       before,
       beforeService: flags.beforeService,

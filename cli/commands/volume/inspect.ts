@@ -10,6 +10,7 @@ import type { CommandContext } from '../../context.ts'
 import { renderObjects } from '../../output/object.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
 import { getVolume } from '../get.ts'
+import { backupMode, TORN_BACKUP } from '../../../services/model/backup-mode.ts'
 import { describeRetention } from '../../../services/model/retention.ts'
 import { inspectFormatOption } from '../../output/report.ts'
 
@@ -122,7 +123,8 @@ function backupObject(backup: VolumeBackup, node: (nodeId: string) => string): o
     ...(everyMs > 0 && { Every: formatDuration(everyMs) }),
     ...(keep > 0 && { Keep: keep }),
     ...(backup.retention && { Retention: describeRetention(backup) }),
-    ...(backup.live && { Live: true }),
+    ...(backupMode(backup) === 'live' && { Live: true }),
+    ...(backupMode(backup) === 'auto' && { AutoPause: true }),
     ...(pause && { Pause: true }),
     ...(stop && { Stop: true }),
     ...(before !== '' && { Before: before }),
@@ -134,6 +136,7 @@ function backupObject(backup: VolumeBackup, node: (nodeId: string) => string): o
         CreatedAt: timestamp(succeededAtMs),
         Size: totalBytes,
         ...captureFields(backup),
+        ...(backup.torn && { Warning: TORN_BACKUP }),
       },
     }),
     ...(backup.copies > 0 && { Copies: backup.copies }),

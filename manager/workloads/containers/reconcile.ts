@@ -153,7 +153,7 @@ function follow(task: Task, successor: Task | undefined, nowMs: number): Contain
 }
 
 function ended(container: StandaloneContainer, task: Task, nowMs: number): ContainerDecision {
-  if (wasFencedForFailover(task) && hasRestartPolicy(container)) return { do: 'move' }
+  if (wasFenced(task) && hasRestartPolicy(container)) return { do: 'move' }
   const hadContainer = (task.status?.runningAtMs ?? 0) > 0
   if (hadContainer) return { do: 'forget' }
   const sinceMs = task.status?.appliedAtMs || nowMs
@@ -161,14 +161,6 @@ function ended(container: StandaloneContainer, task: Task, nowMs: number): Conta
   const dueAtMs = sinceMs + (isReturning ? RETRY_MS : CREATE_ERROR_RETENTION_MS)
   if (nowMs < dueAtMs) return { do: 'keep', dueAtMs }
   return { do: isReturning ? 'move' : 'forget' }
-}
-
-/**
- * Whether the agent removed the running container because its lease expired and its volume might
- * have failed over.
- */
-function wasFencedForFailover(task: Task): boolean {
-  return wasFenced(task) && !hasExclusiveVolume(task)
 }
 
 /** Whether the container has a restart policy and was running when its node was lost. */
@@ -238,6 +230,6 @@ export function taskOf(
  */
 function startsAgain(before: Task): boolean {
   const isNew = ['', 'created'].includes(before.status?.container?.state ?? '')
-  if (wasFencedForFailover(before) || diedWithoutEngine(before)) return true
+  if (wasFenced(before) || diedWithoutEngine(before)) return true
   return hasProcess(before) || (isNew && (before.engine?.start ?? false))
 }

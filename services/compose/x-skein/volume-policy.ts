@@ -14,7 +14,7 @@ export const VOLUME_EXTENSION = keys('backup failover')
 export const VOLUME_BACKUP = keys('to every keep mode copies before before_service secret')
 export const VOLUME_FAILOVER = keys('after max_age')
 const COUNT_MAX = 2 ** 31
-const MODES = { live: 'live', pause: 'pause', stop: 'stop' } as const
+const MODES = { 'auto-pause': 'auto', live: 'live', pause: 'pause', stop: 'stop' } as const
 
 /** The compose file's secrets, indexed by their key in the file. */
 type Secrets = ReadonlyMap<string, { readonly name: string }>
@@ -85,7 +85,8 @@ function backupOf(backup: ComposeReader, secrets: Secrets): VolumeBackup {
     everyMs: positiveMs(backup.get('every') ?? backup.fail('"every" is required')),
     ...readRetention(backup.get('keep')),
     copies: backup.get('copies')?.integer(1, COUNT_MAX) ?? 0,
-    ...(mode === MODES.live && { live: true }),
+    ...(mode === undefined && { defaultMode: true }),
+    ...(mode === 'auto' && { autoPause: true }),
     pause: mode === MODES.pause,
     stop: mode === MODES.stop,
     before: backup.get('before')?.text() ?? '',

@@ -44,7 +44,7 @@ type Settings = Partial<
     | 'everyMs'
     | 'keep'
     | 'copies'
-    | 'live'
+    | 'autoPause'
     | 'pause'
     | 'stop'
     | 'before'
@@ -107,7 +107,7 @@ export function volumeSettings(
     ...common,
     ...((form.keep.trim() !== '' || !hasRules) && { keep }),
     ...(isHeld && { copies: Number(form.copies) }),
-    ...(form.mode === 'live' && { live: true }),
+    ...(form.mode === 'auto' && { autoPause: true }),
     pause: form.mode === 'pause',
     stop: form.mode === 'stop',
     ...(isCommandEdited && { before: form.before.trim() }),
@@ -171,8 +171,8 @@ export function backupCommand(settings: Settings, volume?: string, replaced?: st
     '--copies': copies,
     '--pause': pause,
     '--stop': stop,
-    '--live': settings.live,
-    '--auto-pause': pause === false && backupMode(settings) === 'auto',
+    '--live': pause === false && backupMode(settings) === 'live',
+    '--auto-pause': settings.autoPause,
     '--before': before,
     '--before=': before === '',
     '--before-service': beforeService,

@@ -5,6 +5,7 @@ import { v1, type VolumeBackup } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { HIDDEN, storedValue } from '../../../../services/fields/field.ts'
 import { REPOSITORY } from '../../../../services/fields/objects.ts'
+import { backupMode } from '../../../../services/model/backup-mode.ts'
 import { policyOf } from '../../../../services/model/volume-policy.ts'
 import { type CallerIdentity, type Principal, userOf } from '../../../access/principal.ts'
 import type { ApplyBackupSettings } from '../../../workloads/stack/volumes.ts'
@@ -32,7 +33,9 @@ export function declaredSettings(caller: CallerIdentity, nowMs: number): ApplyBa
         )
       : declared.repository
     const kept = declaredRetention(tx, declared, stored)
-    const request = { settings: { ...declared, repository, ...kept } }
+    const isLive = volume.backup !== null && backupMode(stored) === 'live'
+    const mode = declared.defaultMode && { autoPause: !isLive }
+    const request = { settings: { ...declared, repository, ...kept, ...mode } }
     const settingsFor = (user: Principal | undefined): VolumeBackup =>
       authorizedSettings(tx, user, volume, stored, request).settings
     const wanted = settingsFor(undefined)

@@ -32,7 +32,7 @@ export function requestedDestination(volume: Volume, request: SettingsRequest): 
   const { destination, severalDestinations } = request.update ?? {}
   if (typeof destination === 'string') return requireDestination(volume, destination)
   const usual = severalDestinations ? defaultBackup(volume) : volume.backup
-  if (!usual) return make(v1.VolumeBackup, {})
+  if (!usual) return make(v1.VolumeBackup, { autoPause: true })
   const specified = specifiedSettings(request)
   const hasSeveral = volume.otherBackups.length > 0
   if (specified.repository === undefined) {
@@ -53,7 +53,11 @@ export function requestedDestination(volume: Volume, request: SettingsRequest): 
   if (!severalDestinations || !isAdded) return usual
   const { pause, stop, before, beforeService, confined, secret } = usual
   const inherited = { pause, stop, before, beforeService, confined, secret }
-  return make(v1.VolumeBackup, { ...inherited, ...(usual.live && { live: true }), manual: true })
+  return make(v1.VolumeBackup, {
+    ...inherited,
+    ...(usual.autoPause && { autoPause: true }),
+    manual: true,
+  })
 }
 
 /** Returns the volume with the new state of the destination that requestedDestination() chose. */

@@ -152,7 +152,7 @@ async function runBackup(
     }
   }
   await orderNode(deps, nodeId, order, destination.signal, report => {
-    const { snapshot, backupPhase, copiedBytes, pausedMs } = report
+    const { snapshot, backupPhase, copiedBytes, pausedMs, torn, nextPauseAtMs } = report
     const member = members.find(each => nameOf('volume', each) === report.volume) ?? first
     if (copiedBytes > 0)
       context.progress(tx => updateRun(tx, member, run => ({ ...run, readBytes: copiedBytes })))
@@ -166,6 +166,8 @@ async function runBackup(
         ...capture,
         holderId: destination.holderId,
         damage: report.damage,
+        ...(torn && { torn }),
+        ...(nextPauseAtMs && { nextPauseAtMs }),
       })
       if (summaries.size === members.length) onVerified(summaries)
     }

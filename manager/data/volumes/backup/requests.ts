@@ -14,7 +14,9 @@ const WAITING_MAX = 4
 const ENDED_MAX = 4
 const CANCELLED = 'the backup was cancelled'
 
-type Result = Partial<Pick<RequestedBackup, 'error' | 'snapshot' | 'totalBytes' | 'addedBytes'>>
+type Result = Partial<
+  Pick<RequestedBackup, 'error' | 'snapshot' | 'totalBytes' | 'addedBytes' | 'torn'>
+>
 
 /**
  * Queues a backup request, and starts it if no backup is running. Requests that use the stored
@@ -83,7 +85,11 @@ export function runSettings(backup: VolumeBackup): VolumeBackup {
 export function extraBackupOf(settings: VolumeBackup): ExtraBackup {
   const { repository, secret, keep, pause, stop, before, beforeService, confined } = settings
   const content = settings.withContent === true && { withContent: true }
-  const kept = { keep, retention: settings.retention, ...(settings.live && { live: true }) }
+  const kept = {
+    keep,
+    retention: settings.retention,
+    ...(settings.autoPause && { autoPause: true }),
+  }
   return { repository, secret, ...kept, pause, stop, before, beforeService, confined, ...content }
 }
 
@@ -116,12 +122,12 @@ function withoutRun(backup: VolumeBackup): VolumeBackup {
 function endRequests(
   requests: readonly RequestedBackup[],
   isEnding: (request: RequestedBackup) => boolean,
-  { error = '', snapshot = '', totalBytes = 0, addedBytes = 0 }: Result,
+  { error = '', snapshot = '', totalBytes = 0, addedBytes = 0, torn }: Result,
 ): readonly RequestedBackup[] {
   const ending = requests.filter(isEnding)
   if (ending.length === 0) return requests
   const expired = requests.filter(({ ended }) => ended).slice(0, 1 - ENDED_MAX)
-  const result = { ended: true, error, snapshot, totalBytes, addedBytes }
+  const result = { ended: true, error, snapshot, totalBytes, addedBytes, ...(torn && { torn }) }
   return requests
     .filter(request => !expired.includes(request))
     .map(request => (ending.includes(request) ? { ...request, ...result } : request))

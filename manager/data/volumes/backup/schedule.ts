@@ -13,7 +13,12 @@ const FIRST_RUN_MS = 3_600_000
 
 /** The result of a successful backup run. */
 export type BackupRunSummary = Pick<VolumeBackup, 'snapshot' | 'totalBytes' | 'addedBytes'> &
-  Partial<Pick<VolumeBackup, 'setId' | 'capturedAtMs' | 'pausedMs' | 'knownRepositories'>> & {
+  Partial<
+    Pick<
+      VolumeBackup,
+      'setId' | 'capturedAtMs' | 'pausedMs' | 'knownRepositories' | 'torn' | 'nextPauseAtMs'
+    >
+  > & {
     /** The node that holds the backup, if the repository is `cluster`. */
     readonly holderId?: string
     /** See VolumeReport.damage. */
@@ -107,8 +112,9 @@ export function withSnapshot(
   if (result.snapshot === backup.snapshot && result.setId === backup.setId) return backup
   // The backup started after it was requested, so it includes all data written before the request.
   const capture = { setId: backup.runId, capturedAtMs: backup.askedAtMs, pausedMs: 0 }
+  const { torn: _torn, ...earlier } = backup
   const succeeded = {
-    ...backup,
+    ...earlier,
     ...capture,
     ...result,
     knownRepositories,

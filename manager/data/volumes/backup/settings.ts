@@ -26,7 +26,10 @@ const SETTINGS = [
   'copies',
 ] as const satisfies readonly (keyof VolumeBackup)[]
 
-export type BackupSettings = Pick<VolumeBackup, (typeof SETTINGS)[number] | 'confined' | 'live'>
+export type BackupSettings = Pick<
+  VolumeBackup,
+  (typeof SETTINGS)[number] | 'confined' | 'autoPause'
+>
 
 export interface SettingsRequest {
   readonly settings: VolumeBackup | null
@@ -54,8 +57,8 @@ export function specifiedSettings({ settings, update }: SettingsRequest): Partia
       'InvalidArgument',
       `backup interval must be at least 1 minute (got ${everyMs} ms)`,
     )
-  const live = fields.includes('pause') && settings.live && { live: true }
-  return { ...specified, ...live, ...specifiedRetention(specified) }
+  const mode = fields.includes('pause') && settings.autoPause && { autoPause: true }
+  return { ...specified, ...mode, ...specifiedRetention(specified) }
 }
 
 /**
@@ -74,7 +77,7 @@ export function mergeSettings(
   const isHeld = repository === CLUSTER_REPOSITORY
   const isScheduleMoved = isElsewhere && (everyMs ?? 0) > 0
   const settings = make(v1.VolumeBackup, {
-    ...settingsOf({ ...stored, ...(specified.pause !== undefined && { live: false }) }),
+    ...settingsOf({ ...stored, ...(specified.pause !== undefined && { autoPause: false }) }),
     // A one-off backup must not prune another repository or open it with the wrong password.
     ...(isElsewhere && !isScheduleMoved && { everyMs: 0, keep: 0, retention: null, secret: '' }),
     ...(isElsewhere && { copies: 0 }),
@@ -123,12 +126,15 @@ export function withSettings(
     return { ...make(v1.VolumeBackup, {}), ...settingsOf(settings), ...kept }
   }
   const scheduledAtMs = settings.everyMs === stored.everyMs ? stored.scheduledAtMs : nowMs
-  const { live: _, ...others } = stored
+  const { autoPause: _, ...others } = stored
   return { ...others, ...settingsOf(settings), scheduledAtMs }
 }
 
 function settingsOf(backup: BackupSettings): Partial<BackupSettings> {
-  return { ...pick(backup, [...SETTINGS, 'confined']), ...(backup.live && { live: true }) }
+  return {
+    ...pick(backup, [...SETTINGS, 'confined']),
+    ...(backup.autoPause && { autoPause: true }),
+  }
 }
 
 function pick(

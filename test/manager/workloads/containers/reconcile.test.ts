@@ -187,6 +187,9 @@ t.test('restarts a container that was stopped because its volume lease expired',
     }).do
   t.equal(verdict('always', fenced), 'move')
   t.equal(taskOf(workload('always'), 't2', 2, fenced).engine?.start, true)
+  const spec = make(v1.TaskSpec, { container: { labels: { 'io.skein.exclusive': 'db' } } })
+  t.equal(verdict('always', { ...fenced, spec }), 'move', 'exclusive')
+  t.equal(taskOf(workload('always'), 't2', 2, { ...fenced, spec }).engine?.start, true)
   t.equal(verdict('no', fenced), 'forget')
   t.equal(verdict('always', { ...fenced, status: { ...status, error: '' } }), 'forget', 'removed')
 })
