@@ -105,22 +105,6 @@ function asData(path: PathMounts, reason: string): { readonly kind: 'data' } {
   return { kind: 'data' }
 }
 
-/** @throws StatusError FailedPrecondition if tasks would begin to get undeclared writable copies */
-export function requireDeclaredCopies(path: PathMounts, deployed: readonly Service[]): void {
-  const writer = path.binds.find(bind => !bind.mount.readOnly && !hasWritableCopy(bind, deployed))
-  if (!writer || path.declared === 'files') return
-  throw objectError(
-    'FailedPrecondition',
-    `service ${writer.service}`,
-    `each task of a global service would lose what it writes to ${path.name}; add :ro, keep the data in a volume or an absolute path, or set "kind: files" in x-skein.paths to allow disposable copies`,
-  )
-}
-
-function hasWritableCopy(bind: ServiceBind, deployed: readonly Service[]): boolean {
-  const { mount, configs = [] } = filesAt(bind, deployed) ?? {}
-  return mount ? !mount.readOnly : configs.some(({ file }) => file?.writable)
-}
-
 export function notProjectFiles({ name, binds }: PathMounts, reason: string): StatusError {
   return objectError(
     'FailedPrecondition',

@@ -9,12 +9,7 @@ import type {
 } from '../../../proto/index.ts'
 import { locationOf } from '../../model/project-path.ts'
 import type { Stack } from '../stack.ts'
-import {
-  classifyPaths,
-  notProjectFiles,
-  type PathClassification,
-  requireDeclaredCopies,
-} from './classify.ts'
+import { classifyPaths, notProjectFiles, type PathClassification } from './classify.ts'
 import { dataReasonBeforeUpgrade, filesBeforeUpgrade } from './compat.ts'
 import { filesAt } from './kept-files.ts'
 import { applyProjectFiles, type PathBundle, type ProjectFileSource } from './project-files.ts'
@@ -67,8 +62,6 @@ export async function locate(stack: Stack, client: DeployClient): Promise<Classi
   const dataReasons = dataReasonsOf(data, classified, deployed)
   const names = new Set(classified.paths.keys())
   for (const { name } of paths) names.delete(name)
-  for (const [name, path] of classified.paths)
-    if (names.has(name) && path.kind === 'files') requireDeclaredCopies(path, deployed)
   const applied = await applyProjectFiles(stack, classified, names, client, deployed)
   return {
     stack: withLocations(applied.stack, locations),

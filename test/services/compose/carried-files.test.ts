@@ -195,12 +195,10 @@ t.test('symlinks that dangle on the client are resolved in the container', async
 
 const GLOBAL = 'deploy: { mode: global }, volumes: ["./conf:/c", "./a.conf:/a.conf"]'
 
-t.test('each task of a global service gets a writable copy, if declared', async t => {
+t.test('each task of a global service gets a writable copy, with a warning', async t => {
   const dir = project(t, { 'conf/x': 'x', 'a.conf': 'a' })
   const { deploy, located, mounted } = await cluster()
-  await t.rejects(located(dir, GLOBAL), /would lose what it writes to \.\//)
-  const declared = 'x-skein: { paths: { ./conf: { kind: files }, ./a.conf: { kind: files } } }'
-  const { stack, locations } = await located(dir, GLOBAL, declared)
+  const { stack, locations } = await located(dir, GLOBAL)
   t.strictSame(locations, [])
   const spec = withDefaults(stack.services.get('a') ?? {})
   const sentBack = readServiceSpec(JSON.parse(JSON.stringify(serviceSpecObject(spec))), spec)
@@ -227,13 +225,12 @@ t.test('a writable copy never replaces existing data or a shared directory', asy
   const typesOf = ({ stack }: { readonly stack: Stack }) =>
     stack.services.get('a')?.task?.container?.mounts?.map(({ type }) => type)
   const { control, located } = await cluster()
-  const keys = GLOBAL.replace(':/a.conf', ':/a.conf:ro')
   const reader = '  b: { image: "x:1", volumes: ["./conf:/c:ro"] }'
-  t.strictSame(typesOf(await located(dir, keys, reader)), [MountType.VOLUME], 'shared')
+  t.strictSame(typesOf(await located(dir, GLOBAL, reader)), [MountType.VOLUME], 'shared')
   const labels = { [STACK_LABEL]: 'app', [PATH_LABEL]: './conf' }
   const spec = { annotations: { name: 'app_path-conf', labels } }
   await control.createVolume(make(v1.CreateVolumeRequest, { spec }), caller)
-  t.strictSame(typesOf(await located(dir, keys)), [MountType.VOLUME])
+  t.strictSame(typesOf(await located(dir, GLOBAL)), [MountType.VOLUME])
 })
 
 t.test('a service that 0.2 stored restarts if it needs an empty directory', async t => {

@@ -123,12 +123,9 @@ t.test('written and declared paths are data', async t => {
   }
   await t.rejects(classify(SITE + writer + kind('files'), site(1)), /app_job can write to it/)
   await t.rejects(classify(SITE + kind('files'), site(2, 2 ** 30)), /larger than 1 GiB/)
-  const writable = SITE.replace(':ro"]', '"], deploy: { mode: global }')
-  const global = await classify(writable + kind('files'), site(101))
+  const global = await classify(SITE.replace(':ro"]', '"], deploy: { mode: global }'), site(101))
   t.equal(encodingOf(global), 'bundle')
   t.match((await deploy(global, true)).warnings.join(), /own copy of \/site/)
-  await deploy(await classify(writable + kind('files'), site(1)))
-  t.equal(encodingOf(await classify(writable, site(1))), 'inline', 'a deployed copy is accepted')
 })
 
 t.test('a path leaves its volume only if that is outdated or the file says so', async t => {
@@ -220,8 +217,7 @@ t.test('an exported file refers to a bundle by its hash', async t => {
 t.test('small files are encoded as in 0.3, so that an upgrade restarts nothing', async t => {
   const { classify } = await cluster()
   const text = `  log: { image: "x:1", deploy: { mode: global }, volumes: ["./a_b:/w", "./b:/b:ro"] }
-  web: { image: "x:1", volumes: ["./site:/s:ro", "./a-b:/s/f0:ro", "/etc/hosts:/s/f1:ro"] }
-x-skein: { paths: { ./a_b: { kind: files } } }`
+  web: { image: "x:1", volumes: ["./site:/s:ro", "./a-b:/s/f0:ro", "/etc/hosts:/s/f1:ro"] }`
   const { stack } = await classify(text, site(3))
   const layouts = [...stack.services.values()].map(spec => {
     const { mounts, configs } = make(v1.ServiceSpec, spec).task!.container!
@@ -265,10 +261,7 @@ t.test('world-readable files belong to root, whoever deploys them', async t => {
   t.equal(ownersOf(await classify(SITE, checkout(7, 0o022, 0o744))), '0:0 755, 0:0 755')
   t.equal(ownersOf(await classify(SITE, checkout(7, 0o027))), '7:7 750, 7:7 640')
   const writable = SITE.replace(':ro"]', '"], deploy: { mode: global }')
-  t.equal(
-    ownersOf(await classify(writable + kind('files'), checkout(7, 0o002))),
-    '7:7 775, 7:7 664',
-  )
+  t.equal(ownersOf(await classify(writable, checkout(7, 0o002))), '7:7 775, 7:7 664')
 })
 
 t.test('files that 0.3 deployed keep their owner until their permissions change', async t => {
