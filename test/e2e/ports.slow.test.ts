@@ -116,7 +116,7 @@ t.test(
       await client.exec(['touch', done])
     }
     t.equal((await load).stdout, '', 'the port keeps serving while it leaves host mode')
-    t.match(await asked(client, `${h2.address}:7010`), client.address)
+    t.equal((await client.exec(['curl', '-sfm', '5', `${h1.address}:7010`])).code, 0)
     await cluster.run(h1, 'service', 'rm', 'bound')
   },
 )

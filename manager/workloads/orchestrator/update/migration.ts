@@ -71,10 +71,11 @@ function withAdoptedUpdate({ service, tasks, nodes, nowMs }: ReconcileInput): Se
   if (old.length === 0) return service
   const held = new Set(old.map(slotName))
   const hookRan = Boolean(spec?.rollout?.before)
-  // The upgrade must not replace a task that works.
+  // The upgrade must not replace a task that works, or that is about to.
+  const mayReturn = isPaused(service) && !hookRan
   const slots = tasks
     .filter(task => !isCanarySlot(service.rollout, task.slot))
-    .filter(task => hookRan || writesData(task) || (isDesired(task) && hasWorked(task, nowMs)))
+    .filter(task => !mayReturn || writesData(task) || (isDesired(task) && hasWorked(task, nowMs)))
     .map(slotName)
   const migratedSlots = [...new Set(slots)].filter(slot => !held.has(slot))
   const watch = { ...blank, migratedSlots, hookRan }

@@ -35,7 +35,8 @@ t.test("the table lists a container's port while it is running", async t => {
     ],
     services: [{ serviceId: 'w', ports: [{ published: 8080, target: 80 }], virtualIp: '' }],
   })
-  for (const state of ['created', 'exited', 'paused']) {
+  t.same(table('paused').services, table('running').services, 'a backup may pause it')
+  for (const state of ['created', 'exited']) {
     t.same(table(state).services, [], state)
     t.match(table(state).endpoints, [{ state: EndpointState.ENDPOINT_STARTING }], state)
   }
