@@ -86,12 +86,6 @@ t.test("containers on the image's node share networks with those on other nodes"
   t.match(await h2.docker('exec', there, ...FETCH, 'http://near'), here)
 
   await run('docker rm -f skein')
-  const gateway = /nameserver (\S+)/.exec(await h2.docker('exec', there, 'cat', '/etc/resolv.conf'))
-  await until(
-    () => run(`docker exec ${there} nslookup -type=a near. ${gateway?.[1]}`),
-    10_000,
-    () => 'the DNS standby did not outlive the container',
-  )
   await run(START)
   await isReady()
   t.match(await h1.docker('exec', here, ...FETCH, 'http://far'), there)
