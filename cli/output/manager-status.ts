@@ -1,5 +1,10 @@
 import type { GetManagerStatusResponse, ManagerFacts, ManagerReport } from '../../proto/index.ts'
-import { tolerance, toleranceText } from '../../services/model/quorum.ts'
+import {
+  etcdToleranceText,
+  isHealthyManager,
+  tolerance,
+  toleranceText,
+} from '../../services/model/quorum.ts'
 import { humanDuration } from '../../services/format/duration.ts'
 import { bytesText } from './pretty.ts'
 import { table } from './table.ts'
@@ -51,7 +56,7 @@ export function groupObject(status: GetManagerStatusResponse): GroupObject {
   const longest = Math.max(0, ...status.managers.map(({ facts }) => facts?.lastIndex ?? 0))
   const rows = status.managers.map(report => rowOf(report, status, longest))
   const voters = status.managers.filter(({ learner }) => !learner)
-  const healthy = voters.filter(({ facts }) => facts !== null).length
+  const healthy = voters.filter(isHealthyManager).length
   const faultTolerance = tolerance(voters.length, healthy, status.oneSuffices)
   return {
     Term: status.term,
@@ -84,9 +89,16 @@ export function groupText(group: GroupObject, nowMs: number): string {
   const isInEtcd = group.State === 'etcd'
   const faultTolerance = tolerance(group.Voters, group.HealthyVoters, isInEtcd)
   const leader = group.Leader === '' ? ['The cluster currently has no leader.'] : []
-  const etcd = isInEtcd
-    ? [group.Trouble || 'The cluster state is stored in etcd, which has its own quorum.']
-    : []
+  const lockedOut = group.Managers.flatMap(({ Hostname, Address, Facts }) =>
+    Facts?.etcdError ? `${Hostname || Address} cannot use etcd: ${Facts.etcdError}\n` : [],
+  )
+  const outlook =
+    lockedOut.length > 0 ? [etcdToleranceText(faultTolerance)] : toleranceText(faultTolerance)
+  const isTroubleListed = group.Managers.some(row => row.Self && row.Facts?.etcdError)
+  const etcd =
+    isInEtcd && !isTroubleListed
+      ? [group.Trouble || 'The cluster state is stored in etcd, which has its own quorum.']
+      : []
   const upgrade = group.UpgradeToFinish
     ? [
         'All managers are running a newer release. To enable its new features, run: skein upgrade --finish',
@@ -97,8 +109,9 @@ export function groupText(group: GroupObject, nowMs: number): string {
     table([header, ...lines]),
     ...group.Managers.flatMap(lowDisk),
     ...unreachable.map(row => `${row.Hostname || row.Address} is unreachable: ${row.Error}\n`),
+    ...lockedOut,
     '\n',
-    ...[...leader, ...toleranceText(faultTolerance), ...etcd, ...upgrade].map(line => `${line}\n`),
+    ...[...leader, ...outlook, ...etcd, ...upgrade].map(line => `${line}\n`),
   ].join('')
 }
 

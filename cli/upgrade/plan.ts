@@ -51,9 +51,10 @@ const rank = ({ manager }: Node): number => (manager === null ? 2 : manager.lead
 
 /** Lists the managers that are unreachable or lagging. Restarting another one would risk quorum. */
 export function quorumFaults({ Managers }: GroupObject): readonly string[] {
-  return Managers.flatMap(({ Hostname, Address, Reachable, Error, Lag }) => {
+  return Managers.flatMap(({ Hostname, Address, Reachable, Error, Lag, Facts }) => {
     const name = Hostname || Address
     if (!Reachable) return [`manager ${name} is unreachable: ${Error}`]
+    if (Facts?.etcdError) return [`manager ${name} cannot use etcd: ${Facts.etcdError}`]
     return (Lag ?? 0) > LAG_MAX ? [`manager ${name} is ${Lag} log entries behind`] : []
   })
 }

@@ -43,6 +43,7 @@ export async function etcdPlacement(
     throw invalidOption('--etcd-cert-file', 'must be set together with --etcd-cert-key-file')
   if ((password === undefined) !== (etcdUser === ''))
     throw invalidOption('--etcd-user', 'must be set together with --etcd-password-file')
+  const readPassword = async (): Promise<string> => textOf(await fs.read(etcdPasswordFile)).trim()
   return {
     endpoints: endpointsOf(etcdEndpoints, caPem !== undefined || certPem !== undefined),
     prefix: prefixOf(config.etcdPrefix),
@@ -51,7 +52,7 @@ export async function etcdPlacement(
     ...(caPem && { caPem }),
     ...(certPem && { certPem }),
     ...(keyPem && { keyPem }),
-    ...(password && { user: etcdUser, password: textOf(password).trim() }),
+    ...(password && { user: etcdUser, password: textOf(password).trim(), readPassword }),
   }
 }
 

@@ -111,6 +111,7 @@ export class ManagerRuntime {
     this.#proxy = new LeaderProxy({
       leadership: manager,
       expectsLeader: () => manager.member.expectsLeader?.() ?? false,
+      etcdError: () => manager.member.status().trouble,
       relayAddress: options.relayAddress,
       credentials: clientCredentials,
       registry: options.registry,

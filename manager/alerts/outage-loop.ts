@@ -204,6 +204,8 @@ export class OutageLoop {
   async #save(channels: readonly AlertChannel[]): Promise<void> {
     const { fs, dir, log } = this.#deps
     try {
+      // With etcd, nothing else creates the directory.
+      await fs.mkdir(dir)
       const file = await fs.open(`${dir}/${FILE}`, 'create')
       try {
         await file.write(SAVED.encode({ channels }), 0)

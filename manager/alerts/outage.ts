@@ -1,7 +1,7 @@
 // Decides what a manager reports when it cannot confirm that the cluster has a leader.
 import type { AlertChannel, Event, GetManagerStatusResponse } from '../../proto/index.ts'
 import { namesText } from '../../services/format/counted.ts'
-import { noLeaderFinding } from '../../services/status/leader.ts'
+import { NO_LEADER_EFFECT, noLeaderFinding } from '../../services/status/leader.ts'
 import type { Finding } from '../../services/status/problem.ts'
 
 /** A leader marks a cut-off node as down within this time before the node's own alert. */
@@ -29,12 +29,11 @@ export function leaderlessOutage({
     namesText(list.map(({ hostname, address }) => hostname || address))
   const own = names(managers.filter(each => each.raftId === raftId))
   const lost = managers.filter(({ facts }) => !facts)
-  const effect = 'containers keep running, but nothing can be changed or rescheduled'
   // A manager that is cut off cannot tell whether the others have a leader.
   const message =
     lost.length === 0
-      ? `has no leader; ${effect}`
-      : `has no leader that ${own} can reach, and no response from ${names(lost)}; unless only the network to ${own} has failed, quorum is lost: ${effect}`
+      ? `has no leader; ${NO_LEADER_EFFECT}`
+      : `has no leader that ${own} can reach, and no response from ${names(lost)}; unless only the network to ${own} has failed, quorum is lost: ${NO_LEADER_EFFECT}`
   return {
     finding: { ...noLeaderFinding(oneSuffices, managers), message },
     isSender: peers.every(each => each.raftId > raftId),

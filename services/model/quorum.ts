@@ -1,4 +1,6 @@
+import type { ManagerReport } from '../../proto/index.ts'
 import { pluralize } from '../format/counted.ts'
+
 /**
  * The managers' fault tolerance: the number of voters, the number of reachable voters, the quorum
  * size, and how many more voters can fail.
@@ -12,6 +14,13 @@ export interface FaultTolerance {
    * absolute value is the number of additional voters needed to reach a quorum.
    */
   readonly spare: number
+}
+
+export const NO_ETCD_ACCESS = 'No manager can use etcd. The cluster cannot accept changes.'
+
+/** Whether the manager responds and has access to the cluster state. */
+export function isHealthyManager({ facts }: ManagerReport): boolean {
+  return facts !== null && !facts.etcdError
 }
 
 /** Returns the number of voters that form a majority. */
@@ -46,9 +55,7 @@ export function toleranceText({
       'Bring the managers back online. If they are permanently lost, run this on a surviving manager: skein cluster recover',
     ]
   }
-  const lines = [
-    `The cluster ${spare === 0 ? 'cannot tolerate the loss of a manager' : `tolerates the loss of ${pluralize(spare, 'manager')}`}: ${reach}.`,
-  ]
+  const lines = [`${spareText(spare)}: ${reach}.`]
   if (healthy < voters)
     lines.push(
       `${pluralize(voters - healthy, 'manager')} ${voters - healthy === 1 ? 'is' : 'are'} unreachable. Bring unreachable managers back online or demote them.`,
@@ -64,4 +71,14 @@ export function toleranceText({
     )
   }
   return lines
+}
+
+/** Replaces toleranceText() while a reachable manager cannot use etcd. */
+export function etcdToleranceText({ voters, healthy, spare }: FaultTolerance): string {
+  if (spare < 0) return NO_ETCD_ACCESS
+  return `${spareText(spare)}: ${healthy} of ${voters} managers can use etcd.`
+}
+
+function spareText(spare: number): string {
+  return `The cluster ${spare === 0 ? 'cannot tolerate the loss of a manager' : `tolerates the loss of ${pluralize(spare, 'manager')}`}`
 }

@@ -19,7 +19,11 @@ export function watchText(service: Service, nowMs: number): string {
 /** Returns '' unless the data of a slot may no longer fit the working revision. */
 export function migrationText(service: Service): string {
   if (!service.watch?.migratedSlots.length) return ''
-  return `${workingName(service)} is not restored automatically, because the new image may have changed the data`
+  // An adopted update has no revision number, and protects even slots without data.
+  const cause = service.watch.workingRevision
+    ? 'the new revision may have changed the data'
+    : 'the update began on an earlier version of Skein'
+  return `${workingName(service)} is not restored automatically, because ${cause}`
 }
 
 export function workingName({ watch }: Service): string {

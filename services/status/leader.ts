@@ -4,6 +4,9 @@ import { quorumOf } from '../model/quorum.ts'
 import { type Finding, type Problem, problemOf } from './problem.ts'
 import { CLUSTER_NAME } from './problems.ts'
 
+export const NO_LEADER_EFFECT =
+  'nothing can be changed or rescheduled; containers with exclusive or failover volumes are fenced (stopped), and the others keep running'
+
 const DISK_FULL: Finding = {
   code: 'leader-disk-full',
   message: "rejects changes, because the leader's disk is nearly full",
@@ -26,8 +29,7 @@ export function writeFinding({
 export function noLeaderFinding(isEtcd = false, managers: readonly ManagerReport[] = []): Finding {
   return {
     code: 'no-leader',
-    message:
-      'has no leader that this manager can reach; containers keep running, but nothing can be changed or rescheduled, and other problems are unknown',
+    message: `has no leader that this manager can reach, so other problems are unknown; ${NO_LEADER_EFFECT}`,
     remedy: isEtcd ? "restore the managers' access to etcd" : electionRemedy(managers),
   }
 }

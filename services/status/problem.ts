@@ -56,6 +56,7 @@ export const PROBLEM_CODES = {
   'tasks-pending': 'warning',
   unhealthy: 'critical',
   'processes-killed': 'warning',
+  'database-shared': 'critical',
   'replicas-missing': 'warning',
   'replicas-on-one-node': 'warning',
   'content-copies-missing': 'warning',

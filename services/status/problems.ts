@@ -11,6 +11,7 @@ import type { StoreTables } from '../kinds/tables.ts'
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { backupFindings, volumeFindings } from './backups.ts'
+import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { linkFinding } from './git.ts'
 import { nodeFindings } from './nodes.ts'
@@ -73,6 +74,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     const isReportedByLink = rollback && state.byName('link', service.owner).some(linkFinding)
     return [
       finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
+      sharedDatabaseFinding(service, state.tasksOfService(service.id), nodes),
       retirementFinding(service, nowMs),
       killedProcessFinding(state.tasksOfService(service.id), nodes),
       contentProblem !== '' && {

@@ -16,6 +16,7 @@ import {
 import { appliedAtMs } from '../model/task.ts'
 import { isPaused, isPausedManually, isRollback, isUpdating, pauseText } from '../model/update.ts'
 import { isMigrated, WATCH_MS, isLastResort } from '../model/working-revision.ts'
+import { writesData } from '../model/written-data.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
 
@@ -48,6 +49,23 @@ export function pauseFinding(service: Service, tasks: readonly Task[]): Finding 
   return obstacle === ''
     ? { code, message, remedy: `${retry} skein service rollback ${name}`, output }
     : { code, message: `${message}; ${obstacle}`, remedy: dataRemedy(service), output }
+}
+
+/** Extends the crash loop of a failed update that has no working revision, such as one from 0.4. */
+export function withPausedUpdate(
+  crash: Finding,
+  service: Service,
+  tasks: readonly Task[],
+): Finding {
+  if (isRollback(service) || !service.previousSpec) return crash
+  const rollback = tasks.some(writesData)
+    ? rollbackAdvice(service)
+    : `to undo the update, run: skein service rollback ${quotedName(service)}`
+  return {
+    ...crash,
+    message: `${crash.message}, and its update is paused`,
+    remedy: `find the cause with: ${crash.remedy}; ${rollback}`,
+  }
 }
 
 /**

@@ -38,7 +38,7 @@ import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { reservationFinding, stalledReplacement } from './replacement.ts'
 import { outageFinding, slowStartFinding, isSlowToStart } from './starts.ts'
-import { dataFinding, pauseFinding, waitFinding } from './updates.ts'
+import { dataFinding, pauseFinding, waitFinding, withPausedUpdate } from './updates.ts'
 import { sparedText } from '../model/group-health.ts'
 import { isDataOnItsWay } from '../model/drain.ts'
 import { lackedData } from '../model/missing-data.ts'
@@ -168,8 +168,12 @@ function failureFinding(
 ): Finding | undefined {
   const name = shellQuote(displayName(service))
   const paused = pauseFinding(service, reachable)
-  if (!service.watch || !hasFailedRevision(service))
+  if (!hasFailedRevision(service))
     return dataFinding(service, reachable, nowMs) ?? crashFinding(slots, name, nowMs) ?? paused
+  if (!service.watch) {
+    const crash = crashFinding(slots, name, nowMs)
+    return crash ? withPausedUpdate(crash, service, reachable) : paused
+  }
   const restored = slots.filter(slot => slot.slice(-2).every(task => runsWorking(service, task)))
   return crashFinding(restored, name, nowMs) ?? paused
 }

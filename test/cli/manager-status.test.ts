@@ -132,3 +132,15 @@ t.test(
     t.notMatch(text, /h1 (is low|is rejecting)/)
   },
 )
+
+t.test('a manager that cannot use etcd is listed, and is not a spare', async t => {
+  const locked = { facts: facts({ etcdError: 'wrong password' }) }
+  const textOf = (first: ManagerReport): string => {
+    const managers = [first, report(2, locked), report(3, locked)]
+    const status = { ...inRaft, oneSuffices: true, raftId: 1, leader: 1, managers }
+    return groupText(groupObject(status), NOW_MS)
+  }
+  t.match(textOf(report(1)), /h3 cannot use etcd: wrong password\n[^]*cannot tolerate the loss/)
+  t.match(textOf(report(1, locked)), 'cannot accept changes')
+  t.notMatch(textOf(report(1, locked)), /cluster recover|demote/)
+})

@@ -22,6 +22,9 @@ t.test('the options are read and checked', async t => {
     password: 'a certificate',
     dataKeys: { former: [Buffer.from(key, 'base64')] },
   })
+  const placement = await read({ ...good, etcdUser: 'skein', etcdPasswordFile: 'pem' })
+  await fs.write('pem', 'changed\n')
+  t.equal(await placement?.readPassword?.(), 'changed')
   for (const [flags, message] of [
     [{ etcdEndpoints: 'https://a:1' }, /--etcd-endpoints: requires --etcd-data-key-file/],
     [

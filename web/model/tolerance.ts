@@ -1,12 +1,13 @@
 import type { GetManagerStatusResponse } from '../../proto/index.ts'
-import { tolerance } from '../../services/model/quorum.ts'
+import { isHealthyManager, NO_ETCD_ACCESS, tolerance } from '../../services/model/quorum.ts'
 import { count } from './text.ts'
 
 /** Describes how many manager failures the cluster tolerates. */
 export function toleranceLine({ managers, oneSuffices }: GetManagerStatusResponse): string {
   const voters = managers.filter(({ learner }) => !learner)
-  const healthy = voters.filter(({ facts }) => facts !== null).length
+  const healthy = voters.filter(isHealthyManager).length
   const { spare } = tolerance(voters.length, healthy, oneSuffices)
+  if (spare < 0 && oneSuffices) return NO_ETCD_ACCESS
   if (spare < 0)
     return 'The cluster has lost quorum. No changes are possible until a majority of managers is available.'
   const more =

@@ -49,6 +49,8 @@ export interface LeaderProxyOptions {
   readonly waitMs?: number
   /** Whether a quorum has elected a leader or is electing one. Calls then wait longer. */
   readonly expectsLeader?: () => boolean
+  /** Returns why this manager cannot use etcd, if that is the case. */
+  readonly etcdError?: () => string | undefined
   /** Checks whether a former leader still responds. Default `probeServer`. */
   readonly probe?: typeof probeServer
   /** Timeout for one forwarded call. Default FORWARD_TIMEOUT_MS. */
@@ -188,7 +190,8 @@ export class LeaderProxy {
           Math.min(clock.monotonic() + CONNECT_MS, latestMs),
         )
       const leftMs = waitDeadlineMs - clock.monotonic()
-      if (leftMs <= 0) throw failure?.reason === 'busy' ? failure : noLeader(failure)
+      if (leftMs <= 0)
+        throw failure?.reason === 'busy' ? failure : noLeader(failure, this.#options.etcdError?.())
       await this.#changed(failure ? Math.min(PAUSE_MS, leftMs) : leftMs)
     }
   }
@@ -373,9 +376,12 @@ function notLeader(leader: string | undefined): StatusError {
   return leaderUnavailable(`this manager is not the leader; ${where}`)
 }
 
-function noLeader(cause: StatusError | undefined): StatusError {
+function noLeader(cause: StatusError | undefined, etcdError: string | undefined): StatusError {
+  const why = etcdError
+    ? `${etcdError}; check the other managers`
+    : 'a leader is elected once a majority of the managers (quorum) are reachable; check their status'
   return leaderUnavailable(
-    `the cluster has no leader${cause ? ` (${cause.message})` : ''}; a leader is elected once a majority of the managers (quorum) are reachable; check their status with: skein manager status`,
+    `the cluster has no leader${cause ? ` (${cause.message})` : ''}; ${why} with: skein manager status`,
     { cause },
   )
 }

@@ -8,7 +8,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }} has no leader: containers keep running, but nothing can be changed or rescheduled"
+          summary: "{{ $labels.cluster }} has no leader: nothing can be changed or rescheduled, and exclusive and failover volumes are fenced"
           next_step: skein manager status
       - alert: SkeinQuorumAtRisk
         expr: >-

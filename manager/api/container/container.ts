@@ -13,6 +13,7 @@ import {
 import type { Caller } from '../../../proto/service.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { newId } from '../../../runtime/random.ts'
+import { unstoredUpload } from '../../../services/docker/containers/stored-files.ts'
 import { canonicalConfig } from '../../../services/fields/docker-create.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { specName } from '../../../services/model/object-names.ts'
@@ -164,9 +165,10 @@ export async function updateContainer(
       requireUnreservedName(tx, name, container.id)
     }
     const uploaded = withUpload(spec, request.upload)
-    const pinTo = request.pinToNode || !uploaded ? (task?.nodeId ?? '') : ''
+    const pinTo =
+      request.pinToNode || (request.upload && unstoredUpload(uploaded)) ? (task?.nodeId ?? '') : ''
     const changed = {
-      ...(uploaded ?? spec),
+      ...uploaded,
       files: currentFiles(spec, caller.person ? undefined : request.originals),
       task: withNodeConstraint(spec.task, pinTo),
       annotations: { labels: {}, ...spec.annotations, name },

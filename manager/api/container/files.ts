@@ -1,16 +1,19 @@
 // Keeps the files from which a standalone container is recreated up to date.
 import type { OriginalFiles, StandaloneContainerSpec, Upload } from '../../../proto/index.ts'
-import { UPLOADS_MAX_BYTES } from '../../../services/docker/containers/stored-files.ts'
+import {
+  UPLOADS_MAX_BYTES,
+  unstoredUpload,
+} from '../../../services/docker/containers/stored-files.ts'
 import { isWithin, normalPath } from '../../../services/model/host-path.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { mountTargets } from '../../data/volumes/mounted.ts'
 import { failedPrecondition } from '../sequence.ts'
 
-/** Returns undefined if the upload is too large, so that the container cannot be recreated. */
+/** The first upload that cannot be stored is recorded without its content. */
 export function withUpload(
   spec: StandaloneContainerSpec,
   upload: Upload | undefined,
-): StandaloneContainerSpec | undefined {
+): StandaloneContainerSpec {
   if (!upload) return spec
   const archives = [...(spec.uploads?.archives ?? []), upload]
   const bytes = archives.reduce((sum, { path, tar }) => sum + path.length + tar.length, 0)
@@ -18,7 +21,8 @@ export function withUpload(
   const isMounted = mountTargets(spec.engineConfig).some(target =>
     isWithin(normalPath(upload.path), normalPath(target)),
   )
-  return isMounted ? spec : undefined
+  if (isMounted || unstoredUpload(spec)) return spec
+  return { ...spec, uploads: { archives: archives.with(-1, { ...upload, tar: new Uint8Array() }) } }
 }
 
 /** @throws StatusError FailedPrecondition if the container mounts an outdated copy */

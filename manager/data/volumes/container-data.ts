@@ -3,21 +3,24 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { isStandalone, taskName } from '../../../services/model/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { Store } from '../../state/store/types.ts'
+import { requireStoredUploads } from './container-uploads.ts'
 import { containerVolumes } from './mounted.ts'
 import { probeStorage } from './backup/probe.ts'
 import { tasksUsingAny } from './users.ts'
 
 /**
  * Checks the standalone containers that mount the volumes on the node.
- * @throws StatusError FailedPrecondition if one has files in an anonymous volume, or Unavailable
+ * @throws StatusError FailedPrecondition if one has files that it would lose, or Unavailable
  */
-export async function requireNoAnonymousData(
+export async function requireRecreatable(
   deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
   volumes: readonly string[],
   nodeId: string,
 ): Promise<void> {
   const users = deps.store.view(tx => tasksUsingAny(tx, volumes, nodeId))
-  for (const task of users.filter(isStandalone))
+  for (const task of users.filter(isStandalone)) {
+    const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
+    if (container) await requireStoredUploads(deps, container, task)
     for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
       if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
       const probed = await probeStorage(deps, nodeId, { volume, directory: '' })
@@ -29,4 +32,5 @@ export async function requireNoAnonymousData(
           `${what} has files, which would be lost when the container is recreated; recreate it with -v ${volume}:${target}, or remove it`,
         )
     }
+  }
 }

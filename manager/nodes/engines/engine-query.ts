@@ -32,6 +32,7 @@ export async function queryEngine(
 
 export interface EngineResponse {
   readonly status: number
+  readonly headers: Readonly<Record<string, string>>
   /** The parsed response body, or undefined if the body is not JSON. */
   readonly json: unknown
 }
@@ -83,9 +84,11 @@ function readJson(stream: DispatcherFrameStream): Promise<EngineResponse> {
   const chunks: Uint8Array[] = []
   let size = 0
   let status = 0
+  let headers: EngineResponse['headers'] = {}
   return new Promise((resolve, reject) => {
     stream.onMessage(frame => {
       if (frame.error !== '') return reject(frameError(frame))
+      if (status === 0) headers = frame.httpHeaders
       status ||= frame.httpStatus
       size += frame.data.length
       if (size > MAX_RESPONSE_BYTES)
@@ -97,7 +100,7 @@ function readJson(stream: DispatcherFrameStream): Promise<EngineResponse> {
         )
       else chunks.push(frame.data)
       if (!frame.end) return
-      resolve({ status, json: tryParseJson(Buffer.concat(chunks).toString('utf8')) })
+      resolve({ status, headers, json: tryParseJson(Buffer.concat(chunks).toString('utf8')) })
       // Close the stream only after resolve(), because closing it calls onEnd() synchronously.
       stream.end()
     })

@@ -17,7 +17,7 @@ import { cancelCall } from '../../../proto/cancel.ts'
 import { omitAddressAsServerName } from '../../../proto/grpc-internals/client-credentials.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { type EtcdLocation, fromEtcdError, needsLogin } from './errors.ts'
+import { type EtcdLocation, fromEtcdError, isWrongPassword, needsLogin } from './errors.ts'
 
 /** Settings for connecting to an etcd cluster. */
 export interface EtcdConnection extends EtcdLocation {
@@ -31,6 +31,8 @@ export interface EtcdConnection extends EtcdLocation {
   readonly certPem?: Uint8Array
   readonly keyPem?: Uint8Array
   readonly password?: string
+  /** Reads the password again, after etcd has rejected it. */
+  readonly readPassword?: () => Promise<string>
 }
 
 /** A key-value pair in etcd. */
@@ -85,11 +87,14 @@ export class EtcdClient {
   readonly #place: EtcdConnection
   readonly #clock: Clock
   readonly #etcd: Etcd3
+  /** The etcd3 package reads this object at each login. */
+  readonly #auth: IOptions['auth']
 
   constructor(connection: EtcdConnection, clock: Clock) {
     this.#place = connection
     this.#clock = clock
     const options = optionsOf(connection, () => this.#call())
+    this.#auth = options.auth
     this.#etcd = new Etcd3(options)
     if (options.credentials) omitAddressAsServerName(this.#authenticator().credentials)
   }
@@ -238,13 +243,27 @@ export class EtcdClient {
    */
   async #translated<T>(call: () => Promise<T>): Promise<T> {
     try {
-      return await call().catch((error: unknown) => {
+      return await this.#withPassword(call).catch((error: unknown) => {
         if (!needsLogin(error, this.#place)) throw error
         this.#forgetLogin()
-        return call()
+        return this.#withPassword(call)
       })
     } catch (error) {
       throw fromEtcdError(error, this.#place)
+    }
+  }
+
+  /** Keeps a password until etcd rejects it, so that its file can be changed first. */
+  async #withPassword<T>(call: () => Promise<T>): Promise<T> {
+    const tried = this.#auth?.password
+    try {
+      return await call()
+    } catch (error) {
+      if (!this.#auth || !isWrongPassword(error)) throw error
+      const password = await this.#place.readPassword?.()
+      if (!password || password === tried) throw error
+      this.#auth.password = password
+      return call()
     }
   }
 

@@ -59,6 +59,10 @@ export function needsLogin(error: unknown, { user }: EtcdLocation): boolean {
   return user !== undefined && STALE_LOGIN.test(messageOf(error))
 }
 
+export function isWrongPassword(error: unknown): boolean {
+  return messageOf(error).includes('authentication failed')
+}
+
 /** Translates an etcd error into a StatusError that explains the cause and how to fix it. */
 export function fromEtcdError(error: unknown, location: EtcdLocation): StatusError {
   if (error instanceof StatusError) return error

@@ -1,13 +1,16 @@
 // Tests secrets and configs in a container.
 import { execFileSync } from 'node:child_process'
+import type { IncomingMessage } from 'node:http'
+import { buffer } from 'node:stream/consumers'
 import t from 'tap'
+import tar from 'tar-stream'
 import { make } from '../../../proto/codec.ts'
 import { MountType, TaskState, v1 } from '../../../proto/index.ts'
 import { systemPrivateFiles } from '../../../runtime/private-files.ts'
 import { agent, eventually, task } from './fixture.ts'
 import { Registry } from 'prom-client'
 import { EngineAdapter } from '../../../agent/executor/docker/adapter.ts'
-import { Engine } from '../../../agent/executor/docker/engine.ts'
+import { Engine, head } from '../../../agent/executor/docker/engine.ts'
 import { AgentMetrics } from '../../../agent/metrics.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { containerName } from '../../../services/model/task.ts'
@@ -114,13 +117,25 @@ t.test(
       'single',
     ])
     const metrics = new AgentMetrics(new Registry())
-    const adapter = new EngineAdapter(new Engine(agent.docker, systemClock, metrics), systemClock)
+    const engine = new Engine(agent.docker, systemClock, metrics)
+    const adapter = new EngineAdapter(engine, systemClock)
     for (const [path, target] of Object.entries({
       '/ro/start': '/ro/run.sh',
       '/ro': '',
       '/no': '',
     }))
       t.equal(await adapter.linkTarget(containerName(one), path), target)
+    // This is how a move recognizes the inline files of a Compose container from 0.4.
+    const pack = tar.pack()
+    pack.entry({ name: 'inline' }, 'x')
+    pack.finalize()
+    await adapter.extract(containerName(one), { path: '/' }, await buffer(pack))
+    for (const [path, isWritten] of Object.entries({ '/etc/single': true, '/inline': false })) {
+      const request = head('stat', `/containers/${containerName(one)}/archive`, { query: { path } })
+      const { headers } = (await engine.stream(request)).resume() as IncomingMessage
+      const stat = atob(String(headers['x-docker-container-path-stat']))
+      t.equal(/"mtime":"[^"]+\.\d/.test(stat), isWritten, `fractional seconds in ${stat}`)
+    }
     agent.assign({ ...one, desiredState: TaskState.SHUTDOWN })
     await agent.until(one.id, TaskState.SHUTDOWN)
   },

@@ -29,6 +29,8 @@ t.test('a full disk is sent once and resolved once', async t => {
     readIndex: async () => undefined,
     status: () => ({ lastTerm: 1, trouble: state.trouble }),
   }
+  const fs = new MemoryFs()
+  const created = t.capture(fs, 'mkdir', async () => undefined)
   const loop = new OutageLoop({
     clock,
     random: seededRandom(1),
@@ -36,7 +38,7 @@ t.test('a full disk is sent once and resolved once', async t => {
     nodeId: 'n1',
     member: member as unknown as ManagerGroupMember,
     alerts: { send, consoleAddress: '' },
-    fs: new MemoryFs(),
+    fs,
     dir: 'raft',
     isDiskLow: () => state.isLow,
     groupStatus: () => Promise.reject(new Error('the leader has a quorum')),
@@ -52,6 +54,7 @@ t.test('a full disk is sent once and resolved once', async t => {
   state.isReceiverUp = true
   await pass(120)
   t.same(received, ['firing leader-disk-full'])
+  t.same(created.args()[0], ['raft'], 'with etcd, the directory does not exist yet')
   state.isLow = false
   await pass(90)
   t.same(received, ['firing leader-disk-full', 'resolved leader-disk-full'])

@@ -15,7 +15,7 @@ import {
   UpdateOrder,
   v1,
 } from '../../../proto/index.ts'
-import { watchText } from '../../../services/model/watch-text.ts'
+import { migrationText, watchText } from '../../../services/model/watch-text.ts'
 import { caller } from '../../manager/api/fixture.ts'
 import { aNetwork, aWorld } from '../../manager/world.ts'
 import { problemsIn } from './support.ts'
@@ -161,4 +161,19 @@ t.test('a successor explains that it is waiting for a slow stop', async t => {
   const [next] = w.store.view(tx => tx.list('task')).filter(x => x.desiredState === TaskState.READY)
   const { explanation } = await control.explainTask({ id: next?.id ?? '' }, caller)
   t.match(explanation?.notes?.at(-1), /^waiting for the old task on n1 to stop .* is 10s/)
+})
+
+t.test('the crash loop of an update that failed on 0.4 comes with the rollback', async t => {
+  const { w, release, service } = await site(t, { routes: [] }, DATA)
+  await release(TaskState.FAILED, 60_000)
+  const { rollbackVersion: _, ...known } = service()
+  await w.store.update(tx => tx.update('service', { ...known, workingSpec: null, watch: null }))
+  await w.run(5_000)
+  const remedy = /can use the data, run: skein service rollback web$/
+  t.match(await problemsIn(w), [{ code: 'crash-loop', message: /its update is paused/, remedy }])
+})
+
+t.test('an adopted update is not blamed on its image', async t => {
+  const service = make(v1.Service, { watch: { migratedSlots: ['1'] } })
+  t.match(migrationText(service), /because the update began on an earlier version of Skein$/)
 })

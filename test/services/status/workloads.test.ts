@@ -228,3 +228,18 @@ t.test('a task that does not become healthy is a problem after its start period'
   await w.run(48_000)
   t.same(await during(w, 4_000), ['', 'tasks-starting web'])
 })
+
+t.test('database replicas that already share a directory are reported', async t => {
+  const w = await aWorld(t, ['n1'])
+  const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+  const task = (image: string) => aTaskSpec({ container: { image, mounts } })
+  const db = await w.create(aService('db', { ...replicated(2), task: task('web:1') }))
+  await w.run(5_000)
+  t.same(await during(w, 500), [''])
+  await w.update(db.id, () => ({ task: make(v1.TaskSpec, task('redis:7')) }))
+  await w.run(60_000)
+  t.match(await problemsIn(w), [{ code: 'database-shared', message: /db.1, db.2.* data on n1/ }])
+  await w.update(db.id, () => replicated(1))
+  await w.run(10_000)
+  t.same(await during(w, 500), [''])
+})

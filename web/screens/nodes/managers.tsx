@@ -30,7 +30,10 @@ const COLUMNS: readonly Column<ManagerReport>[] = [
     head: 'State',
     cell: ({ facts, error }) =>
       facts ? (
-        <Status look="running" text={facts.role} />
+        <Status
+          look={facts.etcdError ? 'failed' : 'running'}
+          text={facts.etcdError || facts.role}
+        />
       ) : (
         <Status look="lost" text={error || 'not responding'} />
       ),

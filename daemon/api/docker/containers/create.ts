@@ -53,7 +53,8 @@ export async function createContainer(
   const clientNodeId = backend.clientNodeId()
   const given = specOf(call, { ...run, ...bodies }, name, placement, links)
   const placed = given.task && (await withImagePlatforms(backend, call, given.task, copies))
-  const spec = { ...given, task: placed, clientNodeId }
+  // The empty list distinguishes the container from one whose uploads 0.4 did not record.
+  const spec = { ...given, task: placed, clientNodeId, uploads: { archives: [] } }
   const { portRanges } = run
   const { container } = await control
     .createContainer({ spec, portRanges })

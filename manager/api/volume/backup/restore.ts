@@ -27,7 +27,7 @@ import { defaultBackups, isLatest, type ListedBackup, restoredData } from './cho
 import { mayWrite } from '../../../state/store/log-format.ts'
 import { sourceVolume } from './source.ts'
 import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
-import { requireNoAnonymousData } from '../../../data/volumes/container-data.ts'
+import { requireRecreatable } from '../../../data/volumes/container-data.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { volumesTogether } from '../../../data/volumes/together.ts'
 
@@ -106,7 +106,7 @@ async function checkContainers(deps: ControlDeps, volume: Volume | undefined): P
   const home = volume && store.view(tx => tx.get('node', homeNodeIds(volume)[0] ?? ''))
   if (!volume || !openStream || !home || !isEngineUp(home)) return
   const volumes = store.view(tx => volumesTogether(tx, volume, home.id))
-  await requireNoAnonymousData(
+  await requireRecreatable(
     { ...deps, openStream },
     volumes.map(each => nameOf('volume', each)),
     home.id,

@@ -7,7 +7,7 @@ import { INITIAL_PROGRESS, type VolumeMoveProgress } from './step.ts'
 import { isTransient, openOffer, orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { orderRestore } from '../restore/order.ts'
 import { markOn } from '../marks.ts'
-import { requireNoAnonymousData } from '../container-data.ts'
+import { requireRecreatable } from '../container-data.ts'
 
 const RETRY_MS = 1_000
 
@@ -76,7 +76,7 @@ async function copyData(
     const now = tx.get('volume', volume.id)
     if (now?.move?.id === moveId) tx.update('volume', { ...now, move: { ...now.move, ...change } })
   }
-  if (!last) await requireNoAnonymousData(deps, [order.volume], fromNodeId)
+  if (!last) await requireRecreatable(deps, [order.volume], fromNodeId)
   const directory = directoryOn(volume, fromNodeId)
   const offering = {
     ...order,

@@ -26,6 +26,7 @@ t.test('a replacement gets the uploaded files, except for those in volumes', asy
   const upload = async (files: Record<string, string>) =>
     api.ask('PUT', '/containers/box/archive?path=/', await archiveOf(files))
   await api.ask('POST', '/containers/create?name=box', BODY)
+  t.same(stored().spec?.uploads, { archives: [] }, 'unlike a container from 0.4')
   const secret = { '/run/secrets/env': 'token'.repeat(20_000) }
   await upload({ ...secret, 'data/db': 'seed', 'app/storage/db': 'seed', 'run/state/db': 'seed' })
   const extracted: string[] = []
@@ -50,6 +51,11 @@ t.test('a replacement gets the uploaded files, except for those in volumes', asy
   t.equal((await upload(large)).json, (await archiveOf(large)).length)
   await upload({ small: 'x' })
   t.same(stored().spec?.task?.placement?.constraints, ['node.id==w1'])
+  t.same(
+    stored().spec?.uploads?.archives.map(each => each.tar.length > 0),
+    [true, false, true],
+  )
+  await t.resolves(repeatUploads(adapter, taskOf(stored(), 'next', 2), ID))
 })
 
 t.test('an uploaded link does not lead later files into a volume', async t => {

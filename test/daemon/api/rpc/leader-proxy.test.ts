@@ -183,6 +183,11 @@ t.test('a call times out when there is no leader', async t => {
   })
 })
 
+t.test('with etcd, a missing leader is not blamed on the quorum', async t => {
+  const locked = await member(50, { etcdError: () => 'wrong password' })
+  await t.rejects(call(locked, 'root'), { message: /has no leader; wrong password; check/ })
+})
+
 t.test('calls are not forwarded in a loop', async t => {
   const [a, b] = [await member(600), await member(600)]
   a.leadership.move(false, b.address)

@@ -1,6 +1,6 @@
-// Goal: a move does not take the files in its anonymous volumes away from a standalone container.
+// Goal: a move does not take anonymous volumes or copied files away from a standalone container.
 // Method: run the leader's loops in virtual time, with a container that has reported such a volume.
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { ABSENT } from '../../../../agent/executor/types.ts'
 import { volumeReport } from '../../../../agent/task/volume-report.ts'
 import { createContainer } from '../../../../manager/api/container/container.ts'
@@ -9,8 +9,9 @@ import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
 import { aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
+import { serveEngine } from './fake-engine.ts'
 
-t.test('a container moves only while its anonymous volumes are empty', async t => {
+async function aBox(t: Test, more: object = {}) {
   const w = await aWorld(t, ['n1', 'n2'])
   const disks = new DataWorld(w)
   const deps = { ...w.deps, nodeId: () => 'n1' }
@@ -20,6 +21,7 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
     annotations: { name: 'box' },
     task: aTaskSpec({}),
     engineConfig,
+    ...more,
   })
   const { container } = await createContainer(deps, { spec })
   await w.run(2 * SECOND)
@@ -29,7 +31,9 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
       ...ABSENT,
       anonymousVolumes: { '/files': 'abc' },
     })
-    tx.update('task', { ...task, status: task.status && { ...task.status, anonymousVolumes } })
+    const running = { ...task.status?.container, containerId: 'c1' }
+    const status = make(v1.TaskStatus, { ...task.status, container: running })
+    tx.update('task', { ...task, status: { ...status, anonymousVolumes } })
     return task.nodeId
   })
   const move = async () => {
@@ -37,6 +41,11 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
     await w.run(10 * SECOND)
     return w.store.view(tx => tx.resolve('volume', 'db-data').lastMove?.error)
   }
+  return { w, disks, container, home, move }
+}
+
+t.test('a container moves only while its anonymous volumes are empty', async t => {
+  const { w, disks, container, home, move } = await aBox(t)
   disks.data.set(`abc on ${home}`, 1)
   t.match(await move(), 'container box at /files has files')
   t.equal(
@@ -46,3 +55,30 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
   disks.data.delete(`abc on ${home}`)
   t.equal(await move(), '')
 })
+
+const INLINE = { '/app.py': 'NOWZ' }
+const MANY = Object.fromEntries(Array.from({ length: 201 }, (_, i) => [`/tmp/${i}`, 'NOW.1Z']))
+const OWN = { '/run': 'NOWZ', '/run/pid': 'NOW.1Z', '/data': 'NOWZ', '/jq': '2001-01-01T00:00:00Z' }
+
+for (const [name, files, archives, error] of [
+  ['from 0.4 with an inline config stays', INLINE, undefined, /lose .app.py.*--force-recreate/],
+  ['from 0.4 with too many files to check stays', MANY, undefined, /may lose files/],
+  ['from 0.4 with only its own files moves', OWN, undefined, /^$/],
+  ['with recorded uploads moves', INLINE, [], /^$/],
+  ['with an upload that was too large stays', {}, [{ path: '/srv' }], /copied to .srv/],
+] as const)
+  t.test(`a Compose container ${name}`, async t => {
+    const annotations = { name: 'box', labels: { 'com.docker.compose.project': 'db' } }
+    const { w, home, move } = await aBox(t, {
+      annotations,
+      ...(archives && { uploads: { archives } }),
+    })
+    const now = new Date(w.clock.now()).toISOString().slice(0, 19)
+    const times = new Map<string, string>(Object.entries(files))
+    serveEngine(w, home, path => {
+      if (path.endsWith('/changes')) return { json: [...times.keys()].map(Path => ({ Path })) }
+      const mtime = times.get(path.split('=')[1] ?? '')?.replace('NOW', now)
+      return { headers: { 'x-docker-container-path-stat': btoa(JSON.stringify({ mtime })) } }
+    })
+    t.match(await move(), error)
+  })

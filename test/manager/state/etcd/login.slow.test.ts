@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { optionsOf } from '../../../../manager/state/etcd/client.ts'
-import type { EtcdMember } from '../../../../manager/state/etcd/member.ts'
+import type { EtcdMember, EtcdPlacement } from '../../../../manager/state/etcd/member.ts'
 import { sleep, systemClock } from '../../../../runtime/clock.ts'
 import { until } from '../../../daemon/node-fixture.ts'
 import { aSecret } from '../store/builders.ts'
@@ -22,7 +22,7 @@ const LEASE_MS = 4_500
  * Starts two managers that log in to etcd as user `skein`. Also returns a function for
  * administrator calls.
  */
-async function loggedIn(t: Test, flags: readonly string[]) {
+async function loggedIn(t: Test, flags: readonly string[], more: Partial<EtcdPlacement> = {}) {
   const server = await EtcdServer.up(t, flags)
   for (const name of ['root', 'skein']) {
     await server.call('auth/user/add', { name, password: name })
@@ -34,7 +34,7 @@ async function loggedIn(t: Test, flags: readonly string[]) {
   await server.call('auth/enable', {})
   const group = new EtcdGroup(t, server)
   const as = {
-    etcd: { ...group.options(1).etcd, user: 'skein', password: 'skein' },
+    etcd: { ...group.options(1).etcd, user: 'skein', password: 'skein', ...more },
   }
   const first = await group.open(1, { bootstrap: true, ...as })
   await until(() => first.leadership.leader, 'the first member to become leader')
@@ -94,6 +94,16 @@ t.test(
     await goesOn(t, 'after', leader, other)
   },
 )
+
+t.test('managers follow a password change without a restart', { skip }, async t => {
+  // The file has changed first, so the old password must work until etcd rejects it.
+  const { first, second, administer } = await loggedIn(t, ['--bcrypt-cost=4'], {
+    readPassword: async () => 'changed',
+  })
+  await administer('auth/user/changepw', { name: 'skein', password: 'changed' })
+  await goesOn(t, 'after', first, second)
+  await t.resolves(second.readIndex())
+})
 
 t.test('presents the client key and certificate with or without a custom CA', async t => {
   const pem = Buffer.from('pem')

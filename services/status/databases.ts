@@ -1,0 +1,34 @@
+// Finds replicas that write to one database. The scheduler adds none, but keeps those that exist.
+import type { Service, Task } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { namesText } from '../format/counted.ts'
+import { commonDatabaseMount } from '../model/databases.ts'
+import { displayName, nodeName } from '../model/object-names.ts'
+import { isDesired, isJobTask, taskName } from '../model/task.ts'
+import type { Finding } from './problem.ts'
+import type { NodesById } from './replicas.ts'
+
+export function sharedDatabaseFinding(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: NodesById,
+): Finding | undefined {
+  const mount = commonDatabaseMount({ spec: service.spec?.task ?? null })
+  if (!mount) return undefined
+  const writers = tasks
+    .filter(task => isDesired(task) && !isJobTask(task))
+    .filter(task => commonDatabaseMount(task)?.source === mount.source)
+  for (const [nodeId, together] of groupBy(writers, task => task.nodeId)) {
+    const node = nodes.get(nodeId)
+    const names = [...new Set(together.map(taskName))].toSorted()
+    if (!node || names.length < 2) continue
+    return {
+      code: 'database-shared',
+      message: `may corrupt its data: replicas ${namesText(names)} write to one database in ${mount.source} on ${nodeName(node)}`,
+      remedy: `give each replica its own volume with per_slot, or run: skein service scale ${shellQuote(displayName(service))}=1`,
+      nodes: [nodeName(node)],
+    }
+  }
+  return undefined
+}
