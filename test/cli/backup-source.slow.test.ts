@@ -19,7 +19,7 @@ const source = ['--from', from, '--secret-file', keys]
 const skein = (...args: string[]) => commandLine(join(dir, 's'), ['cluster', ...args], 120_000)
 
 function restic(args: readonly string[], input: Uint8Array = Buffer.alloc(0)): string {
-  const env = { ...process.env, RESTIC_PASSWORD: PASSWORD }
+  const env = { ...process.env, RESTIC_PASSWORD: PASSWORD, RESTIC_PASSWORD_COMMAND: '' }
   const argv = ['--repo', repository, '--no-cache', ...args]
   return execFileSync('restic', argv, { env, input, encoding: 'utf8' })
 }
