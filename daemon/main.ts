@@ -58,7 +58,7 @@ async function main(): Promise<void> {
   const config = resolveConfig(flags, process.env, file)
   await checkGrpcInternals(systemClock)
   // The version tells the DNS standby that this daemon will take the port over.
-  await lockDataDir(config.dataDir, `skein daemon ${VERSION}`)
+  await lockDataDir(config.dataDir, `skein daemon, version ${VERSION}`)
   await lockNetwork(`skein daemon with data directory ${config.dataDir}`)
   const niceness = raisePriority()
   const threads = toolThreads(totalmem(), availableParallelism())

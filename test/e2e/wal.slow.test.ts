@@ -102,7 +102,7 @@ t.test(
   async t => {
     const refused = await cluster.skein(h3, 'manager', 'repair', '--data-dir', dataDir(h3), '--yes')
     t.not(refused.code, 0)
-    t.match(refused.stderr, /in use by process \d+ \(skein daemon \S+\)/)
+    t.match(refused.stderr, /in use by process \d+ \(skein daemon, version \S+\)/)
     await cluster.stopDaemon(h3, 'SIGTERM')
     const done = await cluster.skein(h3, 'manager', 'repair', '--data-dir', dataDir(h3), '--yes')
     t.match(done.stdout, /is damaged at byte \d+/)

@@ -16,6 +16,7 @@ const COMMANDS: Readonly<Record<string, DockerCommand>> = {
   pull: { needs: 1, flags: [] },
   rename: { needs: 2, flags: [] },
   'buildx build': { needs: 1, flags: [] },
+  restart: { needs: 1, flags: [] },
   rm: { needs: 1, flags: [] },
   run: { needs: 1, flags: [] },
   start: { needs: 1, flags: [] },

@@ -28,7 +28,7 @@ const EXCEPTIONS = {
     'cli/registry-auth.ts',
     'daemon/api/docker/images/tags.ts',
     'daemon/api/docker/system/info.ts',
-    'daemon/engine/image.ts',
+    'services/docker/images/named-copy.ts',
     'manager/nodes/engines/registry.ts',
     'services/docker/images/rate-limits.ts',
   ],

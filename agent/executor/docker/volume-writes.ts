@@ -78,7 +78,11 @@ export class VolumeWriteWatch {
       const source = sources.get(target)
       if (!source) return true
       const root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))
-      if (await isWritten(root, target).finally(() => root.close())) return true
+      try {
+        if (await isWritten(root, target)) return true
+      } finally {
+        await root.close()
+      }
     }
     return false
   }
