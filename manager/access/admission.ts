@@ -27,6 +27,7 @@ import { requireGrantable } from './deps.ts'
 import { requireDnsHookAccess } from './dns-hook.ts'
 import { requireNoLinkSecret } from './git-links.ts'
 import { allowsHostName } from './host-names.ts'
+import { requireNoLinkImage } from './link-images.ts'
 import { admitNames } from './names.ts'
 import type { Principal } from './principal.ts'
 import { hostVolumes, requireReference } from './references.ts'
@@ -98,6 +99,7 @@ function admitWorkload(
   const [before, after] = [stored?.spec?.task, requested.spec?.task]
   requireMountableSecrets(tx, user, { what, before, after, isUnchanged })
   requireNoLinkSecret(tx, after, what)
+  requireNoLinkImage(tx, user, stored, requested, what)
   requirePublishablePorts(tx, user, stored, requested, what)
   if (kind === 'container' || stored?.spec === requested.spec) return requested
   return admitJoin(tx, user, requested as Service, () => !isUnchanged())

@@ -2,7 +2,7 @@
 // remove.
 // @see docs/operations/access.md#build-images
 import { make } from '../../proto/codec.ts'
-import { type ImageVersion, MountType, type Task, v1 } from '../../proto/index.ts'
+import { type ImageVersion, type Task, v1 } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'
 import { stacksOfImage } from '../../services/docker/images/stack-names.ts'
 import { isSameVersion, versionOf } from '../../services/docker/images/version.ts'
@@ -10,6 +10,7 @@ import { matches } from '../../services/model/permissions.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { imageNamesOf } from './link-images.ts'
 import type { Principal } from './principal.ts'
 import { permissionDenied } from './require.ts'
 import { type ContainerAccess, containerAccessOf } from './container-access.ts'
@@ -36,7 +37,9 @@ export function requireImageName(tx: ReadTx, user: Principal, image: string): vo
     throw deniedImage(user, image, `the name belongs to another stack; use ${own}/NAME`)
 
   const name = shortName(image)
-  for (const { stack, hostAccess } of workloadsWith(tx, spec => namesOf(spec).includes(name))) {
+  for (const { stack, hostAccess } of workloadsWith(tx, spec =>
+    imageNamesOf(spec).includes(name),
+  )) {
     if (!rights.allows('deploy', stack))
       throw deniedImage(
         user,
@@ -119,13 +122,6 @@ function workloadsWith(
     .filter(({ spec }) => isWanted(spec?.task ?? null))
     .map(container => containerAccessOf(tx, { container, task: null }))
   return [...services, ...containers]
-}
-
-function namesOf(spec: Task['spec']): readonly string[] {
-  if (!spec?.container) return []
-  const { image, mounts } = spec.container
-  const mounted = mounts.filter(({ type }) => type === MountType.IMAGE).map(({ source }) => source)
-  return [image, ...mounted].map(shortName)
 }
 
 function namingAdvice({ rights }: Principal): string {

@@ -75,7 +75,8 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.CANARY_TIMED_OUT]: r =>
     `${r.count} of ${tasks(r)} did not start within ${time(r)}${cause(r.detail)}`,
   [RolloutCode.REVERT_REQUESTED]: () => 'on request',
-  [RolloutCode.ROLLBACK_REQUESTED]: () => 'manually requested rollback',
+  [RolloutCode.ROLLBACK_REQUESTED]: r =>
+    r.detail ? `automatic rollback, because ${r.detail}` : 'manually requested rollback',
   [RolloutCode.ROLLBACK_RESUMED]: () => 'resumed after a pause',
   [RolloutCode.PAUSED_BY_USER]: r => `${direction(r)} paused by ${r.name}`,
   [RolloutCode.PAUSED_BY_FAILURE]: r =>

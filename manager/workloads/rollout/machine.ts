@@ -57,8 +57,13 @@ export type RolloutEvent =
   | { readonly kind: 'restart' }
   /** The service's stack was started after a stop. */
   | { readonly kind: 'start' }
-  /** A user has requested a rollback to an earlier spec. */
-  | { readonly kind: 'rollBack'; readonly spec: ServiceSpec; readonly message: string }
+  /** A rollback to an earlier spec. It has a `cause` unless a user has requested it. */
+  | {
+      readonly kind: 'rollBack'
+      readonly spec: ServiceSpec
+      readonly message: string
+      readonly cause?: string
+    }
 
 /**
  * The service fields that a transition changes. `rollout` is the new state, before derived fields
@@ -160,7 +165,10 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
       // Time spent stopped counts neither towards a phase's timeout nor as a canary's bake time.
       return to(isHeld ? { sinceMs: nowMs, runningAtMs: 0 } : {})
     case 'rollBack': {
-      const updateReason = reasonOf(RolloutCode.ROLLBACK_REQUESTED, { stage })
+      const updateReason = reasonOf(RolloutCode.ROLLBACK_REQUESTED, {
+        stage,
+        detail: event.cause ?? '',
+      })
       const back = { ...NO_ROLLOUT, number, ...rollingBack(updateReason, nowMs) }
       return {
         ...returnedTo(event.spec, event.message, back),

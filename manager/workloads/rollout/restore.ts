@@ -16,12 +16,18 @@ export function restored(
   service: Service,
   spec: ServiceSpec,
   { nowMs, message }: { readonly nowMs: number; readonly message: string },
+  cause = '',
 ): Service {
   // Another service may have published the earlier spec's ports in the meantime.
   checkPorts(tx, spec, service.id)
   const next = transition(
     withoutUnplaced(service, tx.tasksOfService(service.id)).service,
-    { kind: 'rollBack', spec: withDirectoryVolumes(tx, withRelocatedPaths(tx, spec)), message },
+    {
+      kind: 'rollBack',
+      spec: withDirectoryVolumes(tx, withRelocatedPaths(tx, spec)),
+      message,
+      cause,
+    },
     nowMs,
   )
   return withWorkingRevision(tx, service, next, nowMs)

@@ -229,6 +229,10 @@ export class ClusterView {
     return this.#tasks.get(taskId)?.placement !== undefined
   }
 
+  serviceOf({ serviceName }: Task): Service | undefined {
+    return this.#index.byName(serviceName)
+  }
+
   priorityOf({ serviceId }: Task): number {
     return this.priorities.get(serviceId) ?? 0
   }

@@ -4,6 +4,7 @@ import type { Task } from '../../../proto/index.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { TaskPlacement } from './node-info.ts'
 import { assign, placeGroup, type PlacementResult, type PlaceOptions } from './place.ts'
+import { placeReturning } from './place-returning.ts'
 import { filtersFor } from './filters.ts'
 import { passesAll } from './filters/filter.ts'
 
@@ -14,11 +15,11 @@ export function placeReplicas(
   options: PlaceOptions,
 ): PlacementResult {
   const successors = tasks.filter(task => view.slots.predecessors(task).length > 0)
-  if (successors.length === 0) return placeGroup(tasks, view, options)
+  if (successors.length === 0) return placeReturning(tasks, view, options)
   const mayTakeOthersRoom =
     tasks.length > 1 && successors.some(task => homesOf(task, view).length > 0)
   const known = tasks.map(({ id }) => view.task(id))
-  const ideal = view.slots.vacate(successors, () => placeGroup(tasks, view, options))
+  const ideal = view.slots.vacate(successors, () => placeReturning(tasks, view, options))
   if (!mayTakeOthersRoom) return ideal
   for (const [at, { id }] of tasks.entries()) {
     const before = known[at]

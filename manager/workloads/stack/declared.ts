@@ -69,6 +69,8 @@ export interface DeclaredStack {
    * rollout phases.
    */
   readonly isRollback?: boolean
+  /** Why the stack is rolled back, unless a user has requested it. */
+  readonly rollbackCause?: string
   /** For a rollback, the version of each volume's files to restore. An absent volume has 0. */
   readonly seedVersions?: Readonly<Record<string, number>>
   /** The value of `x-skein.atomic` in the Compose file. Defaults to the recorded value. */

@@ -55,7 +55,10 @@ export function deployOutcomes(
       message: `rollback to revision ${restoredRevision}, because revision ${failed.number} failed`,
     }
     const name = failed.stack?.name ?? ''
-    const declared = declaredAt(tx, name, restoredRevision, () => newId(random), about)
+    const declared = {
+      ...declaredAt(tx, name, restoredRevision, () => newId(random), about),
+      rollbackCause: `revision ${failed.number} of the stack failed`,
+    }
     deployInto(transactionFor(tx, clock, caller), declared, settingsFor(caller, about.nowMs))
   }
 

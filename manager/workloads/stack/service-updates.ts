@@ -64,7 +64,7 @@ export class StackServiceUpdates {
     const origin = this.origin(spec)
     const next = update(this.#tx, stored, spec, origin)
     if (!this.#declared.isRollback || !next?.spec || next.spec === stored.spec) return next
-    return restored(this.#tx, stored, next.spec, origin)
+    return restored(this.#tx, stored, next.spec, origin, this.#declared.rollbackCause)
   }
 
   origin(spec: ServiceSpec): Required<SpecOrigin> {

@@ -4,6 +4,8 @@
 import t from 'tap'
 import { describeChanges } from '../../../../daemon/api/audit/changes.ts'
 import type { StoreChange } from '../../../../manager/state/store/types.ts'
+import { make } from '../../../../proto/codec.ts'
+import { MountType, v1 } from '../../../../proto/index.ts'
 import { startTeams } from './teams.ts'
 
 const specOf = (name: string, roles: string[]) => ({
@@ -72,4 +74,47 @@ t.test('the default role gives no user a permission', async t => {
   const wider = { id: 'git:shop', spec: { rights: ['host'], stacks: ['*'] } }
   await t.rejects(call(admin.token, 'Access', 'updateRole', wider), reserved)
   await t.rejects(roleOf('git:blog', ['view'], ['*']), /invalid name/)
+})
+
+t.test('the default role gives no user more domains', async t => {
+  const { admin, userOf, call } = await startTeams(t)
+  const rights = ['view', 'deploy', 'exec', 'cluster']
+  await call(admin.token, 'Access', 'createRole', {
+    spec: { annotations: { name: 'lead' }, rights, stacks: ['*'], domains: ['crm.test'] },
+  })
+  const [lead, spec] = [await userOf('lead'), specOf('crm', [])]
+  await t.rejects(lead.call('linkGit', { spec }), /can route any domain/)
+  await admin.call('linkGit', { spec })
+  await t.rejects(lead.call('linkGit', { spec: { ...spec, branch: 'own' } }), /route any domain/)
+})
+
+t.test("another stack cannot block a link's builds by naming its image", async t => {
+  const { admin, shop, teamOf, store } = await startTeams(t)
+  const crm = await teamOf('crm')
+  const task = { container: { image: 'shop_app' } }
+  const pulled = { container: { image: 'shop/public' } }
+  await admin.save('shop', 'shop_web', { task })
+  await store.update(tx => {
+    const web = tx.resolve('service', 'shop_web')
+    const built = make(v1.TaskSpec, { container: { image: 'shop_app', imageId: 'sha256:a' } })
+    tx.update('service', { ...web, spec: web.spec && { ...web.spec, task: built } })
+  })
+  await admin.save('shop', 'shop_public', { task: pulled })
+  await crm.save('crm', 'crm_old', { task })
+  await admin.call('linkGit', { spec: specOf('shop', []) })
+
+  const blocks = /image shop_app:latest is built by the Git link of stack shop/
+  const mounts = [{ type: MountType.IMAGE, source: 'shop_app:latest', target: '/app' }]
+  for (const user of [crm, admin])
+    for (const container of [{ image: 'shop_app' }, { image: 'web', mounts }])
+      await t.rejects(user.save('crm', 'crm_web', { task: { container } }), blocks)
+  const box = (name: string) => ({ spec: { annotations: { name }, task } })
+  await t.rejects(crm.call('createContainer', box('crm-box')), blocks)
+
+  await admin.call('createContainer', box('debug'))
+  await shop.save('shop', 'shop_worker', { task })
+  await crm.save('crm', 'crm_public', { task: pulled })
+  await crm.save('crm', 'crm_old', { task, replicated: { replicas: 2 } })
+  await admin.call('linkGit', { spec: specOf('shop', ['deployer']) })
+  await crm.save('crm', 'crm_web', { task })
 })

@@ -15,6 +15,7 @@ import {
   NodeRole,
   NodeState,
   PublishMode,
+  RolloutStage,
   type Service,
   type Task,
   TaskState,
@@ -251,4 +252,23 @@ t.test('a predecessor gives way only in a cycle whose successors all fit', async
     scene.pending(sized(name, 6, { task: on(to) }))
   }
   t.same(scene.outlooks(), ['instead', 'instead'], 'nodes')
+})
+
+t.test('a rollback prefers a node that ran its build, unless that harms the spread', async t => {
+  const built = (imageId: string) =>
+    sized('web', 1, { task: { container: { image: 'web', imageId } } })
+  const placed = (stage: RolloutStage, occupant?: Service) => {
+    const scene = new Scene(3)
+    const good = { ...built('good'), rollout: make(v1.Rollout, { stage }) }
+    const status = { state: SHUTDOWN, runningAtMs: 1 }
+    scene.add(good, { nodeId: 'n3', desiredState: SHUTDOWN, status })
+    scene.add(built('bad'))
+    if (occupant) scene.add(occupant, { nodeId: 'n3', slot: 2 })
+    scene.pending(good)
+    return scene.place()
+  }
+  t.same(placed(RolloutStage.STAGE_ROLLING_BACK, sized('busy', 4)), ['n3'])
+  t.same(placed(RolloutStage.STAGE_ROLLING_BACK, sized('full', 8)), ['n1'])
+  t.same(placed(RolloutStage.STAGE_ROLLING_BACK, built('good')), ['n1'])
+  t.same(placed(RolloutStage.STAGE_ROLLED_BACK), ['n1'])
 })

@@ -267,3 +267,18 @@ t.test('a deploy that 0.4 left open succeeds, even after a failed run', async t 
   await s.settle()
   t.same(s.results(), ['succeeded', 'succeeded'])
 })
+
+t.test('an automatic rollback is not reported as a manual one', async t => {
+  const s = await aStack(t)
+  await s.deploy(s.both('v1'))
+  const messages = new Set<string | undefined>()
+  t.teardown(
+    s.w.store.watch(({ changes }) => {
+      for (const { kind, after } of changes)
+        if (kind === 'service') messages.add(after?.updateStatus?.message)
+    }),
+  )
+  await s.deploy(s.both('v2'), ATOMIC)
+  t.match([...messages].join(), /automatic rollback, because revision 2 of the stack failed/)
+  t.notMatch([...messages].join(), /manually/)
+})
