@@ -8,11 +8,12 @@ import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
+import { migrationNames } from '../workloads/stack/migrations.ts'
 import { isDeployDue } from './decide.ts'
 
 /**
  * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is
- * a running hook or job, or a container that has started and is not healthy yet.
+ * a running hook, job or awaited service, or a container that has started and is not healthy yet.
  */
 export function migratingService(tx: ReadTx, name: string): string {
   const [stack] = tx.byName('stack', name)
@@ -20,13 +21,15 @@ export function migratingService(tx: ReadTx, name: string): string {
   if (latest?.outcome?.state !== DeployState.DEPLOY_IN_PROGRESS) return ''
   // An automatic rollback only returns to code that has already run.
   if (before?.outcome?.state === DeployState.DEPLOY_ROLLED_BACK) return ''
+  const names = migrationNames(latest.stack?.services ?? [])
   const service = partsOf(tx, 'service', name)
     .filter(({ spec, oneOff }) => !spec?.schedule && !oneOff)
     .find(({ id }) =>
       tx.tasksOfService(id).some(task => {
         if (!isRunnable(task) || (task.meta?.createdAtMs ?? 0) < latest.atMs) return false
         const state = observedState(task)
-        return state === TaskState.STARTING || (state === TaskState.RUNNING && isJobTask(task))
+        const runsOnce = isJobTask(task) || names.has(task.serviceName)
+        return state === TaskState.STARTING || (state === TaskState.RUNNING && runsOnce)
       }),
     )
   return service ? nameOf(service) : ''
@@ -48,5 +51,6 @@ export function migrationWait(tx: ReadTx, link: GitLink, nowMs: number): Finding
   const service = migratingService(tx, name)
   const latest = service && revisionsOf(tx, tx.byName('stack', name)[0]?.id ?? '').at(-1)
   if (!latest || nowMs - latest.atMs < REPORT_AFTER_MS) return undefined
-  return isDeployDue(link, latest, nowMs) ? migrationFinding(name, service, latest.atMs) : undefined
+  const isWaiting = latest.outcome?.awaitedMigration || isDeployDue(link, latest, nowMs)
+  return isWaiting ? migrationFinding(name, service, latest.atMs) : undefined
 }

@@ -81,7 +81,8 @@ export function outcomeLines(outcome: DeployOutcome): readonly string[] {
   const listed = restoredRevision > 0 ? failures : services
   const results = [...new Set([...failures, ...listed].map(({ result }) => result))].map(result => {
     const names = listed.filter(each => each.result === result).map(({ name }) => name)
-    return `${names.join(', ')} ${RESULTS[result]}`
+    const isRestored = outcome.rollback && result === ServiceResult.SERVICE_DEPLOYED
+    return `${names.join(', ')} ${isRestored ? 'rolled back' : RESULTS[result]}`
   })
   const title =
     DEPLOY_STATES[state] + (restoredRevision > 0 ? ` to revision ${restoredRevision}` : '')
@@ -89,8 +90,11 @@ export function outcomeLines(outcome: DeployOutcome): readonly string[] {
   // when the deploy's state changes. They are also omitted after a successful deploy, because every
   // service has the same result.
   const isPlain = state === DeployState.DEPLOY_IN_PROGRESS || state === DeployState.DEPLOY_SUCCEEDED
+  const wait = outcome.awaitedMigration
+    ? `: the rollback is waiting for ${outcome.awaitedMigration}, which may be migrating data`
+    : ''
   return [
-    isPlain ? title : `${title}: ${results.join('; ')}`,
+    isPlain ? title + wait : `${title}: ${results.join('; ')}`,
     ...failures.map(({ name, reason }) => `${name}: ${reasonText(reason)}`),
     ...(obstacle ? [`not rolled back: ${OBSTACLES[obstacle](obstacleDetail)}`] : []),
   ]

@@ -22,6 +22,7 @@ import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
+import { migrationNames } from './migrations.ts'
 import { fits } from './size.ts'
 import { volumesWithPolicy } from './volumes.ts'
 import { servicesOf, revisionsOf, portable } from '../revisions/stacks.ts'
@@ -56,16 +57,22 @@ export function recordStackRevision(
     message,
     atomic,
     commit,
-  }: RevisionMetadata & Pick<DeclaredStack, 'atomic' | 'commit'>,
+    isRollback,
+  }: RevisionMetadata & Pick<DeclaredStack, 'atomic' | 'commit' | 'isRollback'>,
   changed?: readonly string[],
 ): { readonly revision: number; readonly warnings: readonly string[] } {
   const [cluster] = tx.list('cluster')
   const kept = revisionsOf(tx, stack.id)
   const number = (kept.at(-1)?.number ?? 0) + 1
   const content = contentOf(tx, stack)
+  // Nothing in a rollback waits for its migrations, which may reject a newer schema.
+  const ignored = migrationNames(isRollback ? content.services : [])
   const outcome = changed
     ? make(v1.DeployOutcome, {
-        services: awaited(tx, content, changed, kept.at(-1)).map(name => ({ name })),
+        services: awaited(tx, content, changed, kept.at(-1))
+          .filter(name => !ignored.has(name))
+          .map(name => ({ name })),
+        ...(isRollback && { rollback: true }),
         atomic: atomic !== undefined,
         ...atomic,
       })

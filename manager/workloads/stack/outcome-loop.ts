@@ -98,7 +98,10 @@ export function deployOutcomes(
     pass: async writer => {
       const open = store.view(openRevisions)
       const results = open.flatMap(({ outcome }) => outcome?.services ?? [])
-      unfinished = new Set(results.filter(isUnfinished).map(({ name }) => name))
+      unfinished = new Set([
+        ...results.filter(isUnfinished).map(({ name }) => name),
+        ...open.flatMap(({ outcome }) => outcome?.awaitedMigration ?? []),
+      ])
       watched = new Set([
         ...unfinished,
         ...results.flatMap(each => (each.watched ? each.name : [])),
@@ -147,7 +150,7 @@ function openRevisions(tx: ReadTx): readonly Revision[] {
  */
 function isWorthWriting(before: DeployOutcome, after: DeployOutcome): boolean {
   const isRoutine = [before, after].every(({ state }) => state === DeployState.DEPLOY_IN_PROGRESS)
-  return !isRoutine && !equal(before, after)
+  return isRoutine ? before.awaitedMigration !== after.awaitedMigration : !equal(before, after)
 }
 
 function rejected(outcome: DeployOutcome, error: string): DeployOutcome {

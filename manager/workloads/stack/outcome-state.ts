@@ -7,6 +7,7 @@ import { desiredReplicas } from '../../../services/model/service.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { hookName } from '../rollout/hook.ts'
 import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
 import { excusesOf } from './outcome-blame.ts'
 import { decideOutcome, differs, type StackService } from './outcome.ts'
@@ -91,6 +92,10 @@ function stackServices(
       currentSpec: service?.spec ? portable(tx, service.spec) : undefined,
       service,
       tasks: service ? tx.tasksOfService(service.id) : [],
+      hookTasks: (['before', 'after'] as const)
+        .flatMap(kind => (service?.spec?.rollout?.[kind] ? hookName(service, kind) : []))
+        .flatMap(hook => tx.byName('service', hook))
+        .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),
       excuses: service && excusesOf(tx, service, atMs),
     })

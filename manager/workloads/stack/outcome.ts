@@ -43,6 +43,7 @@ import { isReverting } from '../../../services/model/seed.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
+import { isExecuting, migrationNames } from './migrations.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
@@ -53,6 +54,7 @@ export interface StackService {
   readonly currentSpec: ServiceSpec | undefined
   readonly service: Service | undefined
   readonly tasks: readonly Task[]
+  readonly hookTasks?: readonly Task[]
   /** The state of the files that deploys copied into the service's volumes. */
   readonly files?: readonly SeedHistory[]
   readonly excuses?: FailureExcuses | undefined
@@ -75,7 +77,8 @@ export interface DeployOutcomeInput {
  * perform that rollback in the same transaction.
  */
 export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
-  const { outcome, target } = input
+  const { target } = input
+  const { awaitedMigration: _awaited, ...outcome } = input.outcome
   if (!input.isNewest && !isProvisional(outcome))
     return isUndecided(outcome) ? { ...outcome, state: DeployState.DEPLOY_SUPERSEDED } : outcome
   const services = failStuckServices(
@@ -97,7 +100,21 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
       obstacle: RollbackObstacle.OBSTACLE_SERVICE_CHANGED,
       obstacleDetail: changed[0],
     }
+  const awaitedMigration = runningMigration(input)
+  if (awaitedMigration) return { ...next, state: DeployState.DEPLOY_IN_PROGRESS, awaitedMigration }
   return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
+}
+
+/** Returns a service of the deploy whose run a rollback would cut short. */
+function runningMigration({ outcome, services }: DeployOutcomeInput): string | undefined {
+  const names = migrationNames([...services.values()].flatMap(each => each.deployedSpec ?? []))
+  return outcome.services.find(({ name }) => {
+    const { service, tasks = [], hookTasks = [] } = services.get(name) ?? {}
+    if (!service?.spec || service.spec.schedule) return false
+    // A hook outlives a rollback, unless that removes its service.
+    if (!service.previousSpec && !isRollback(service) && hookTasks.some(isExecuting)) return true
+    return (names.has(name) || isJob(service.spec)) && tasks.some(isExecuting)
+  })?.name
 }
 
 /** Only the managers' verdict fails a deployed service. A user's change ends the deploy's watch. */
