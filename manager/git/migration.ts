@@ -8,7 +8,7 @@ import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
-import { migrationNames } from '../workloads/stack/migrations.ts'
+import { migrationNames } from '../../services/model/migrations.ts'
 import { isDeployDue } from './decide.ts'
 
 /**

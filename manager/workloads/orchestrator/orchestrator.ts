@@ -53,6 +53,7 @@ import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
 import { restoreFilesOf } from '../revisions/returning-files.ts'
+import { migrationNames } from '../../../services/model/migrations.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
@@ -242,6 +243,10 @@ export function orchestrator(
           isInGroup: each =>
             (grouped[each] ??= groupsOfTasks(tx, tx.tasksOfService(each).slice(0, 1)).length > 0),
           groupObstacle: (task, options) => groupObstacle(tx, [task], options),
+          isMigration: () =>
+            migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? [])).has(
+              nameOf(service),
+            ),
           dependentWait: task => dependentWait(tx, [task], clock.now()),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),

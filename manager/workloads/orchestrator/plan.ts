@@ -50,6 +50,8 @@ export interface ReconcileInput {
   dependentsStopMs?(): number | undefined
   /** Returns why a drain must not interrupt the task yet. */
   dependentWait?(task: Task): GroupWait | undefined
+  /** Whether another service waits for this one to complete. */
+  isMigration?(): boolean
   hasUnmetDependencies?(): boolean
   /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */
   troubledUntilMs?(): number | undefined

@@ -43,7 +43,7 @@ import { isReverting } from '../../../services/model/seed.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
-import { isExecuting, migrationNames } from './migrations.ts'
+import { isExecuting, migrationNames } from '../../../services/model/migrations.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the

@@ -30,7 +30,9 @@ export function withMigrations(input: ReconcileInput): Service {
   const changed = tasks
     .filter(task => isChanged(task) && !isCanarySlot(rollout, task.slot) && mayHaveRun(task))
     .filter(task => writesData(task) || (watch.hookRan && !held.has(slotName(task))))
-  const migrated = [...changed, ...tasksWithoutData(input, service)]
+  // A migration that was rolled back must not run again, even if the earlier one fails.
+  const undone = isRollback(service) && input.isMigration?.() ? tasks : []
+  const migrated = [...changed, ...undone, ...tasksWithoutData(input, service)]
   const migratedSlots = [...new Set([...watch.migratedSlots, ...migrated.map(slotName)])]
   if (migratedSlots.length === watch.migratedSlots.length) return service
   return { ...service, watch: { ...watch, migratedSlots } }

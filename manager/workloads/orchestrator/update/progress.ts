@@ -98,7 +98,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const isFailed =
     first &&
     hasFailed(first, monitorMs) &&
-    (hasOutdated || !isFinishedOneOff(first, slot, monitorMs))
+    (hasOutdated || !isFinishedOneOff(draft, first, slot, monitorMs))
   return {
     slot,
     dirty,
@@ -188,11 +188,17 @@ function hasFailed(task: Task, monitorMs: number): boolean {
  * the `on-failure` restart condition, so the exit is still a failure if the task's predecessor had
  * been running for longer than `monitorMs` when the update stopped it.
  */
-function isFinishedOneOff(task: Task, slot: TaskSlot, monitorMs: number): boolean {
+function isFinishedOneOff(
+  draft: PlanDraft,
+  task: Task,
+  slot: TaskSlot,
+  monitorMs: number,
+): boolean {
   if (observedState(task) !== TaskState.COMPLETE) return false
   const condition = task.spec?.restart?.condition
   if (condition !== RestartCondition.ON_FAILURE) return condition === RestartCondition.NONE
   const before = slot.tasks[slot.tasks.indexOf(task) - 1]
   if (!before?.status?.runningAtMs || observedState(before) !== TaskState.SHUTDOWN) return true
+  if (draft.situation.isMigration?.()) return true
   return appliedAtMs(before) - before.status.runningAtMs <= monitorMs
 }

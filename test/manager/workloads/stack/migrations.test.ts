@@ -3,6 +3,7 @@
 import t, { type Test } from 'tap'
 import { migratingService } from '../../../../manager/git/migration.ts'
 import { DependencyCondition, RestartCondition, TaskState } from '../../../../proto/index.ts'
+import { isPaused } from '../../../../services/model/update.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
 
@@ -82,4 +83,21 @@ for (const [name, more] of [
       s.w.agent('n1').report(task, TaskState.COMPLETE)
     await s.settle()
     t.match(s.results()[1], /^rolled back/)
+  })
+
+for (const result of [TaskState.COMPLETE, TaskState.FAILED])
+  t.test(`a migration that a user rolled back does not run again (state ${result})`, async t => {
+    const s = await deployed(t)
+    await s.start(release('v2'))
+    await s.run(90 * SECOND)
+    const started = new Set<string | undefined>()
+    s.w.agent('n1').outcome = task => {
+      if (task.serviceName !== 'migrate') return TaskState.RUNNING
+      started.add(task.spec?.container?.image)
+      return result
+    }
+    await s.back(1)
+    await s.run(60 * SECOND)
+    t.same([...started], ['v1'])
+    t.equal(isPaused(s.service('migrate')), result === TaskState.FAILED)
   })

@@ -1,11 +1,6 @@
 // Recognizes a stack's migrations, which nothing automatic may interrupt.
-import {
-  DependencyCondition,
-  type ServiceSpec,
-  type Task,
-  TaskState,
-} from '../../../proto/index.ts'
-import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { DependencyCondition, type ServiceSpec, type Task, TaskState } from '../../proto/index.ts'
+import { isRunnable, observedState } from './task.ts'
 
 /** Returns the names of the services whose completion one of `specs` waits for. */
 export function migrationNames(specs: readonly ServiceSpec[]): ReadonlySet<string> {
