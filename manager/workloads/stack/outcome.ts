@@ -239,6 +239,7 @@ function failStuckServices(
     .flatMap(({ currentSpec, tasks }) => (currentSpec?.schedule ? [] : tasks))
     .reduce((last, task) => Math.max(last, task.status?.runningAtMs ?? 0), 0)
   if (nowMs < lastStartMs + RECOVERY_MS) return results
+  const migrations = migrationNames([...services.values()].flatMap(each => each.currentSpec ?? []))
   const reasons = new Map<string, RolloutReason>()
   for (const { name, result } of results) {
     const { service, tasks = [], files, excuses } = services.get(name) ?? {}
@@ -252,7 +253,11 @@ function failStuckServices(
     // Ignore the update state, because an update never finishes while one of its tasks cannot be
     // scheduled.
     const idle = { ...service, rollout: null, updateStatus: null }
-    const placed = withoutFinishedSlots(service, withoutUnplaced(service, tasks).tasks)
+    const placed = withoutFinishedSlots(
+      service,
+      withoutUnplaced(service, tasks).tasks,
+      migrations.has(name),
+    )
     if (permanentFailureReason(idle, placed, nodes, nowMs) === undefined) return results
     // A service with an excuse keeps waiting, but does not delay the verdict on the others.
     const detail = permanentFailureReason(idle, placed, nodes, nowMs, excuses)
@@ -268,11 +273,16 @@ function failStuckServices(
  * A migration can finish before its update's monitoring period does, and is not stuck. A server
  * whose replacement has exited is.
  */
-function withoutFinishedSlots({ spec }: Service, tasks: readonly Task[]): readonly Task[] {
+function withoutFinishedSlots(
+  { spec }: Service,
+  tasks: readonly Task[],
+  isMigration: boolean,
+): readonly Task[] {
   if (!spec?.task?.restart?.condition || isJob(spec)) return tasks
   return [...groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
     const [last, previous] = slot.toSorted(byAge).reverse().map(observedState)
-    const wasServer = previous === TaskState.RUNNING || previous === TaskState.SHUTDOWN
+    const wasServer =
+      !isMigration && (previous === TaskState.RUNNING || previous === TaskState.SHUTDOWN)
     return last === TaskState.COMPLETE && !wasServer ? [] : slot
   })
 }
