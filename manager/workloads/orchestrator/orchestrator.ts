@@ -221,8 +221,9 @@ export function orchestrator(
           sidecars: [...joining.of(nameOf(service))].flatMap(each => tx.tasksOfService(each)),
           isServed: task => tables.isServed(task),
           roomFor: (task, predecessors) => {
-            const known = rooms.get(task.id) ?? capacityOutlook(task, predecessors, tx)
-            rooms.set(task.id, known)
+            const key = [task, ...predecessors].map(each => each.id).join()
+            const known = rooms.get(key) ?? capacityOutlook(task, predecessors, tx)
+            rooms.set(key, known)
             return known
           },
           awaitsFileRollback: () =>
