@@ -17,12 +17,13 @@ const DOCUMENTS = /\/daemon\/documents\.js$/
 const MONITOR = /^(ip|nft) monitor /
 /**
  * The agent keeps a pool of tool processes that fills on demand (agent/tools): up to four shells,
- * and one process for each batch command and monitor.
+ * and one process for each batch command and monitor. One more shell waits as the DNS standby.
  */
 const POOLED: readonly (readonly [RegExp, number])[] = [
   [/^sh$/, 4],
   [DOCUMENTS, 1],
   [MONITOR, 1],
+  [/ dns-standby$/, 1],
   [/^(ip|bridge) .*-batch -$|^nft (-[sy] )?-i$/, 1],
 ]
 /** A tool has sockets for its three standard streams, the document process for errors and IPC. */
