@@ -220,7 +220,7 @@ export const REVISION = message<P.Revision>({
   }),
   outcome: message<P.DeployOutcome>({
     ...status('state services atomic restoredRevision obstacle obstacleDetail'),
-    ...status('awaitedMigration rollback'),
+    ...status('awaitedMigration rollback overtaken'),
     credentialId: secret(''),
   }),
 })

@@ -2,6 +2,9 @@
 import { DependencyCondition, type ServiceSpec, type Task, TaskState } from '../../proto/index.ts'
 import { isRunnable, observedState } from './task.ts'
 
+/** The reason of a migration that counts as complete despite its exit code. */
+export const OVERTAKEN = 'overtaken'
+
 /** Returns the names of the services whose completion one of `specs` waits for. */
 export function migrationNames(specs: readonly ServiceSpec[]): ReadonlySet<string> {
   return new Set(

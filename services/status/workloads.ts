@@ -34,6 +34,7 @@ import {
 } from '../model/task.ts'
 import { runsWorking } from '../model/serving-text.ts'
 import { hasFailedRevision } from '../model/working-revision.ts'
+import { overtakenFinding } from './migrations.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { reservationFinding, stalledReplacement } from './replacement.ts'
@@ -59,7 +60,9 @@ export function serviceFinding(
   nowMs: number,
 ): Finding | undefined {
   const found = specificFinding(state, service, nodes, nowMs)
-  if (!found || found.code === 'unhealthy') return found
+  if (!found)
+    return service.stopped ? undefined : overtakenFinding(state.tasksOfService(service.id))
+  if (found.code === 'unhealthy') return found
   const running = state
     .tasksOfService(service.id)
     .filter(task => observedState(task) === TaskState.RUNNING)

@@ -44,6 +44,7 @@ import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import { isExecuting, migrationNames } from '../../../services/model/migrations.ts'
+import { isInFirstMinute, lateCrashText } from './added-watch.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
@@ -118,9 +119,18 @@ function runningMigration({ outcome, services }: DeployOutcomeInput): string | u
 }
 
 /** Only the managers' verdict fails a deployed service. A user's change ends the deploy's watch. */
-function followWatch({ services }: DeployOutcomeInput, before: ServiceOutcome): ServiceOutcome {
+function followWatch(
+  { services, nowMs }: DeployOutcomeInput,
+  before: ServiceOutcome,
+): ServiceOutcome {
   const { watched, ...settled } = before
-  const { service, deployedSpec, currentSpec } = services.get(before.name) ?? {}
+  const {
+    service,
+    deployedSpec,
+    currentSpec,
+    tasks = [],
+    excuses,
+  } = services.get(before.name) ?? {}
   if (!watched || !service || service.stopped) return settled
   const failed = (result: ServiceResult): ServiceOutcome => ({
     ...settled,
@@ -134,8 +144,19 @@ function followWatch({ services }: DeployOutcomeInput, before: ServiceOutcome): 
       ? { ...settled, result: ServiceResult.SERVICE_SUPERSEDED }
       : settled
   }
+  if (isAdded(service)) {
+    if (!isInFirstMinute(tasks, nowMs)) return settled
+    const detail = lateCrashText(tasks, excuses)
+    if (detail === undefined) return before
+    const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
+    return { ...settled, result: ServiceResult.SERVICE_FAILED, reason }
+  }
   if (!service.watch) return settled
   return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
+}
+
+function isAdded({ spec, previousSpec, updateStatus, watch }: Service): boolean {
+  return spec !== null && !isJob(spec) && !previousSpec && !updateStatus && !watch
 }
 
 function stateOf(services: readonly ServiceOutcome[]): DeployState {
@@ -148,7 +169,7 @@ function stateOf(services: readonly ServiceOutcome[]): DeployState {
 }
 
 function evaluateService(
-  { services, nodes }: DeployOutcomeInput,
+  { services, nodes, target, outcome: { atomic } }: DeployOutcomeInput,
   { name }: ServiceOutcome,
 ): ServiceOutcome {
   const as = (result: ServiceResult): ServiceOutcome => ({ name, result, reason: null })
@@ -172,7 +193,8 @@ function evaluateService(
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
   if (!isDone) return as(ServiceResult.SERVICE_IN_PROGRESS)
-  return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(service.watch && { watched: true }) }
+  const isWatched = service.watch !== null || (atomic && target !== undefined && isAdded(service))
+  return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(isWatched && { watched: true }) }
 }
 
 /**
