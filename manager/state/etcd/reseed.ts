@@ -56,7 +56,7 @@ export async function ensureHistory(
 
 /** Of several managers that try, only the first to replace the snapshot pointer succeeds. */
 async function reseed(deps: ReseedDeps, snapshotRevision: number, at: number): Promise<void> {
-  const { id, keys, store, replica, view, clock, log } = deps
+  const { id, client, keys, store, replica, view, clock, log } = deps
   const captured = store.captureSnapshot()
   // Terms are revisions, so the keys of every later leader sort after these.
   const [chunks, position] = [keys.snapshotChunks(at, id), keys.record(at, 0)]
@@ -66,10 +66,16 @@ async function reseed(deps: ReseedDeps, snapshotRevision: number, at: number): P
     put: keys.members + id,
     value: JSON.stringify({ id, address }),
   }))
+  const restored = await client.list(keys.members, endOf(keys.members), { at })
+  const removals = restored.entries
+    .map(entry => parsed(entry) as { id: number; address?: string })
+    .filter(({ id, address }) => address !== undefined && view.isRemoved(id))
+    .map(({ id }) => ({ put: keys.members + id, value: JSON.stringify({ id }) }))
   const reset: readonly EtcdWrite[] = [
     { deleteFrom: keys.log, to: endOf(keys.log) },
     { deleteFrom: keys.leader, to: after(keys.leader) },
     ...members,
+    ...removals,
   ]
   const isWritten = await putSnapshot(
     { ...deps, fence: { key: keys.snapshot, revision: snapshotRevision } },

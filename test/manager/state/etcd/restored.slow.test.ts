@@ -69,3 +69,18 @@ t.test('a manager that returns late does not undo the changes since the restore'
   t.match(group.fatal[0]?.message, 'etcd was restored to an older state')
   t.same(secrets(await group.open(3)), ['later'])
 })
+
+t.test('a manager that was removed since the snapshot stays removed', async t => {
+  const server = await EtcdServer.up(t)
+  const group = new EtcdGroup(t, server)
+  const first = await group.bootstrap()
+  await (await group.join(2)).stop()
+  const restore = await server.backUp()
+  await first.leave(2)
+  await create(first, 'a')
+  let isReloaded = false
+  t.teardown(first.store.watch(({ reset }) => (isReloaded ||= Boolean(reset))))
+  await restore()
+  await until(() => isReloaded && first.leadership.leader, 'the member to reload')
+  t.equal(first.status().members.length, 1)
+})
