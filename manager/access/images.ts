@@ -6,6 +6,7 @@ import { type ImageVersion, type Task, v1 } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'
 import { stacksOfImage } from '../../services/docker/images/stack-names.ts'
 import { isSameVersion, versionOf } from '../../services/docker/images/version.ts'
+import { nameOf } from '../../services/model/object-names.ts'
 import { matches } from '../../services/model/permissions.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
 import { ownerOf } from '../state/owner.ts'
@@ -33,19 +34,24 @@ export function requireImageName(tx: ReadTx, user: Principal, image: string): vo
   const longer = [repository, ...stacks.slice(0, stacks.indexOf(own))].filter(
     stack => !rights.allows('deploy', stack),
   )
-  if (isAnyStack(tx, longer) || longer.some(stack => isReserved(tx, stack, own, repository)))
-    throw deniedImage(user, image, `the name belongs to another stack; use ${own}/NAME`)
+  // A blocked link has no other way to find the stack that holds its image name.
+  const mayName = (stack: string): boolean =>
+    stack !== '' && (rights.allows('view', stack) || tx.byName('link', own).length > 0)
+  const holder = longer.find(stack => isStack(tx, stack) || isReserved(tx, stack, own, repository))
+  if (holder !== undefined) {
+    const which = mayName(holder) ? `stack ${holder}` : 'another stack'
+    throw deniedImage(user, image, `the name belongs to ${which}; use ${own}/NAME`)
+  }
 
   const name = shortName(image)
-  for (const { stack, hostAccess } of workloadsWith(tx, spec =>
+  for (const { stack, hostAccess, label, isCurrent } of workloadsWith(tx, spec =>
     imageNamesOf(spec).includes(name),
   )) {
-    if (!rights.allows('deploy', stack))
-      throw deniedImage(
-        user,
-        image,
-        'a workload in another stack uses this image; use a different name or tag',
-      )
+    if (!rights.allows('deploy', stack)) {
+      const which = mayName(stack) ? `${label} of stack ${stack}` : 'a workload in another stack'
+      const use = isCurrent ? 'uses' : 'can roll back to'
+      throw deniedImage(user, image, `${which} ${use} this image; use a different name or tag`)
+    }
     if (hostAccess.length > 0 && !rights.allows('host', stack))
       throw permissionDenied(
         user,
@@ -76,9 +82,9 @@ export function requireUnusedByOthers(
     throw deniedImage(user, image, 'it is the last tag of an image that another stack uses')
 }
 
-function isAnyStack(tx: ReadTx, names: readonly string[]): boolean {
+function isStack(tx: ReadTx, name: string): boolean {
   return STACK_KINDS.some(kind =>
-    tx.list(kind).some(object => names.includes(ownerOf(tx, kind, object).toLowerCase())),
+    tx.list(kind).some(object => ownerOf(tx, kind, object).toLowerCase() === name),
   )
 }
 
@@ -106,7 +112,7 @@ function isReserved(tx: ReadTx, stack: string, own: string, repository: string):
 function workloadsWith(
   tx: ReadTx,
   isWanted: (spec: Task['spec']) => boolean,
-): readonly ContainerAccess[] {
+): readonly (ContainerAccess & { readonly label: string; readonly isCurrent: boolean })[] {
   const taskOf = (spec: Task['spec'], serviceId: string): Task => ({
     ...make(v1.Task, { serviceId }),
     spec,
@@ -115,12 +121,20 @@ function workloadsWith(
     retainedSpecs(service)
       .map(spec => spec.task)
       .filter(isWanted)
-      .map(task => containerAccessOf(tx, { container: null, task: taskOf(task, service.id) })),
+      .map(task => ({
+        ...containerAccessOf(tx, { container: null, task: taskOf(task, service.id) }),
+        label: `service ${nameOf(service)}`,
+        isCurrent: task === service.spec?.task,
+      })),
   )
   const containers = tx
     .list('container')
     .filter(({ spec }) => isWanted(spec?.task ?? null))
-    .map(container => containerAccessOf(tx, { container, task: null }))
+    .map(container => ({
+      ...containerAccessOf(tx, { container, task: null }),
+      label: `container ${nameOf(container)}`,
+      isCurrent: true,
+    }))
   return [...services, ...containers]
 }
 

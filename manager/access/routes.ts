@@ -42,7 +42,10 @@ export function requireRoutableHosts(
     if (isHostPattern(host)) throw denied(`a wildcard matches the names of other stacks; ${remedy}`)
     const served = (foreign ??= foreignHosts(tx, user))
     if (matchingHosts(host).some(each => served.has(each)))
-      throw denied(`another stack already serves this name; ${remedy}`)
+      throw new StatusError(
+        'PermissionDenied',
+        `${what}: another stack already serves this name; use another host name, or remove it from that stack (sharing it requires a role whose domains include it)`,
+      )
   }
 }
 

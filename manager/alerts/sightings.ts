@@ -15,6 +15,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'manager-disk-slow': 120_000,
   // A commit is not tried again.
   'git-deploy-failed': 0,
+  // Waiting for CI is normal, and a wait that times out becomes git-deploy-failed.
+  'git-deploy-waiting': 3_600_000,
   'content-copies-missing': 600_000,
   'backup-unprotected': 600_000,
   'replicas-on-one-node': 3_600_000,

@@ -40,7 +40,12 @@ export function isChangedByHand({ link, commit, changed }: GitLinkStatus): boole
 }
 
 export function linkOutcome(status: GitLinkStatus): string {
-  return linkState(status) + (isChangedByHand(status) ? ', changed by hand' : '')
+  const { attempt, head, pin } = status.link ?? {}
+  const state = linkState(status)
+  // The outcome is shown next to the newest commit, which may have failed earlier.
+  const isOlder = pin && attempt && attempt.commit !== head && state === GIT_STATES[attempt.state]
+  const outcome = isOlder ? `${state} for ${shortCommit(attempt.commit)}` : state
+  return outcome + (isChangedByHand(status) ? ', changed by hand' : '')
 }
 
 /** Formats an attempt as `commit 1a2b3c4 (Fix the cart)`. */
@@ -79,7 +84,7 @@ function skipReason(status: GitLinkStatus): string {
   const { pin, head = '', paused } = status.link ?? {}
   if (pin?.skippedHead !== head) return `commit ${shortCommit(head)} changes no watched path`
   if (paused || [pin.commit, status.commit].includes(head) || status.commit === '') return ''
-  return `stays at commit ${shortCommit(status.commit)} until the next push; to deploy the newest commit, run: skein git sync ${linkedStack(status)}`
+  return `stays at commit ${shortCommit(status.commit)} until the next push; the newest commit is not deployed; to try it, run: skein git sync ${linkedStack(status)}`
 }
 
 function syncAdvice(status: GitLinkStatus): string {

@@ -2,7 +2,7 @@
 import { type GitLink, GitState } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { nameOf } from '../model/object-names.ts'
-import type { Finding } from './problem.ts'
+import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 
 export function linkFinding(link: GitLink): Finding | undefined {
   const { attempt, checkError, failingSinceMs, paused } = link
@@ -25,6 +25,24 @@ export function linkFinding(link: GitLink): Finding | undefined {
     remedy: `${link.pin ? 'deploy another commit, or correct the variables' : 'push a fix'}; for details, run: skein git logs ${name}`,
     output: attempt.message.split('\n').slice(0, 4),
     sinceMs: attempt.endedAtMs,
+  }
+}
+
+/** Reports an attempt that repeats its command, for example because an image is missing. */
+export function retryFinding(link: GitLink, nowMs: number): Finding | undefined {
+  const { attempt, checkError } = link
+  if (!attempt || attempt.state >= GitState.GIT_ROLLING_OUT || checkError !== '') return undefined
+  const { state, commit, message, startedAtMs } = attempt
+  const lacksImage = state === GitState.GIT_AWAITING_IMAGE
+  if (message === '' || nowMs - startedAtMs < REPORT_AFTER_MS) return undefined
+  return {
+    code: 'git-deploy-waiting',
+    message: `is waiting ${lacksImage ? 'for an image ' : ''}to deploy commit ${commit.slice(0, 7)}`,
+    remedy: lacksImage
+      ? 'push the image, or correct its name or the registry credentials'
+      : `for details, run: skein git logs ${shellQuote(nameOf(link))}`,
+    output: message.split('\n').slice(0, 4),
+    sinceMs: startedAtMs,
   }
 }
 

@@ -70,6 +70,7 @@ export const PROBLEM_CODES = {
   'certificate-expiring': 'warning',
   'git-check-failed': 'warning',
   'git-deploy-failed': 'warning',
+  'git-deploy-waiting': 'warning',
   'git-rolled-back': 'warning',
   'alert-channel-failing': 'critical',
 } as const satisfies Readonly<Record<string, Severity>>

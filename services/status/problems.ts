@@ -13,7 +13,7 @@ import { displayName, nodeName } from '../model/object-names.ts'
 import { backupFindings, volumeFindings } from './backups.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
-import { linkFinding } from './git.ts'
+import { linkFinding, retryFinding } from './git.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
 import { spreadCheck } from './spread.ts'
@@ -104,7 +104,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   for (const link of state.list('link'))
     yield problemsFrom('link', link.id, displayName(link), displayName(link), [
       linkFinding(link),
-      facts.migrationWaitOf(link),
+      facts.migrationWaitOf(link) ?? retryFinding(link, nowMs),
     ])
   for (const channel of state.list('channel'))
     yield problemsFrom('channel', channel.id, displayName(channel), '', [

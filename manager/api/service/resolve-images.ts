@@ -12,13 +12,14 @@ import {
   mountedImageSpecs,
   versionOf,
 } from '../../../services/docker/images/version.ts'
-import { type FoundImage, newestImage } from '../../../services/docker/images/holders.ts'
+import {
+  type FoundImage,
+  type ImageHolder,
+  newestImage,
+} from '../../../services/docker/images/holders.ts'
 import {
   type InspectedImage,
-  contentOf,
-  exactContentOf,
   inspectedPlatform,
-  mayMatchContent,
   volumeTargetsOf,
 } from '../../../services/docker/images/content.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
@@ -43,20 +44,21 @@ import {
   mountPinOf,
 } from '../../nodes/engines/image-id.ts'
 import { keepCredentials } from '../../workloads/admission/service.ts'
-import { type NodeImage, chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
+import { chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
 import { inspectImageOnAllNodes, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import {
   NOT_IN_REGISTRY,
   type RegistryResult,
   queryRegistry,
 } from '../../nodes/engines/registry.ts'
+import { retainBuilds } from '../../nodes/engines/retain-image.ts'
 import { runningImages } from '../../nodes/engines/running-images.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { mountedAtMs, objectionTo, pinnedAtMs } from './image-history.ts'
-import { possibleTwins, twinRecords } from './twin-images.ts'
+import { compareWithHistory, distinguished } from './twin-images.ts'
 
 /**
  * Timeout for each node's response. An unresponsive node that is not yet marked as down delays a
@@ -81,12 +83,15 @@ export interface ImageResolution {
   readonly warnings: ReadonlyMap<string, string>
   /** The new or built images that were found nowhere, by name, each with the reason, if any. */
   readonly missing: ReadonlyMap<string, string>
+  /** Protects the resolved builds from the next build. Call it once the specs are stored. */
+  readonly retain: () => Promise<void>
 }
 
 export const UNRESOLVED: ImageResolution = {
   images: new Map(),
   warnings: new Map(),
   missing: new Map(),
+  retain: async () => undefined,
 }
 
 /**
@@ -112,7 +117,9 @@ export async function resolveImages(
   const images = await Promise.all(
     specs.map(async spec => [specName(spec), await resolver.resolve(spec)] as const),
   )
-  return { images: new Map(images), warnings: resolver.warnings, missing: resolver.missing }
+  const { warnings, missing, builds } = resolver
+  const retain = (): Promise<void> => retainBuilds({ ...deps, openStream }, [...builds.values()])
+  return { images: new Map(images), warnings, missing, retain }
 }
 
 /** @throws StatusError FailedPrecondition if an image that was built for the request is missing */
@@ -135,6 +142,7 @@ export function requireBuiltImages(
 class ImageResolver {
   readonly warnings = new Map<string, string>()
   readonly missing = new Map<string, string>()
+  readonly builds = new Map<string, ImageHolder>()
   readonly #deps: ControlDeps & AgentStreamDeps
   readonly #scope: ImageScope
   readonly #isNamed: boolean
@@ -173,10 +181,14 @@ class ImageResolver {
     const found = (await this.#onNodes.get(imageOf(spec))) ?? []
     const volumeTargets = found.flatMap(({ json }) => volumeTargetsOf(json as InspectedImage))
     const local = nodeImageOf(imageOf(spec), found)
-    const alike = service && local && this.#deps.store.view(tx => possibleTwins(tx, service, local))
+    const history =
+      service &&
+      local &&
+      (await compareWithHistory(this.#deps, service, local, id => this.#askNodes(id)))
+    const isExact = history?.mayDiffer && pin?.id === local?.pin.id
     return {
-      twins: alike ? await twinRecords(alike, local, id => this.#askNodes(id)) : [],
-      pin: pin && { ...pin, isEmulated },
+      twins: history?.records ?? [],
+      pin: pin && { ...pin, isEmulated, ...(isExact && local && { content: local.exactContent }) },
       running: running?.images ?? [],
       volumeTargets,
       mounted,
@@ -277,7 +289,8 @@ class ImageResolver {
     const sinceMs =
       service && scope !== 'builds' ? store.view(tx => pinnedAtMs(tx, service)) : Infinity
     const { digest, platforms } = tag
-    if (local && current) local = await this.#distinguished(local, current)
+    if (local && service && current)
+      local = await distinguished(this.#deps, service, local, id => this.#askNodes(id))
     const pin = chooseImage({
       local,
       digest,
@@ -287,6 +300,8 @@ class ImageResolver {
       sinceMs,
       isBuilt,
     })
+    const [builder] = newestImage(name, found).holders
+    if (builder && pin?.digest === '') this.builds.set(builder.id, builder)
     if (!pin && !current) this.missing.set(name, tag.error)
     if (!pin || !service || !current || isBuilt) return pin
     const candidate = { pin, taggedAtMs: local?.namedAtMs ?? 0, isNamed: this.#isNamed }
@@ -294,20 +309,6 @@ class ImageResolver {
     if (objection === undefined) return pin
     this.warnings.set(specName(spec), objection)
     return undefined
-  }
-
-  /** A stored fingerprint may omit the health check, which may be all that has changed. */
-  async #distinguished(local: NodeImage, current: ImageVersion): Promise<NodeImage> {
-    const { pin, exactContent: content } = local
-    const exact = { ...local, pin: { ...pin, content, buildContent: content } }
-    if (content === '' || current.id === pin.id) return local
-    if (current.content === content) return exact
-    if (!mayMatchContent(Number.parseInt(content, 10), current.content)) return local
-    const found = await this.#askNodes(current.id)
-    const copies = found.flatMap(({ json }) => (json as InspectedImage | undefined) ?? [])
-    const isTwin = (copy: InspectedImage): boolean =>
-      contentOf(copy) === pin.buildContent && exactContentOf(copy) !== content
-    return copies.length > 0 && copies.every(isTwin) ? exact : local
   }
 
   /** A digest identifies the image, so the registry is queried only for unknown platforms. */

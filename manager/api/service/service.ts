@@ -69,7 +69,7 @@ export async function createService(
   const requested = normalizeServiceSpec(requireSpec(request.spec, 'service create'))
   const message = requireValidMessage(request.message)
   const id = newId(deps.random)
-  const { images, warnings } = await resolveImages(deps, [requested], 'registry')
+  const { images, warnings, retain } = await resolveImages(deps, [requested], 'registry')
   await discoverMountedData(deps, [requested])
   let notices: readonly string[] = []
   await commit(tx => {
@@ -87,6 +87,7 @@ export async function createService(
     checkServiceRoutes(tx, changed, nowMs)
     notices = renewPause(tx, stackOf(service), nowMs)
   })
+  await retain()
   return serviceResponse(deps, id, [...warnings.values(), ...notices])
 }
 
@@ -108,7 +109,9 @@ export async function updateService(
           deps.store.view(tx => tx.resolve('service', request.id).spec),
         ),
       )
-  const { images, warnings } = requested ? await imagesFor(deps, request, requested) : UNRESOLVED
+  const { images, warnings, retain } = requested
+    ? await imagesFor(deps, request, requested)
+    : UNRESOLVED
   if (requested)
     await discoverMountedData(
       deps,
@@ -147,6 +150,7 @@ export async function updateService(
     const dataWarnings = [...mountChangeWarnings(tx, service), ...quorumWarnings(tx, peers ?? [])]
     return { id: service.id, dataWarnings, notices }
   })
+  await retain()
   const response = await serviceResponse(deps, id, [
     ...warnings.values(),
     ...dataWarnings,

@@ -99,6 +99,7 @@ export async function deployStack(
     ...(isAtomic && { atomic: { credentialId } }),
   }
   const response = await applyStack(deps, request, caller, specs, () => whole)
+  if (!request.dryRun) await resolution.retain()
   const imageWarnings = [...resolution.warnings].map(
     ([service, text]) => `service ${service}: ${text}`,
   )

@@ -97,14 +97,6 @@ export class ContentCopies {
     this.#checks = Math.min(this.#checks, 1)
   }
 
-  /** Retains the first copies, without waiting for a check. */
-  async retain(): Promise<void> {
-    const { store } = this.#deps
-    if (!this.#content.retain || !store.view(tx => tx.list('node').some(hasContainerdStore))) return
-    const isEnough = ({ length }: readonly ContentHolder[]): boolean => length >= CONTENT_COPIES
-    await this.#retainOn(await findHolders(this.#deps, this.#content, isEnough))
-  }
-
   /** After a failure, the next check tries again. */
   async #retainOn(holders: readonly ContentHolder[]): Promise<void> {
     for (const { nodeId } of holders)

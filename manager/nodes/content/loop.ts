@@ -27,8 +27,6 @@ export class ContentKeeper implements LeaderLoop {
   readonly #deps: LoopDeps & BundleSweepDeps
   readonly #runner: OperationRunner<void>
   readonly #changedNodes = new Set<string>()
-  /** Content that a service has just begun to use, by key. */
-  readonly #unretained = new Map<string, ContentCopies>()
   #needs = new Map<string, ContentNeed & { readonly copies: ContentCopies }>()
   #unneeded: ReadonlyMap<string, number> = new Map()
   #startedAtMs = 0
@@ -94,7 +92,7 @@ export class ContentKeeper implements LeaderLoop {
     // A new leader cannot find existing copies until the nodes have connected to it.
     if (nowMs >= this.#startedAtMs + FIRST_CHECK_MS) this.#checkRolledOut()
     await this.#report(writer)
-    const operations = [...this.#steps('check'), ...this.#steps('copy'), ...this.#retentions()]
+    const operations = [...this.#steps('check'), ...this.#steps('copy')]
     if (nowMs >= this.#sweepAtMs) operations.push(operation('sweep', signal => this.#sweep(signal)))
     const nextMs = [...this.#needs.values()]
       .flatMap(({ copies }) => [copies.dueMs, copies.reportAtMs])
@@ -109,8 +107,6 @@ export class ContentKeeper implements LeaderLoop {
     for (const [key, need] of this.#deps.store.view(contentNeeds)) {
       const copies = before.get(key)?.copies ?? new ContentCopies(this.#deps, need.content)
       if (this.#changedNodes.size > 0) copies.nodesChanged(this.#changedNodes)
-      if (need.serviceIds.size > 0 && !before.get(key)?.serviceIds.size)
-        this.#unretained.set(key, copies)
       this.#needs.set(key, { ...need, copies })
     }
     this.#changedNodes.clear()
@@ -132,16 +128,6 @@ export class ContentKeeper implements LeaderLoop {
       .map(([key, { copies }]) => operation(`${step} ${key}`, signal => copies[step](signal)))
       .toSorted((a, b) => rank(a) - rank(b))
       .slice(0, CONCURRENCY[step])
-  }
-
-  #retentions(): LeaderOperation<void>[] {
-    return [...this.#unretained]
-      .slice(0, CONCURRENCY.check)
-      .map(([key, copies]) =>
-        operation(`retain ${key}`, () =>
-          copies.retain().finally(() => this.#unretained.delete(key)),
-        ),
-      )
   }
 
   async #sweep(signal: AbortSignal): Promise<void> {

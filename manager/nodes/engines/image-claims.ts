@@ -10,7 +10,7 @@ import {
   type Task,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { exactContentOf } from '../../../services/docker/images/content.ts'
+import { exactContentOf, mayMatchContent } from '../../../services/docker/images/content.ts'
 import {
   NO_VERSION,
   inspectedVersion,
@@ -21,7 +21,8 @@ import {
 } from '../../../services/docker/images/version.ts'
 import { recordedVersion, withRecordedImages } from '../../../services/model/recorded-images.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
-import { type ImageReceiver, locateVersion, receiverOf } from './locate-image.ts'
+import { type ImageReceiver, locateVersion, otherBuilds, receiverOf } from './locate-image.ts'
+import { retainBuilds } from './retain-image.ts'
 import { runningImages } from './running-images.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
 
@@ -69,7 +70,7 @@ export async function claimImage(
   const records = await newRecords(deps, claim, claimant)
   if (records.length === 0) return recorded ?? NO_VERSION
   if (serviceId === '') return recordedVersion(records, reference, architecture) ?? NO_VERSION
-  return deps.store.update(tx => {
+  const version = await deps.store.update(tx => {
     const service = tx.get('service', serviceId)
     if (!service) throw new StatusError('NotFound', `service ${serviceId} not found`)
     const winner = recordedVersion(service.images, reference, architecture)
@@ -79,9 +80,11 @@ export async function claimImage(
     if (next !== service) tx.update('service', next)
     return recordedVersion(next.images, reference, architecture) ?? NO_VERSION
   })
+  if (version.digest === '') await retainBuilds(deps, [{ nodeId, id: version.id }])
+  return version
 }
 
-/** Adds the health check to a build's fingerprint, unless the node already has a true copy. */
+/** Adds the health check to a build's fingerprint, preferably as the node itself reports it. */
 async function exactVersion(
   deps: ClaimDeps,
   version: ImageVersion,
@@ -89,8 +92,15 @@ async function exactVersion(
 ): Promise<ImageVersion> {
   const { usable } = await locateVersion(deps, container.image, version, receiver)
   const original = usable.find(({ image }) => image.Id === version.id)
-  const hasCopy = usable.some(({ nodeId }) => nodeId === receiver.nodeId)
-  return original && !hasCopy ? { ...version, content: exactContentOf(original.image) } : version
+  const own = usable.find(({ nodeId }) => nodeId === receiver.nodeId)
+  const copy = own ?? original ?? usable[0]
+  if (copy) return { ...version, content: exactContentOf(copy.image) }
+  // The node's own match could not be inspected. Twins have the same creation time.
+  const mayBeTwin = deps.store
+    .view(tx => otherBuilds(tx, receiver.serviceId, version))
+    .some(({ content }) => mayMatchContent(Number.parseInt(content, 10), version.content))
+  const isRefined = container.imageContent !== '' && version.content !== container.imageContent
+  return mayBeTwin && !isRefined ? { ...version, content: '' } : version
 }
 
 function requireClaimant(
@@ -114,9 +124,9 @@ export function claimantOf(tx: ReadTx, task: Task, image: string): Claimant | un
   )
   if (!own || (own.image !== image && !isMounted)) return undefined
   const container = mountedImageSpec(own, image)
-  const serviceId = tx.get('service', task.serviceId)?.rollout?.hookOf || task.serviceId
   const reference = referenceOf(container)
   const receiver = receiverOf(tx, task)
+  const { serviceId } = receiver
   const { architecture } = receiver.platform
   const images = tx.get('service', serviceId)?.images ?? []
   const recorded = recordedVersion(images, reference, architecture)

@@ -4,12 +4,14 @@ import {
   type InspectedImage,
   inspectedPlatform,
   isCopyOf,
+  isImage,
   isLooseMatch,
 } from '../../../services/docker/images/content.ts'
 import {
   type ImageReader,
   type LocalImage,
   findVersion,
+  versionOf,
 } from '../../../services/docker/images/version.ts'
 import {
   type ImagePlatform,
@@ -18,6 +20,7 @@ import {
   platformText,
   runsNatively,
 } from '../../../services/model/platform.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryEngine, nodesWithEngine } from './engine-query.ts'
 import { platformFor } from './running-images.ts'
@@ -39,6 +42,8 @@ export interface LocatedImage {
 /** The node that needs an image for one of its tasks. */
 export interface ImageReceiver {
   readonly nodeId: string
+  /** For a hook, the service that it belongs to. Empty for a standalone container. */
+  readonly serviceId: string
   readonly platform: ImagePlatform
   readonly canRun: (image: InspectedImage) => boolean
 }
@@ -54,11 +59,13 @@ export function receiverOf(tx: ReadTx, task: Task): ImageReceiver {
     if (spec?.container?.platform || !emulates(description, built)) return false
     return spec?.container?.imageEmulated === true || needsEmulation(nodes, [platformText(built)])
   }
-  return { nodeId, platform, canRun }
+  const serviceId = tx.get('service', task.serviceId)?.rollout?.hookOf || task.serviceId
+  return { nodeId, serviceId, platform, canRun }
 }
 
 /**
  * Searches all ready nodes for an image version. Unresponsive nodes are treated as not having it.
+ * @throws StatusError Unavailable if every match may be the build of another revision
  */
 export async function locateVersion(
   deps: AgentStreamDeps & { readonly store: Store },
@@ -66,22 +73,76 @@ export async function locateVersion(
   version: ImageVersion,
   receiver: ImageReceiver,
 ): Promise<LocatedImage> {
-  const nodes = deps.store.view(nodesWithEngine)
-  const results = await Promise.all(
-    nodes.map(async ({ id: nodeId }) => {
-      const local = await findVersion(readerOf(deps, nodeId), name, version).catch(() => undefined)
+  const { id, content, digest } = version
+  let { copies } = await findCopies(deps, name, version)
+  const originals = copies.filter(({ image }) => image.Id === id)
+  const isDoubtful = originals.length === 0 && digest === ''
+  const others = isDoubtful
+    ? deps.store.view(tx => otherBuilds(tx, receiver.serviceId, version))
+    : []
+  const isTwin = (image: InspectedImage): boolean =>
+    isLooseMatch(image, id, content) &&
+    (originals.length > 0
+      ? !originals.some(original => isCopyOf(image, original.image))
+      : others.some(other => isImage(image, other.id, other.content)))
+  if (copies.some(({ image }) => isTwin(image))) {
+    // A node can have a true copy as well.
+    copies = (await findCopies(deps, name, version, image => !isTwin(image))).copies
+    if (copies.length === 0)
+      throw new StatusError(
+        'Unavailable',
+        `no ready node has version ${id.slice(0, 'sha256:'.length + 12)} of image ${name}, and the build of another revision may have a different health check; restore the node that built it, or deploy again with --build`,
+      )
+  }
+  const isUsable = ({ image }: ImageCopy): boolean => receiver.canRun(image)
+  return { usable: copies.filter(isUsable), foreign: copies.filter(copy => !isUsable(copy)) }
+}
+
+/**
+ * Returns the versions of the service's other revisions. An earlier one with the same fingerprint
+ * is omitted, because a deploy gives a build that differs from it an exact fingerprint.
+ */
+export function otherBuilds(
+  tx: ReadTx,
+  serviceId: string,
+  { id, content }: ImageVersion,
+): readonly ImageVersion[] {
+  const service = tx.get('service', serviceId)
+  if (!service) return []
+  const revisions = tx
+    .list('revision')
+    .filter(each => each.serviceId === serviceId)
+    .toSorted((a, b) => a.number - b.number)
+  const specs = [...revisions.map(({ spec }) => spec), ...retainedSpecs(service).toReversed()]
+  const versions = specs.map(spec => versionOf(spec?.task?.container))
+  const ids = versions.map(each => each.id)
+  return versions.filter(
+    other =>
+      other.id !== id && (other.content !== content || ids.indexOf(other.id) > ids.indexOf(id)),
+  )
+}
+
+/** Returns one accepted match from each ready node, and whether all nodes have responded. */
+export async function findCopies(
+  deps: AgentStreamDeps & { readonly store: Store },
+  name: string,
+  version: ImageVersion,
+  accepts: (image: InspectedImage) => boolean = () => true,
+): Promise<{ readonly copies: readonly ImageCopy[]; readonly isComplete: boolean }> {
+  const results = await Promise.allSettled(
+    deps.store.view(nodesWithEngine).map(async ({ id: nodeId }) => {
+      const reader = readerOf(deps, nodeId)
+      const inspect: ImageReader['inspect'] = async reference => {
+        const image = await reader.inspect(reference)
+        return image && accepts(image) ? image : undefined
+      }
+      const local = await findVersion({ ...reader, inspect }, name, version)
       return local ? [{ nodeId, ...local }] : []
     }),
   )
-  const isUsable = ({ image }: ImageCopy): boolean => receiver.canRun(image)
-  const { id, content } = version
-  const originals = results.flat().filter(({ image }) => image.Id === id)
-  const isTwin = ({ image }: ImageCopy): boolean =>
-    isLooseMatch(image, id, content) &&
-    originals.length > 0 &&
-    !originals.some(original => isCopyOf(image, original.image))
-  const copies = results.flat().filter(copy => !isTwin(copy))
-  return { usable: copies.filter(isUsable), foreign: copies.filter(copy => !isUsable(copy)) }
+  const responses = results.flatMap(each => (each.status === 'fulfilled' ? [each.value] : []))
+  const isComplete = responses.length === deps.store.view(tx => tx.list('node').length)
+  return { copies: responses.flat(), isComplete }
 }
 
 export function readerOf(deps: AgentStreamDeps, nodeId: string, limitMs?: number): ImageReader {

@@ -11,20 +11,20 @@ import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
 import { transferImage } from '../../../daemon/engine/image.ts'
 import { serveEngineCall } from '../../../daemon/engine/serve.ts'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { controlHandlers } from '../../../manager/api/control.ts'
 import { imageContent } from '../../../manager/nodes/content/images.ts'
-import { ContentKeeper } from '../../../manager/nodes/content/loop.ts'
 import type { OpenStream } from '../../../manager/nodes/dispatcher/streams.ts'
+import { claimImage } from '../../../manager/nodes/engines/image-claims.ts'
 import { imageHandler } from '../../../manager/nodes/engines/images.ts'
 import { make } from '../../../proto/codec.ts'
 import { type StreamFrame, v1 } from '../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { systemClock as clock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { aSpec, aTask } from '../../manager/api/fixture.ts'
-import { until } from '../../support/cluster.ts'
+import { aSpec, aTask, caller } from '../../manager/api/fixture.ts'
 import { type Engine, rig } from '../api/docker/engines.ts'
 import { requestAt } from '../api/docker/fixture.ts'
 import { digestOf } from './fake-images.ts'
@@ -148,24 +148,35 @@ for (const copy of ['run', 'push'] as const)
       },
     )
 
-t.test("a build directly on the engine keeps a service's image", async t => {
-  const { m1, deps, deploy } = await start(t)
-  await deploy(OLD)
-  const loop = new ContentKeeper({
-    ...loopDeps({ ...deps, isReachable: async () => true }),
-    openStream: deps.openStream,
-    current: async () => undefined,
+for (const command of ['create', 'update', 'deploy', 'claim'] as const)
+  t.test(`a build directly on the engine, right after a ${command}, keeps the image`, async t => {
+    const { m1, deps, deploy } = await start(t)
+    const control = controlHandlers({ ...deps, nodeId: () => 'm1' })
+    const spec = aSpec('app', { task: { container: { image: NAME, pull: { policy: 'never' } } } })
+    if (command === 'create') await control.createService({ spec }, caller)
+    else if (command === 'update') {
+      await deploy(digestOf('first'))
+      await control.updateService(
+        make(v1.UpdateServiceRequest, { id: 's', spec, refreshImage: true }),
+        caller,
+      )
+    } else if (command === 'deploy') {
+      const request = make(v1.DeployStackRequest, { name: 'shop', services: [spec] })
+      await control.deployStack({ ...request, dryRun: true }, caller)
+      t.equal(m1.names.size, 1, 'a dry run adds no tag')
+      await control.deployStack(request, caller)
+    } else {
+      await deploy('')
+      const task = aTask('t', { nodeId: 'm1', serviceId: 's', spec: spec.task, status: null })
+      await deps.store.update(tx => {
+        tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT })
+        tx.create('task', task)
+      })
+      await claimImage(deps, make(v1.ImageClaim, { taskId: 't', proposed: { id: OLD } }), 'm1')
+    }
+    m1.build(NEW)
+    t.ok(m1.times.has(OLD))
   })
-  loop.start()
-  t.teardown(() => loop.stop())
-  await until(
-    async () => m1.names.size > 1,
-    9_000,
-    () => 'the image has no second tag',
-  )
-  m1.build(NEW)
-  t.ok(m1.times.has(OLD))
-})
 
 t.test('retaining an image does not revive its outdated name', async t => {
   const { m1, w1, deps, deploy } = await start(t)

@@ -5,7 +5,6 @@
 // compose.slow.test.ts covers clusters with identical engines.
 import t from 'tap'
 import { FROM_BUSYBOX } from '../../lab/images.ts'
-import { until } from '../../support/cluster.ts'
 import { clusterFor } from '../../support/e2e.ts'
 import { buildsRunEverywhere } from './builds.ts'
 import { revisionsRunOneVersion } from './image-versions.ts'
@@ -21,11 +20,7 @@ await t.test('a plain build is copied with its name, and outlasts the next one',
   }
   const first = await build('one')
   await cluster.run(h1, 'service', 'create', '-d', '--name', 'plain', '--replicas', '0', 'plain:1')
-  await until(
-    async () => (await h1.docker('images', '-q', 'plain:1-skein')) === first,
-    20_000,
-    () => h1.docker('images'),
-  )
+  t.equal(await h1.docker('images', '-q', 'plain:1-skein'), first)
   await build('two')
   await t.resolves(h1.docker('image', 'inspect', first))
   const run = 'docker -H unix:///run/skein/skein.sock run --rm -e constraint:node.hostname==h3'

@@ -328,8 +328,13 @@ t.test('a commit waits for its image, for 30 minutes or until the next commit', 
   })
   await s.link()
   await s.push('c1', [web('v1')])
-  await s.push('c2', [web('v2')], 60 * SECOND)
+  await s.push('c2', [web('v2')], 15 * SECOND)
+  t.same(await s.problems(), [])
+  await s.run(15 * SECOND)
   t.same([s.image(), await s.attempt()], ['v1', '2 c2 GIT_AWAITING_IMAGE'])
+  t.match(await s.control.listProblems(make(v1.ListProblemsRequest, {}), caller), {
+    problems: [{ code: 'git-deploy-waiting', output: [/image v2 is not available/] }],
+  })
   images.add('v2')
   await s.run(30 * SECOND)
   t.same([s.image(), await s.attempt()], ['v2', '2 c2 GIT_SUCCEEDED'])

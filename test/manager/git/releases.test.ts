@@ -6,7 +6,7 @@ import type { GitDeployRequest } from '../../../manager/git/runner.ts'
 import { RESTORED } from '../../../manager/state/store/restored.ts'
 import { make } from '../../../proto/codec.ts'
 import { type GitLink, GitState, NodeRole, v1 } from '../../../proto/index.ts'
-import { linkFindings } from '../../../services/git/link-text.ts'
+import { linkFindings, linkOutcome } from '../../../services/git/link-text.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, SHOP } from './fixture.ts'
@@ -57,6 +57,7 @@ t.test('an older commit gets the current variables, and stays until a push or a 
   await s.changeLeader()
   await s.run(65 * SECOND)
   t.same([s.release(), await s.attempt()], ['v1 PASSWORD=new', `4 ${A} GIT_SUCCEEDED`])
+  t.equal(linkOutcome(await s.status()), 'succeeded for aaaaaaa')
   t.match(linkFindings(await s.status()).join(), /^stays at commit a{7} until the next push.*shop$/)
   await s.set({ PASSWORD: 'newer' })
   await s.set({}, { everyMs: 10 * SECOND })
@@ -234,7 +235,7 @@ t.test('a rollback is exact, and names the variables that it reverts', async t =
   t.match(await s.set({ UNUSED: '3' }), /were rolled back: KEY, PASSWORD$/)
 })
 
-t.test("a deploy can read the stack's own addresses", async t => {
+t.test("a deploy can read the stack's own addresses, and the hosts of others", async t => {
   const s = await start(t)
   await s.push(
     C,
@@ -242,6 +243,9 @@ t.test("a deploy can read the stack's own addresses", async t => {
     5 * SECOND,
   )
   t.same(s.server.deploys.at(-1)?.addresses?.(), ['shop.example.com/'])
+  const spec = aSpec('blog', { routes: [{ host: 'blog.example.com', path: '/k3y', port: 80 }] })
+  await s.control.createService({ spec }, caller)
+  t.same(s.server.deploys.at(-1)?.addresses?.(), ['shop.example.com/', 'blog.example.com'])
 })
 
 t.test('a variable does not wait for a build that hangs', async t => {

@@ -55,3 +55,22 @@ t.test('outlives its link only until the last deploy is decided', async t => {
   await s.run(180 * SECOND, 2 * SECOND)
   t.strictSame([s.image(), s.roles(), s.tokens()], ['v1', [], 0])
 })
+
+t.test('a rejected image name identifies the stack that holds it', async t => {
+  const s = await start(t)
+  const deploy = (name: string, image: string) => {
+    const services = [aSpec(`${name}_tool`, { task: { container: { image } } })]
+    return s.control.deployStack(make(v1.DeployStackRequest, { name, services }), caller)
+  }
+  const build = (): void =>
+    s.w.store.view(tx => {
+      const user = principalOf(tx, tx.resolve('link', 'shop').credentialId, 0)
+      requireImageName(tx, user, 'shop_app')
+    })
+  await deploy('crm', 'shop_app')
+  t.throws(build, /service crm_tool of stack crm uses this image/)
+  await deploy('crm', 'other')
+  t.throws(build, /service crm_tool of stack crm can roll back to this image/)
+  await deploy('shop_app', 'other')
+  t.throws(build, /the name belongs to stack shop_app/)
+})

@@ -83,7 +83,11 @@ t.test('a role without domains', async t => {
   await route(shop, 'shop', 'shop.example')
   await t.resolves(route(shop, 'shop2', 'shop.example/two'))
   for (const address of ['blog.example', 'blog.example/login', 'new.blog.example'])
-    await t.rejects(route(shop, 'shop', address), /another stack already serves this name/, address)
+    await t.rejects(
+      route(shop, 'shop', address),
+      /example: another stack already serves this name/,
+      address,
+    )
   await t.rejects(route(shop, 'shop', '*.free.example'), /a wildcard/)
   const spec = make(v1.StandaloneContainerSpec, {
     annotations: { name: 'shop-box', labels: { 'skein.route': 'blog.example/login' } },
