@@ -1,30 +1,39 @@
 // A drain interrupts a task only after the tasks on its node that depend on it have stopped.
 // @see docs/design/replacement.md#the-gate
-import { NodeAvailability, type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import type { GroupWait } from '../../services/model/group-members.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { exclusiveReason } from '../../services/model/overlap.ts'
 import { isDesired, isSameSlot, observedState, taskName } from '../../services/model/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { isDrainedFor } from '../../services/model/node.ts'
 
 /** How long a dependent may take to be replaced, and to exit after its grace period. */
 const LIMIT_MS = 120_000
 
-/** @param stopping tasks of one node that stop together, and leave a gap */
+/**
+ * @param stopping tasks of one node that stop together, and leave a gap
+ * @param isDrainMove whether they stop for a volume move that precedes the node's drain
+ */
 export function dependentWait(
   tx: ReadTx,
   stopping: readonly Task[],
   nowMs: number,
+  isDrainMove = false,
 ): GroupWait | undefined {
   const node = tx.get('node', stopping[0]?.nodeId ?? '')
-  if (node?.spec?.availability !== NodeAvailability.DRAIN) return undefined
+  if (!node || !(isDrainMove || stopping.some(each => isDrainedFor(node, each.serviceId))))
+    return undefined
   const own = stopping.flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
+  // Dependents are told to leave only once all of the drain's moves are prepared.
+  const beganMs =
+    node.drain?.failed === false ? (node.drain.preparedAtMs ?? nowMs) : node.meta?.updatedAtMs
   for (const service of dependentsAmong(tx.list('service'), own)) {
     const tasks = tx.tasksOfService(service.id)
     for (const task of tasks.filter(each => each.nodeId === node.id)) {
       if (observedState(task) !== TaskState.RUNNING) continue
       if (isDesired(task) && !isAboutToLeave(service, task, tasks)) continue
-      const sinceMs = task.leaving?.sinceMs ?? node.meta?.updatedAtMs ?? 0
+      const sinceMs = task.leaving?.sinceMs ?? beganMs ?? 0
       const graceMs = isDesired(task) ? 0 : (task.spec?.container?.stopGraceMs ?? 0)
       if (nowMs < sinceMs + graceMs + LIMIT_MS)
         return { text: `waiting for ${taskName(task)}, which depends on it, to stop`, sinceMs }

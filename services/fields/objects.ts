@@ -106,7 +106,8 @@ export const NODE = message<P.Node>({
   // Volume leases are redacted because they reveal the names of other stacks' volumes.
   volumeLeases: secret<readonly P.VolumeLease[]>([]),
   drain: message<P.NodeDrain>({
-    ...status('startedAtMs failed'),
+    ...status('startedAtMs preparedAtMs failed'),
+    dependentIds: secret<readonly string[]>([]),
     volumeIds: secret<readonly string[]>([]),
     queuedIds: secret<readonly string[]>([]),
   }),

@@ -139,3 +139,9 @@ export function takeoverCommands(formerId: string, role: 'worker' | 'manager' = 
 export function runsEarlierRelease({ description }: Pick<Node, 'description'>): boolean {
   return /^0\.[0-4]\./.test(description?.skeinVersion ?? '')
 }
+
+/** Whether the service's tasks must leave the node, possibly ahead of the volumes of its drain. */
+export function isDrainedFor(node: Node | undefined, serviceId: string): boolean {
+  if (node?.spec?.availability === NodeAvailability.DRAIN) return true
+  return node?.drain?.failed === false && node.drain.dependentIds.includes(serviceId)
+}

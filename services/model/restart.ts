@@ -2,7 +2,6 @@
 // that wait for a service use them to report its outcome.
 import {
   type Node,
-  NodeAvailability,
   NodeState,
   RestartCondition,
   type Service,
@@ -15,6 +14,7 @@ import { isBetweenRuns, isJob } from './service.ts'
 import { appliedAtMs, byAge, isDesired, isTerminal, observedState } from './task.ts'
 import { isRollback } from './update.ts'
 import { wasStoppedFirst } from './stop-cause.ts'
+import { isDrainedFor } from './node.ts'
 
 /**
  * Whether the restart policy allows `task`, which has stopped, to be replaced. Attempts are counted
@@ -139,6 +139,6 @@ export function isCompleteAfterRollback(
 function keepsRunning(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
   const node = nodes.get(task.nodeId)
   if (node === undefined || node.status?.state === NodeState.DOWN) return false
-  const isDrained = node.spec?.availability === NodeAvailability.DRAIN
+  const isDrained = isDrainedFor(node, task.serviceId)
   return observedState(task) === TaskState.RUNNING && !isDrained
 }

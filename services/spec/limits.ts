@@ -41,6 +41,7 @@ export const LIMITS = {
    */
   replicas: { most: 100_000, what: 'tasks of one service' },
   objects: { most: 100_000, what: 'objects of each kind (services, networks, secrets and so on)' },
+  mounts: { most: 2_000, what: 'mounts of a service' },
   routes: { most: 5_000, what: 'routes of a service or of a container' },
   routePathBytes: { most: 512, what: 'path of a route' },
   routeHeaders: { most: 32, what: 'request headers or response headers of a route' },

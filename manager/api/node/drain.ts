@@ -52,8 +52,13 @@ export async function drainNode(
           toNodeId !== '' && volumes.some(each => isMovingElsewhere(each, node.id)),
       )
       .flatMap(({ volumes }) => volumes.map(volume => volume.id))
+    const dependentIds = node.drain?.failed === false ? node.drain.dependentIds : []
     if (groups.length === 0) tx.update('node', drainedNode, { spec: true })
-    else tx.update('node', { ...node, drain: { startedAtMs, volumeIds, queuedIds, failed: false } })
+    else
+      tx.update('node', {
+        ...node,
+        drain: { startedAtMs, volumeIds, queuedIds, dependentIds, failed: false },
+      })
     redirectOtherDrains(deps, tx, node, id)
     return { plan }
   })

@@ -19,7 +19,7 @@ import { stackOf } from '../../workloads/stack/labels.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition } from '../sequence.ts'
-import { restoreFilesOf } from '../../workloads/revisions/returning-files.ts'
+import { restoreFilesOf, requireResumableFiles } from '../../workloads/rollout/returning-files.ts'
 
 /**
  * Promotes or reverts a service's pending revision.
@@ -38,7 +38,7 @@ export function decideRollout(
     const reason = reasonOf(RolloutCode.REVERT_REQUESTED)
     const step = request.promote ? promotion(service) : ({ kind: 'fail', reason } as const)
     saveService(tx, transition(ready, step, nowMs), author)
-    restoreFilesOf(tx, service)
+    restoreFilesOf(tx, service, nowMs)
     if (!request.promote) renewPause(tx, stackOf(service), nowMs)
   })
 }
@@ -69,10 +69,12 @@ export function pauseUpdate(
   return changeService(deps, request.id, (tx, service, nowMs) => {
     if (!request.paused) {
       if (!isPaused(service)) reject(service, 'there is no paused update to resume')
+      requireResumableFiles(tx, service)
       // Incrementing the spec version causes the failures that paused the update to be disregarded.
       const spec = !isPausedManually(service)
       saveService(tx, transition(service, { kind: 'resume' }, nowMs), author, { spec })
-      return restoreFilesOf(tx, service)
+      restoreFilesOf(tx, service, nowMs)
+      return
     }
     if (isPaused(service)) return
     if (!isUpdating(service) && !isAboutToUpdate(tx, service))

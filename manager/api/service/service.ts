@@ -47,7 +47,7 @@ import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
-import { restoreFilesOf } from '../../workloads/revisions/returning-files.ts'
+import { restoreFilesOf } from '../../workloads/rollout/returning-files.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -101,13 +101,12 @@ export async function updateService(
   caller: Caller,
 ): Promise<ServiceResponse & { readonly dataWarnings: readonly string[] }> {
   const message = requireValidMessage(request.message)
+  const stored = () => deps.store.view(tx => tx.resolve('service', request.id).spec)
   const requested = request.rollback
     ? undefined
     : normalizeServiceSpec(
-        withStoredAutoscale(
-          requireSpec(request.spec, `service ${request.id}`),
-          deps.store.view(tx => tx.resolve('service', request.id).spec),
-        ),
+        withStoredAutoscale(requireSpec(request.spec, `service ${request.id}`), stored()),
+        stored(),
       )
   const { images, warnings, retain } = requested
     ? await imagesFor(deps, request, requested)
@@ -133,7 +132,7 @@ export async function updateService(
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (requested) checkChangedSources(tx, service)
-    else restoreFilesOf(tx, service)
+    const fileWarnings = requested ? [] : restoreFilesOf(tx, service, nowMs)
     const changed = new Map([[service.id, service]])
     checkTwinDatabase(tx, service.id, service)
     if (requested) checkNewPaths(tx, changed)
@@ -142,6 +141,7 @@ export async function updateService(
     checkServiceRoutes(tx, changed, nowMs)
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
+      ...fileWarnings,
       ...autoscaleWarnings(service, next),
       ...(request.rollback
         ? pauseLink(tx, stackOf(service), reason, nowMs)

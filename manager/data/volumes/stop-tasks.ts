@@ -20,6 +20,7 @@ export function stopForMove(
   { fromNodeId, toNodeId, restore }: VolumeMove,
   deps: {
     readonly nowMs: number
+    readonly stopsLater?: (task: Task) => boolean
     readonly remake: (container: StandaloneContainer, task: Task) => void
   },
 ): void {
@@ -28,7 +29,7 @@ export function stopForMove(
   const stopFirst = `volume ${nameOf(volume)} ${how} ${host}`
   const context = { nowMs: deps.nowMs, isFallback: !restore }
   for (const task of tasksUsing(tx, nameOf(volume), fromNodeId)) {
-    if (!isDesired(task)) continue
+    if (!isDesired(task) || deps.stopsLater?.(task)) continue
     const container = tx.get('container', task.containerWorkloadId)
     if (container) deps.remake(container, task)
     else tx.update('task', stopTask(task, { cause: 'volume', stopFirst }, context))

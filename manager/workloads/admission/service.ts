@@ -39,19 +39,24 @@ import { retainedSpecs, mapRetainedSpecs } from '../../../services/model/working
 import { withWithdrawnRoutes } from '../../../services/routes/working.ts'
 import { hasSameTasks } from '../../../services/model/same-tasks.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
+import { checkCount } from '../../../services/routes/validate-values.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
+ * @param stored the current spec, whose mounts an earlier release may have accepted without a limit
  * @throws StatusError InvalidArgument or Unimplemented
  */
-export function normalizeServiceSpec(submitted: ServiceSpec): ServiceSpec {
-  // Encoding takes a fraction of the time of validation. checkSize() applies the exact limit.
-  checkBytes(
-    'specBytes',
-    unstorableBytes(submitted),
-    'spec',
-    failFor(`service ${specName(submitted)}`),
+export function normalizeServiceSpec(
+  submitted: ServiceSpec,
+  stored?: ServiceSpec | null,
+): ServiceSpec {
+  const fail = failFor(`service ${specName(submitted)}`)
+  const [mounts = 0, before = 0] = [submitted, stored].map(
+    each => each?.task?.container?.mounts.length,
   )
+  if (mounts > before) checkCount('mounts', mounts, 'task.container.mounts', fail)
+  // Encoding takes a fraction of the time of validation. checkSize() applies the exact limit.
+  checkBytes('specBytes', unstorableBytes(submitted), 'spec', fail)
   // Derived routes may be outdated. resolveReferences() derives them again.
   const routes = submitted.routes.filter(route => !route.fromLabels)
   const spec = withDefaults(withUpdateConfigs({ ...submitted, routes }))

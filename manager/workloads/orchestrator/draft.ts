@@ -7,7 +7,7 @@ import {
   type UpdateConfig,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import { NodeAvailability, NodeState, TaskState, v1 } from '../../../proto/index.ts'
+import { NodeState, TaskState, v1 } from '../../../proto/index.ts'
 import { labelsForTask } from '../../../services/model/compose-project.ts'
 import { monitorMs } from '../../../services/model/monitor.ts'
 import { activeConfig, isPaused, isUpdating } from '../../../services/model/update.ts'
@@ -18,7 +18,7 @@ import { appliedAtMs, createdAtMs, observedState } from '../../../services/model
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { hasOldFiles, isDirty } from '../../../services/model/outdated.ts'
 import { TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
-import { isLostNode } from '../../../services/model/node.ts'
+import { isLostNode, isDrainedFor } from '../../../services/model/node.ts'
 import { stopTask, type TaskStop } from '../../gate/stop.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
@@ -384,7 +384,7 @@ export function onUnableNode(draft: PlanDraft, task: Task): boolean {
 /** Whether the task's node has availability DRAIN. */
 export function onDrainedNode(draft: PlanDraft, task: Task): boolean {
   if (task.nodeId === '') return false
-  return draft.node(task.nodeId)?.spec?.availability === NodeAvailability.DRAIN
+  return isDrainedFor(draft.node(task.nodeId), task.serviceId)
 }
 
 /**

@@ -1,11 +1,11 @@
-import { type Node, NodeAvailability, TaskState } from '../../../proto/index.ts'
+import { type Node, TaskState } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { globalPlatformCheck } from '../../../services/model/global.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { hasOldFiles } from '../../../services/model/outdated.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
+import { acceptsTasks, isDrainedFor } from '../../../services/model/node.ts'
 import type { PlanDraft } from './draft.ts'
 import { isStopped, type TaskSlot, slotsOf } from './slots.ts'
 import { openSlot } from './update/slot-revision.ts'
@@ -64,5 +64,5 @@ export function isExcluded(draft: PlanDraft, slot: TaskSlot): boolean {
 
 function belongs(draft: PlanDraft, node: Node): boolean {
   const service = draft.serviceOf({ slot: 0, nodeId: node.id })
-  return node.spec?.availability !== NodeAvailability.DRAIN && nodeMatches(service, node)
+  return !isDrainedFor(node, service.id) && nodeMatches(service, node)
 }

@@ -52,7 +52,7 @@ import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.t
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
-import { restoreFilesOf } from '../revisions/returning-files.ts'
+import { restoreFilesOf } from '../rollout/returning-files.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 
@@ -269,7 +269,7 @@ export function orchestrator(
           const allocated = tasks.map(task => allocateOnCreate(tx, reservation, task, clock.now()))
           return placer.place(tx, reservation, allocated)
         }
-        return { plan, before: service, isComplete: write(tx, plan, load, complete) }
+        return { plan, before: service, isComplete: write(tx, plan, load, complete, clock.now()) }
       },
     })
   }
@@ -365,10 +365,11 @@ function write(
   plan: ReconcilePlan,
   load: TransactionSize,
   complete: (tasks: readonly Task[]) => readonly Task[],
+  nowMs: number,
 ): boolean {
   const before = plan.service && tx.get('service', plan.service.id)
   if (plan.service) saveService(tx, plan.service, 'loop:orchestrator', { spec: plan.rolledBack })
-  if (before) restoreFilesOf(tx, before)
+  if (before) restoreFilesOf(tx, before, nowMs)
   requireMembers(
     tx,
     plan.updated

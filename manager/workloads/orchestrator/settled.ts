@@ -1,15 +1,10 @@
-import {
-  type Node,
-  NodeAvailability,
-  NodeState,
-  type Task,
-  TaskState,
-} from '../../../proto/index.ts'
+import { type Node, NodeState, type Task, TaskState } from '../../../proto/index.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
 import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { isStopped } from './slots.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
+import { isDrainedFor } from '../../../services/model/node.ts'
 
 /** The empty plan, used for a service that needs no changes. */
 export const NO_CHANGES: ReconcilePlan = {
@@ -58,5 +53,5 @@ function isUndisturbed(task: Task, node: Node | undefined): boolean {
   if (task.nodeId === '') return true
   const state = node?.status?.state ?? NodeState.DOWN
   if (state === NodeState.DOWN || state === NodeState.UNABLE) return false
-  return node?.spec?.availability !== NodeAvailability.DRAIN
+  return !isDrainedFor(node, task.serviceId)
 }

@@ -24,7 +24,8 @@ import { waitsForMember } from './group-wait.ts'
 import type { ServiceTasks } from './input.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import { stopTask } from '../../gate/stop.ts'
-import { restoreFilesOf } from '../revisions/returning-files.ts'
+import { restoreFilesOf, restoreFilesAfter } from './returning-files.ts'
+import { isExecuting } from '../../../services/model/migrations.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
@@ -43,6 +44,8 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   /** IDs of services that have a rollout in progress, and IDs of hook jobs. */
   const open = new Set<string>()
   const jobs = new Set<string>()
+  /** IDs of services whose task with mounts has just ended, and may have been a migration. */
+  const ended = new Set<string>()
   /**
    * Connection counts for canaries whose observation period (bake time) has elapsed, by service ID.
    * The value is undefined while the nodes are being queried.
@@ -79,8 +82,17 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         jobs.size > 0 &&
         change.before?.status?.state !== change.after?.status?.state
       )
-    if (open.size === 0 || change.kind !== 'task') return false
+    if (change.kind !== 'task') return false
     const { before, after } = change
+    if (
+      before?.spec?.container?.mounts.length &&
+      isExecuting(before) &&
+      !(after && isExecuting(after))
+    ) {
+      ended.add(before.serviceId)
+      return true
+    }
+    if (open.size === 0) return false
     return hasNewState(before, after) || before?.groupWait !== after?.groupWait
   }
 
@@ -149,6 +161,13 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
+    const ids = [...ended]
+    if (ids.length > 0)
+      await writer.all(ids, {
+        subject: id => ({ kind: 'service', id }),
+        change: (tx, id) => restoreFilesAfter(tx, id, clock.now()),
+      })
+    for (const id of ids) ended.delete(id)
     const baked = store.view(tx =>
       [...open].flatMap(id => {
         const service = connections.has(id) ? undefined : tx.get('service', id)
@@ -205,7 +224,7 @@ function write(
 ): void {
   if (service && isJudged(before, service)) requireCanary(tx, before)
   if (service) saveService(tx, service, AUTHOR)
-  if (service) restoreFilesOf(tx, before)
+  if (service) restoreFilesOf(tx, before, nowMs)
   if (job) saveService(tx, job, AUTHOR)
   for (const task of stop) {
     if (!isTerminal(observedState(task)))

@@ -28,6 +28,7 @@ import { isStandby } from '../../../services/model/standby.ts'
 import { TrialLimits } from './priority/trial-limits.ts'
 import { isDrill } from '../../../services/model/drill.ts'
 import { hasReplicas } from '../../data/unfenced.ts'
+import { DrainingNodes } from './filters/draining.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -44,6 +45,7 @@ export class ClusterView {
   readonly links = new DataLinks(path => this.paths.connects(path))
   readonly claims = new GroupClaims()
   readonly places = new HeldPlaces(this)
+  readonly draining = new DrainingNodes()
   readonly trials = new TrialLimits()
   /** The priorities that are not 0, by service ID. */
   readonly priorities = new Map<string, number>()
@@ -88,6 +90,7 @@ export class ClusterView {
     this.networks.clear()
     this.volumes.clear()
     this.paths.reset(tx)
+    this.draining.reset(tx.list('node'))
     this.exclusiveVolumes.clear()
     this.links.clear()
     this.volumeKeepers.clear()
@@ -115,6 +118,7 @@ export class ClusterView {
       if (change.after) this.putTask(change.after)
       else this.removeTask(id)
     } else if (change.kind === 'node') {
+      this.draining.put(id, change.after)
       this.#putNode(id, change.after)
     } else if (change.kind === 'network') {
       if (change.after) this.networks.set(id, change.after)
@@ -199,9 +203,7 @@ export class ClusterView {
     if (task.networks.length > 0) this.#addresses.add(task)
   }
 
-  /**
-   * Removes the task from its node and returns its `PlacedTask` record, creating one if necessary.
-   */
+  /** Removes the task from its node and returns its record, creating one if necessary. */
   #vacated(task: Task): PlacedTask {
     let occupant = this.#tasks.get(task.id)
     if (occupant) {
@@ -283,7 +285,8 @@ export class ClusterView {
 
   /** Whether the task may fit on other nodes than the tasks of the same shape (see shapeKey). */
   differsFromShape(task: Task): boolean {
-    return Boolean(this.places.of(task) ?? this.trials.of(task)) || this.slots.hasOwnRoom(task)
+    const own = this.places.of(task) ?? this.trials.of(task) ?? this.draining.filter(task)
+    return Boolean(own) || this.slots.hasOwnRoom(task)
   }
 
   /** Whether a service name in the task's spec now belongs to an owner that it is not bound to. */
@@ -387,10 +390,7 @@ export class ClusterView {
     this.#touched(info)
   }
 
-  /**
-   * Records a node change in the log that the rankings read. This is skipped while there are no
-   * rankings.
-   */
+  /** Records a node change in the log that the rankings read, if there are any. */
   #touched(info: SchedulerNodeInfo): void {
     if (!this.rankings.isEmpty) this.#log.touched(info)
   }

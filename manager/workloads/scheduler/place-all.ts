@@ -103,7 +103,7 @@ function placeInOrder(
       take({ assigned: [], unplaced: group })
     else {
       const result = placeReplicas(group, view, options)
-      if (result.unplaced.length > 0 && !view.trials.of(first))
+      if (result.unplaced.length > 0 && !view.trials.of(first) && !view.draining.filter(first))
         full.add(shapeKey(first, view.networks))
       take(result)
     }

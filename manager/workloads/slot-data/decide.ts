@@ -7,7 +7,7 @@ import {
   type Volume,
 } from '../../../proto/index.ts'
 import { lastingText } from '../../../services/model/group-members.ts'
-import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
+import { isEngineUp, isLostNode, isDrainedFor } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { createdAtMs, isActive, isServing } from '../../../services/model/task.ts'
@@ -80,7 +80,7 @@ export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDe
   const anchors = anchorFilters(task, view)
   const anchored = [...view.nodes.values()].filter(info => passesAll(anchors, info))
   const canStay = (info: SchedulerNodeInfo): boolean =>
-    !isDrainedNode(info.node) &&
+    !isDrainedFor(info.node, task.serviceId) &&
     !isLostNode(info.node) &&
     (anchored.length === 0 || anchored.includes(info)) &&
     !view.forTask(task, () => isExcludedBySpec(task, info, limit))

@@ -1,4 +1,4 @@
-import { type Task, v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
+import { type Task, v1, type Volume, type VolumeMove, type Node } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
@@ -39,6 +39,7 @@ import { groupObstacle, requireMembers } from '../../../gate/group.ts'
 import { completeMove, omittedVolumes } from './members.ts'
 import { rehomeKeptSlot } from '../anonymous.ts'
 import { dependentWait } from '../../../gate/dependents.ts'
+import { isDrainMove, hasRunningDependent, withLeavingDependents } from './drain-order.ts'
 
 const RECHECK_MS = 2_000
 
@@ -75,11 +76,23 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
         operations.push(copyOperation(deps, volume, move, job, step.last))
       else if (step && step.do !== 'wait') await executeStep(writer, id, move, job, step)
     }
+    for (const id of new Set(moving.map(({ move }) => move?.fromNodeId ?? '')))
+      await evacuateDependents(writer, id)
     // A group's limit, and the time until its wait is reported, cause no event for this loop.
     return {
       operations,
       dueMs: jobs.size > 0 || restorer.isBusy ? clock.now() + RECHECK_MS : undefined,
     }
+  }
+
+  const evacuateDependents = async (writer: LoopWriter, id: string): Promise<void> => {
+    const next = (tx: ReadTx): Node | undefined =>
+      withLeavingDependents(tx, id, moveId => jobs.get(moveId)?.progress, clock.now())
+    if (!store.view(next)) return
+    await writer.one({ kind: 'node', id }, tx => {
+      const node = next(tx)
+      if (node) tx.update('node', node)
+    })
   }
 
   const stepOf = (tx: ReadTx, id: string, { progress }: MoveJob): MoveStep | undefined => {
@@ -95,7 +108,8 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     const stopping = stoppedBy(tx, volume, volume.move)
     const wait = volume.move.restore
       ? undefined
-      : (groupObstacle(tx, stopping) ?? dependentWait(tx, stopping, clock.now()))
+      : (groupObstacle(tx, stopping) ??
+        dependentWait(tx, stopping, clock.now(), isDrainMove(tx, volume)))
     return nextMoveStep({
       groupWait: wait && lastingText(wait, clock.now()),
       ...inputFor(tx, volume, volume.move, companions),
@@ -142,6 +156,8 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     const stopUsers = (of: Volume, move: VolumeMove): void =>
       stopForMove(tx, of, move, {
         nowMs,
+        stopsLater: task =>
+          isDrainMove(tx, of) && hasRunningDependent(tx, task, stoppedBy(tx, of, move)),
         remake: (container, task) => remake(tx, container, task, newId(random)),
       })
     if (step.do === 'report')

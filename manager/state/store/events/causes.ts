@@ -1,7 +1,6 @@
 // Determines why a task was created or stopped, based on the state of the related objects at that
 // time.
 import {
-  NodeAvailability,
   NodeState,
   TaskState,
   type Service,
@@ -20,6 +19,7 @@ import {
   ownerId,
 } from '../../../../services/model/task.ts'
 import type { ReadTx } from '../types.ts'
+import { isDrainedFor } from '../../../../services/model/node.ts'
 
 /** The subset of the store's read methods needed to determine the cause of a change. */
 export type EventContext = Pick<ReadTx, 'get' | 'tasksOfSlot' | 'tasksOnNode'>
@@ -129,14 +129,14 @@ function outdated(task: Task, service: Service | undefined): Cause | undefined {
   return ofService(CauseCode.CAUSE_SERVICE_UPDATED, task)
 }
 
-function nodeUnavailable({ nodeId }: Task, facts: EventContext): Cause | undefined {
+function nodeUnavailable({ nodeId, serviceId }: Task, facts: EventContext): Cause | undefined {
   if (nodeId === '') return undefined
   const node = facts.get('node', nodeId)
   if (!node) return because(CauseCode.CAUSE_NODE_REMOVED, nodeId, nodeId)
   const state = node.status?.state
   if (state === NodeState.DOWN || state === NodeState.DISCONNECTED)
     return because(CauseCode.CAUSE_NODE_DOWN, nodeId, nodeName(node))
-  if (node.spec?.availability === NodeAvailability.DRAIN)
+  if (isDrainedFor(node, serviceId))
     return because(CauseCode.CAUSE_NODE_DRAINED, nodeId, nodeName(node))
   return undefined
 }

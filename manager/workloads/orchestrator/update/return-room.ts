@@ -1,4 +1,5 @@
-// An update that lowers a reservation releases the difference, and other tasks may take it.
+// An update that lowers a reservation releases the difference, and other tasks may take it. Holding
+// it instead would stall a deploy that shrinks one service to make room for another.
 // @see docs/design/fallback.md#which-revision-a-slot-runs
 import { isRollback } from '../../../../services/model/update.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'

@@ -75,6 +75,7 @@ const KINDS: readonly Kind[] = [
   },
   // ClusterView.differsFromShape() sets these tasks apart.
   { create: (task, view) => view.trials.filter(task), inputs: () => '' },
+  { create: (task, view) => view.draining.filter(task), inputs: () => '' },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]
 const INPUTS = KINDS.flatMap(kind => ('inputs' in kind ? kind.inputs : []))

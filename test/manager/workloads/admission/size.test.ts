@@ -15,3 +15,14 @@ t.test('the size is checked first, unless an earlier release could have stored i
   t.throws(normalize(20), /spec: is too large/)
   t.throws(normalize(10), /hosts/)
 })
+
+t.test('the number of mounts is checked before the mounts are', async t => {
+  const normalize = (length: number) => () => {
+    const container = { image: 'a:1', mounts: Array.from({ length }, () => ({})) }
+    normalizeServiceSpec(
+      make(v1.ServiceSpec, { annotations: { name: 'web' }, task: { container } }),
+    )
+  }
+  t.throws(normalize(2_001), /mounts: too many entries \(2001; the limit is 2000\)/)
+  t.throws(normalize(2_000), /target: is required/)
+})

@@ -2,12 +2,19 @@
 // Method: announce uploads as the CLI does, and read which version the node is told to restore.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { MountType, UpdateFailureAction, v1 } from '../../../../proto/index.ts'
+import {
+  MountType,
+  UpdateFailureAction,
+  v1,
+  TaskState,
+  DependencyCondition,
+  RestartCondition,
+} from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
 import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { caller } from '../../api/fixture.ts'
-import { aStack, spec } from './fixture.ts'
+import { aStack, spec, HOOK } from './fixture.ts'
 
 const annotations = { name: 'shop_path-conf', labels: { [STACK_LABEL]: 'shop' } }
 const mounts = [{ type: MountType.VOLUME, source: annotations.name, target: '/c', readOnly: true }]
@@ -32,7 +39,9 @@ async function released(t: Test, web: string, api: string, more = {}) {
   await upload()
   await s.start([spec('web', web, settings), spec('api', api, settings)])
   await s.run(15_000)
-  return { ...s, upload, reverts: () => [...reverts.values()] }
+  const imageOf = (name: string) =>
+    s.w.store.view(tx => tx.resolve('service', name).spec?.task?.container?.image)
+  return { ...s, upload, imageOf, settings, reverts: () => [...reverts.values()] }
 }
 
 t.test('a fallback restores the old files, and a resume the new ones', async t => {
@@ -48,7 +57,8 @@ t.test('automatic rollbacks restore the files once', async t => {
 
 t.test('shared files return with the last service that has changed', async t => {
   const s = await released(t, 'v2', 'v2')
-  await s.control.updateService(ROLL_BACK, caller)
+  const { warnings } = await s.control.updateService(ROLL_BACK, caller)
+  t.match(warnings?.join(), /api may need.*skein stack rollback shop/)
   t.same(s.reverts(), [])
   await s.control.updateService({ ...ROLL_BACK, id: 'api' }, caller)
   t.same(s.reverts(), [1])
@@ -59,4 +69,76 @@ t.test('the files of a deploy that is still uploading are left alone', async t =
   await s.upload()
   await s.control.updateService(ROLL_BACK, caller)
   t.same(s.reverts(), [])
+})
+
+for (const action of ['FAILURE_PAUSE', 'FAILURE_ROLLBACK'] as const)
+  t.test(`${action}: a service that was released with the same files returns too`, async t => {
+    const update = { ...defaultUpdate(), failureAction: UpdateFailureAction[action] }
+    const s = await released(t, 'bad', 'v2', { update })
+    t.same([s.reverts(), s.imageOf('api')], [[1], 'v1'])
+  })
+
+t.test('a resume does not put the new files under a service that has returned', async t => {
+  const s = await released(t, 'bad', 'v2')
+  await t.rejects(s.control.pauseUpdate({ id: 'web', paused: false }, caller), /deploy the stack/)
+  t.same(s.reverts(), [1])
+})
+
+t.test('the files stay with a new image that has run on data', async t => {
+  const s = await released(t, 'v1', 'v1')
+  const writable = mounts.map(each => ({ ...each, readOnly: false }))
+  const rollout = { dependsOn: [{ service: 'api' }] }
+  await s.upload()
+  await s.deploy([
+    spec('web', 'bad', { ...s.settings, rollout }),
+    spec('api', 'v2', { task: { container: { mounts: writable } } }),
+  ])
+  t.same([s.reverts(), s.imageOf('api')], [[], 'v2'])
+})
+
+t.test('a service that the failed release has added does not keep the files', async t => {
+  const s = await released(t, 'v1', 'v1')
+  await s.upload()
+  await s.start([spec('web', 'bad', s.settings), spec('added', 'v1', s.settings)])
+  await s.run(15_000)
+  t.same(s.reverts(), [2])
+})
+
+t.test('the files return once a migration has finished with them', async t => {
+  const s = await released(t, 'v1', 'v1')
+  const agent = s.w.agent('n1')
+  const usual = agent.outcome
+  agent.outcome = task => (task.serviceName === 'migrate' ? TaskState.RUNNING : usual(task))
+  const condition = DependencyCondition.DEPENDENCY_COMPLETED
+  await s.upload()
+  await s.start([
+    spec('migrate', 'v2', {
+      task: { ...s.settings.task, restart: { condition: RestartCondition.NONE } },
+    }),
+    spec('late', 'v1', { rollout: { dependsOn: [{ service: 'migrate', condition }] } }),
+    spec('web', 'bad', s.settings),
+  ])
+  await s.run(15_000)
+  t.same(s.reverts(), [])
+  for (const task of s.w.store.view(tx => tx.tasksOfService(tx.resolve('service', 'migrate').id)))
+    agent.report(task, TaskState.COMPLETE)
+  await s.run(5_000)
+  t.same(s.reverts(), [2])
+})
+
+t.test('a service is not rolled back in the middle of its hook', async t => {
+  const s = await released(t, 'v1', 'v1')
+  const agent = s.w.agent('n1')
+  const usual = agent.outcome
+  agent.outcome = task => (task.serviceName === 'api-before' ? TaskState.RUNNING : usual(task))
+  await s.upload()
+  await s.start([spec('api', 'v2', { ...s.settings, ...HOOK }), spec('web', 'bad', s.settings)])
+  await s.run(15_000)
+  t.same([s.reverts(), s.imageOf('api')], [[], 'v2'])
+  for (const task of s.w.store.view(tx =>
+    tx.tasksOfService(tx.resolve('service', 'api-before').id),
+  ))
+    agent.report(task, TaskState.COMPLETE)
+  await s.run(5_000)
+  t.same([s.reverts(), s.imageOf('api')], [[2], 'v1'])
 })
