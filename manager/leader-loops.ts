@@ -40,6 +40,7 @@ import { isDrill } from '../services/model/drill.ts'
 import { groupHealth } from './workloads/group-health/loop.ts'
 import { slotDataMover } from './workloads/slot-data/loop.ts'
 import { keptVolumeRecorder } from './workloads/slot-data/records.ts'
+import { fileCopyChecker } from './workloads/containers/file-copies.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -82,6 +83,7 @@ export function leaderLoops(given: LeaderDeps): {
       deployOutcomes(deps, declaredSettings),
       volumeInventory(nodeDeps),
       pathSurveyor(nodeDeps),
+      fileCopyChecker(nodeDeps),
       directoryVolumes(nodeDeps),
       dataMarker(nodeDeps),
       groupHealth(deps),

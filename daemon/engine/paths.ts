@@ -1,6 +1,8 @@
-import type { PathKind } from '../../runtime/host-files.ts'
+import { createHash } from 'node:crypto'
+import { type PathKind, systemHostFiles } from '../../runtime/host-files.ts'
 import type { HostPaths, PathFacts } from '../../runtime/host-paths.ts'
 import { PATHS_PER_REQUEST, PATHS_ROUTE } from '../../services/model/paths-request.ts'
+import { FILE_MAX_BYTES } from '../../services/docker/containers/stored-files.ts'
 
 /**
  * Builds the JSON response to a host path query, such as `{"/srv/data": "directory"}`. If the query
@@ -9,9 +11,14 @@ import { PATHS_PER_REQUEST, PATHS_ROUTE } from '../../services/model/paths-reque
  */
 export async function hostPathsResponse(request: string, host: HostPaths): Promise<string> {
   const query = new URLSearchParams(request.slice(PATHS_ROUTE.length))
-  const found: Record<string, PathFacts | PathKind> = {}
+  const found: Record<string, PathFacts | PathKind | { digest: string }> = {}
   for (const path of query.getAll('path').slice(0, PATHS_PER_REQUEST)) {
     if (!path.startsWith('/')) continue
+    if (query.has('digest')) {
+      const file = await systemHostFiles.read(await host.locate(path), FILE_MAX_BYTES)
+      if (file) found[path] = { digest: createHash('sha256').update(file.data).digest('hex') }
+      continue
+    }
     const seen = await (query.has('state') ? host.facts(path) : host.kind(path))
     if ((typeof seen === 'string' ? seen : seen.state) !== '') found[path] = seen
   }

@@ -183,7 +183,7 @@ export const VOLUME = message<P.Volume>({
 })
 
 export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
-  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners edit'),
+  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners edit outdatedFile'),
   spec: STANDALONE_CONTAINER_SPEC,
 })
 

@@ -8,13 +8,18 @@ export const PATHS_PER_REQUEST = 64
  * Builds a request that queries a node about paths on its host.
  * @param options.withState also report whether each path is an empty directory or is on a network
  * file system
+ * @param options.withDigest instead report `{ digest }` for each small file. 0.4 ignores this.
  */
 export function pathsRequest(
   paths: readonly string[],
-  { withState = false }: { readonly withState?: boolean } = {},
+  {
+    withState = false,
+    withDigest = false,
+  }: { readonly withState?: boolean; readonly withDigest?: boolean } = {},
 ): string {
   const query = new URLSearchParams()
   for (const path of paths.slice(0, PATHS_PER_REQUEST)) query.append('path', path)
   if (withState) query.set('state', '1')
+  if (withDigest) query.set('digest', '1')
   return `${PATHS_ROUTE}${query.toString()}`
 }

@@ -56,6 +56,7 @@ export const PROBLEM_CODES = {
   'tasks-pending': 'warning',
   unhealthy: 'critical',
   'processes-killed': 'warning',
+  'file-outdated': 'warning',
   'database-shared': 'critical',
   'replicas-missing': 'warning',
   'replicas-on-one-node': 'warning',

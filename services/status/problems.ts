@@ -86,7 +86,15 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   })
   yield* problemsOfKind(state, 'container', each => {
     const task = state.get('task', each.taskId)
-    return [containerFinding(state, each, nodes) ?? (task && killedProcessFinding([task], nodes))]
+    return [
+      containerFinding(state, each, nodes) ?? (task && killedProcessFinding([task], nodes)),
+      Boolean(each.outdatedFile) && {
+        code: 'file-outdated',
+        message: `mounts an older copy of ${each.outdatedFile}, which has changed on another node`,
+        remedy:
+          'recreate the container from that node, for example with: docker compose up -d --force-recreate SERVICE',
+      },
+    ]
   })
   const stacksByHost = new Map<string, string>()
   const checkRoute = routeCheck(state, routes.nodes, failing)

@@ -55,5 +55,6 @@ function writesFile({ engine }: Task, file: HostFile): boolean {
   return paths.some(({ path, writes }) => writes && path === file.path)
 }
 
-const digestOf = ({ data }: HostFile): string => createHash('sha256').update(data).digest('hex')
+export const digestOf = ({ data }: HostFile): string =>
+  createHash('sha256').update(data).digest('hex')
 const idsOf = (copies: readonly PathCopy[]): readonly string[] => copies.map(({ nodeId }) => nodeId)
