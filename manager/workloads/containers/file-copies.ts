@@ -1,7 +1,7 @@
 // A program that watches a bind-mounted file never sees an edit on another node, and no command is
 // sent that could be rejected. The leader therefore compares the files, and status reports them.
 import pLimit from 'p-limit'
-import { type HostFile, type StandaloneContainer, type Task, chunks } from '../../../proto/index.ts'
+import type { HostFile, StandaloneContainer, Task } from '../../../proto/index.ts'
 import { asObject } from '../../../runtime/json.ts'
 import { runBinds } from '../../../services/docker/containers/run-binds.ts'
 import { boundPaths } from '../../../services/model/host-path.ts'
@@ -9,10 +9,11 @@ import { PATHS_PER_REQUEST, pathsRequest } from '../../../services/model/paths-r
 import { hasProcess } from '../../../services/model/task.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
-import { queryEngine } from '../../../daemon/engine/http.ts'
+import { queryEngine } from '../../nodes/engines/engine-query.ts'
 import { digestOf } from '../../data/paths/stored-files.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
+import { chunks } from '../../../runtime/collections.ts'
 
 const CHECK_MS = 15_000
 const MAX_CONCURRENT_QUERIES = 16

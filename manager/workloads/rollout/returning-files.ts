@@ -31,9 +31,15 @@ interface FileRevisions {
 
 /**
  * Call this after storing a change of the service that is not a newly submitted spec.
+ * @param failed the service whose failure has caused the change, if that is another one
  * @returns warnings about the files that stay
  */
-export function restoreFilesOf(tx: Tx, before: Service, nowMs: number): readonly string[] {
+export function restoreFilesOf(
+  tx: Tx,
+  before: Service,
+  nowMs: number,
+  failed?: Service,
+): readonly string[] {
   const service = tx.get('service', before.id)
   const [from, to] = [targetSpec(before), service && targetSpec(service)]
   if (!service || !from || !to || from === to || behavesAlike(from, to)) return []
@@ -45,7 +51,7 @@ export function restoreFilesOf(tx: Tx, before: Service, nowMs: number): readonly
     history.findLast(each => has(tx, each, to)) ??
     (isUndone && history.findLast(each => !has(tx, each, from)))
   const newest = history.at(-1)
-  return wanted && newest ? restoreFiles(tx, service, { wanted, newest }, nowMs) : []
+  return wanted && newest ? restoreFiles(tx, service, { wanted, newest }, nowMs, failed) : []
 }
 
 /** If the service is a migration, restores the files that had to stay while it was running. */
@@ -81,14 +87,13 @@ function restoreFiles(
   service: Service,
   revisions: FileRevisions,
   nowMs: number,
+  failed: Service = service,
 ): readonly string[] {
   const warnings: string[] = []
   const followers: Service[] = []
   for (const volume of outdatedVolumes(tx, service, revisions)) {
     const others = sharersOf(tx, service, volume).filter(each => hasMovedOn(tx, each, revisions))
-    const returned = others.map(each =>
-      withEarlierFiles(tx, each, service, revisions.wanted, nowMs),
-    )
+    const returned = others.map(each => withEarlierFiles(tx, each, failed, revisions.wanted, nowMs))
     const keeper = others[returned.indexOf(undefined)]
     if (keeper) {
       warnings.push(
@@ -101,7 +106,7 @@ function restoreFiles(
       if (each && !others.includes(each)) saveService(tx, each, 'loop:rollouts')
     followers.push(...others)
   }
-  return [...warnings, ...followers.flatMap(each => restoreFilesOf(tx, each, nowMs))]
+  return [...warnings, ...followers.flatMap(each => restoreFilesOf(tx, each, nowMs, failed))]
 }
 
 /** Returns `other` as it can run with the files that `failed` needs, or undefined if it cannot. */
