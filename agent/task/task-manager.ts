@@ -1,4 +1,3 @@
-import { equal } from '../../runtime/equal.ts'
 import { make } from '../../proto/codec.ts'
 import { Monitoring, type Task, TaskState, type TaskStatus, v1 } from '../../proto/index.ts'
 import { type Reason, type StatusError, messageOf, toStatusError } from '../../runtime/errors.ts'
@@ -22,6 +21,7 @@ import {
   shouldRetry,
 } from './step.ts'
 import { hasUnreportedVolumes, volumeReport, leavesVolumes } from './volume-report.ts'
+import { applyUpdate, type AssignedTaskUpdate } from './update.ts'
 
 /**
  * Runs one task until it is done. Each iteration observes the container, calls step() and executes
@@ -98,38 +98,12 @@ export class TaskManager {
    * backwards.
    * @returns whether anything changed
    */
-  desire({
-    desiredState,
-    leaving,
-    networks,
-    spared = this.#task.spared,
-    priority = this.#task.priority,
-    ...files
-  }: Pick<Task, 'desiredState' | 'leaving'> & Partial<Task>): boolean {
+  desire(update: AssignedTaskUpdate): boolean {
     const before = this.#task
-    const { controller } = this.#deps
-    const { refreshedAtMs = 0, specVersion = 0, spec = null } = files
-    if (refreshedAtMs > 0 && specVersion !== before.specVersion && controller.amend) {
-      this.#task = { ...this.#task, spec, specVersion, refreshedAtMs }
-      controller.amend(this.#task)
-    }
-    if (networks && controller.rewire && !equal(networks, before.networks)) {
-      this.#task = { ...this.#task, networks }
-      controller.rewire(networks)
-    }
-    if (files.storage?.keepsVolumes && !before.storage?.keepsVolumes) {
-      this.#task = { ...this.#task, storage: files.storage }
-      controller.keepVolumes?.()
-    }
-    if (spared !== before.spared) this.#task = { ...this.#task, spared }
-    if (priority !== before.priority) this.#task = { ...this.#task, priority }
-    if (desiredState > before.desiredState) this.#task = { ...this.#task, desiredState }
+    this.#task = applyUpdate(before, update, this.#deps.controller)
     this.#isJob ||= isJobTask(this.#task)
-    if (leaving?.withdrawnAtMs !== before.leaving?.withdrawnAtMs) {
-      this.#task = { ...this.#task, leaving }
-      this.#periods.withdraw(leaving)
-    }
-    if (desiredState >= TaskState.SHUTDOWN) this.#abortPrepare?.abort()
+    if (this.#task.leaving !== before.leaving) this.#periods.withdraw(update.leaving)
+    if (update.desiredState >= TaskState.SHUTDOWN) this.#abortPrepare?.abort()
     this.#loop.trigger()
     return this.#task !== before
   }

@@ -5,165 +5,10 @@
 // connect, start, stop and remove.
 import t from 'tap'
 import { runBody } from '../../../agent/containers/body.ts'
-import { ContainerController } from '../../../agent/containers/controller.ts'
-import { EngineAdapter } from '../../../agent/executor/docker/adapter.ts'
-import type { Engine, EngineApiRequest } from '../../../agent/executor/docker/engine.ts'
-import { LocalNetworks } from '../../../agent/executor/docker/local-networks.ts'
-import type { TaskNetworking } from '../../../agent/network/types.ts'
 import { make } from '../../../proto/codec.ts'
-import { type Task, TaskState, v1 } from '../../../proto/index.ts'
-import { systemClock } from '../../../runtime/clock.ts'
-import { MemoryLog } from '../../../runtime/log.ts'
+import { TaskState, v1 } from '../../../proto/index.ts'
 import { isServing } from '../../../services/model/task.ts'
-
-const NETWORKING: TaskNetworking = {
-  attachments: [{ networkId: 'net', engineNetwork: 'redis', address: '172.38.0.11', mac: 'm' }],
-  dns: ['172.38.255.254'],
-  resolvConf: 'nameserver 172.38.255.254\n',
-}
-
-interface Held {
-  readonly id: string
-  readonly name: string
-  readonly body: {
-    readonly Labels: Record<string, string>
-    readonly HostConfig: { readonly Mounts?: readonly { readonly Target: string }[] }
-  }
-  state: { Status: string; Running: boolean; Error: string; ExitCode: number; StartedAt: string }
-}
-
-/**
- * Simulates a reboot. If `lost` is set, the agent's files are missing. `mountinfo` lists the mounts
- * of the container's process.
- */
-interface Reboot {
-  lost: boolean
-  mountinfo: string
-}
-
-function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
-  const held = new Map<string, Held>()
-  const calls: string[] = []
-  const onHost = new Map([['/mydata/redis.conf', 'port 6379']])
-  const answer = (request: EngineApiRequest): unknown => {
-    const { method, path } = request
-    calls.push(`${method} ${path.replace(/[0-9a-f]{64}/, 'ID')}`)
-    const id = /[0-9a-f]{64}/.exec(path)?.[0] ?? ''
-    const one = held.get(id)
-    if (path === '/containers/create') {
-      const made = String(held.size + 1).padStart(64, '0')
-      const name = String(request.query?.['name'])
-      const state = { Status: 'created', Running: false, Error: '', ExitCode: 0, StartedAt: '' }
-      held.set(made, { id: made, name, body: request.body as Held['body'], state })
-      return { Id: made, Warnings: ['a warning'] }
-    }
-    if (path === '/containers/json') {
-      const { label } = JSON.parse(String(request.query?.['filters'])) as { label: string[] }
-      const [key = '', value] = (label[0] ?? '').split('=')
-      return [...held.values()]
-        .filter(({ body }) => body.Labels[key] === value)
-        .map(each => ({ Id: each.id, State: each.state.Status, Labels: each.body.Labels }))
-    }
-    if (path.startsWith('/images/')) return {}
-    if (path.endsWith('/connect')) return {}
-    if (!one) return undefined
-    if (path.endsWith('/start'))
-      one.state = { ...one.state, Status: 'running', Running: true, Error: '', StartedAt: 'now' }
-    if (path.endsWith('/stop')) one.state = { ...one.state, Status: 'exited', Running: false }
-    if (method === 'DELETE') held.delete(id)
-    return {
-      Id: id,
-      Name: `/${one.name}`,
-      Config: {},
-      State: one.state,
-      HostConfig: one.body.HostConfig,
-      Mounts: [
-        { Source: '/state/files/t1/0', Destination: '/etc/resolv.conf' },
-        ...(one.body.HostConfig.Mounts ?? []).map(each => ({ ...each, Destination: each.Target })),
-      ],
-      NetworkSettings: { Ports: {}, Networks: {} },
-    }
-  }
-  const engine = {
-    call: async (request: EngineApiRequest) => answer(request),
-    find: async (request: EngineApiRequest) => answer(request),
-  } as unknown as Engine
-  const log = new MemoryLog()
-  const files: string[] = []
-  const outOfMemory = new Set<string>()
-  const controller = new ContainerController(task, {
-    adapter: new EngineAdapter(engine, systemClock),
-    images: { provideByName: async () => 'redis:5' },
-    networks: {
-      prepare: async () => NETWORKING,
-      started: async () => undefined,
-    },
-    localNetworks: new LocalNetworks(engine),
-    files: {
-      writeToDisk: async (_id: string, given: readonly { target: string }[]) =>
-        given.map(({ target }, index) => ({ source: `/state/files/t1/${index}`, target })),
-      write: async (_id: string, given: readonly { target: string }[]) =>
-        given.map(({ target }) => ({ source: '/tmpfs/t1/0', target })),
-      grant: async () => undefined,
-      has: () => true,
-      isLost: async () => reboot.lost,
-      restore: async (path: string) => void files.push(path),
-      wipe: async () => undefined,
-    },
-    fs: { read: async () => Buffer.from(reboot.mountinfo), remove: async () => undefined },
-    stateDir: '/state/agent',
-    privateFiles: {
-      write: async (path: string, data: Uint8Array) => void onHost.set(path, String(data)),
-    },
-    hostPaths: {
-      locate: async (path: string) => path,
-      identify: async () => ({ mountPoints: [] }),
-    },
-    hostFiles: {
-      kind: async (path: string) => (onHost.has(path) ? 'file' : ''),
-      read: async (path: string) =>
-        onHost.has(path) && { data: Buffer.from(onHost.get(path) ?? '') },
-      overwrite: async () => undefined,
-    },
-    clusterId: 'c1',
-    clock: systemClock,
-    log,
-    outOfMemory,
-    apiVersion: async () => '1.41',
-  } as unknown as ConstructorParameters<typeof ContainerController>[1])
-  return { controller, held, calls, onHost, files, log, outOfMemory }
-}
-
-function aTask(config: object, init: { readonly start?: boolean; readonly net?: boolean } = {}) {
-  const isOnNet = init.net ?? true
-  return make(v1.Task, {
-    id: 't1',
-    nodeId: 'n1',
-    serviceName: 'redis-1',
-    containerWorkloadId: 'w1',
-    spec: {
-      container: { image: 'redis:5', labels: { a: 'of the user' } },
-      networks: isOnNet ? [{ target: 'net' }] : [],
-    },
-    networks: [{ networkId: 'net', address: '172.38.0.11', mac: 'm', aliases: ['r1'] }],
-    engine: {
-      config: Buffer.from(JSON.stringify(config)),
-      files: [{ path: '/mydata/redis.conf', data: Buffer.from('port 6379'), mode: 0o644 }],
-      start: init.start ?? false,
-    },
-  })
-}
-
-const CONFIG = {
-  Image: 'redis:5',
-  Labels: { a: 'of the user' },
-  Unheard: { of: 1 },
-  HostConfig: {
-    NetworkMode: 'redis',
-    Binds: ['/mydata/redis.conf:/etc/redis.conf'],
-    RestartPolicy: { Name: 'always' },
-  },
-}
+import { NETWORKING, rig, aTask, CONFIG } from './rig.ts'
 
 t.test(
   'a container is created as requested, on the cluster’s networks, and not started',
@@ -264,24 +109,6 @@ t.test('starts a container once if the engine failed to start it after a reboot'
     { container: { state: 'exited' } },
     'a container without a restart policy is not started',
   )
-})
-
-t.test('restarts a container that the engine started without its mounted file', async t => {
-  for (const [mountinfo, stops] of [
-    ['22 21 0:1 / /proc rw', 1],
-    ['23 21 0:2 /0 /etc/resolv.conf ro', 0],
-  ] as const) {
-    const { controller, held, files, calls } = rig(aTask(CONFIG), { lost: true, mountinfo })
-    await controller.prepare(new AbortController().signal)
-    const [made] = [...held.values()]
-    if (!made) throw new Error('not made')
-    made.state = { ...made.state, Status: 'running', Running: true, StartedAt: 'boot' }
-    t.match(await controller.observe(), { container: { state: 'running' } })
-    await controller.observe()
-    t.equal(calls.filter(call => call.endsWith('/stop')).length, stops, mountinfo)
-    t.equal(calls.filter(call => call.endsWith('/start')).length, stops)
-    t.same(files, ['/state/files/t1/0'])
-  }
 })
 
 t.test('a container is stopped and removed when its task has to stop', async t => {
@@ -422,43 +249,6 @@ t.test('removing a container discards the record that it ran out of memory', asy
   outOfMemory.add('t1')
   await controller.remove()
   t.equal(outOfMemory.size, 0)
-})
-
-t.test('a bind-mounted file is never an outdated file of another node', async t => {
-  const hostConfig = async (content: string | undefined, clientNodeId: string) => {
-    const Mounts = [{ Type: 'bind', Source: '/mydata//redis.conf', Target: '/a', ReadOnly: true }]
-    const Binds = ['/mydata/redis.conf:/b:ro', '/mydata:/c']
-    const task = aTask({ ...CONFIG, HostConfig: { Binds, Mounts } })
-    const { controller, held, onHost } = rig({
-      ...task,
-      engine: task.engine && { ...task.engine, clientNodeId },
-    })
-    onHost.clear()
-    if (content !== undefined) onHost.set('/mydata/redis.conf', content)
-    await controller.prepare(new AbortController().signal)
-    return [...held.values()][0]?.body.HostConfig
-  }
-  const copied = {
-    Binds: ['/state/files/t1/1:/b:ro', '/mydata:/c'],
-    Mounts: [{ Source: '/state/files/t1/1', Target: '/a' }],
-  }
-  t.has(await hostConfig('port 1111', 'n2'), copied)
-  t.has(await hostConfig(undefined, 'n2'), copied)
-  t.has(await hostConfig('edited since', 'n1'), { Binds: ['/mydata/redis.conf:/b:ro'] })
-})
-
-t.test('writes to a copied file outlive the container', async t => {
-  const { controller, held, onHost } = rig(
-    aTask({ ...CONFIG, HostConfig: { Binds: ['/mydata/redis.conf:/b'] } }),
-  )
-  onHost.clear()
-  await controller.prepare(new AbortController().signal)
-  const [copy = ''] = onHost.keys()
-  onHost.set(copy, 'rewritten')
-  await controller.remove()
-  await controller.prepare(new AbortController().signal)
-  t.has([...held.values()][0]?.body.HostConfig, { Binds: [`${copy}:/b`] })
-  t.equal(onHost.get(copy), 'rewritten')
 })
 
 for (const [policy, error, expected] of [

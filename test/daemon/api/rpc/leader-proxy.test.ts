@@ -4,103 +4,14 @@
 // call.
 import t from 'tap'
 import { RaftError } from 'raft-ts'
-import { Registry } from 'prom-client'
-import { OutletQueue } from '../../../../daemon/api/docker/swarm/outlet-queue.ts'
 import { resourcesInUse } from '../../../support/resources.ts'
-import { trustOf, type Identity } from '../../../../agent/identity/identity.ts'
-import { LeaderProxy, type LeaderView } from '../../../../daemon/api/rpc/leader-proxy.ts'
-import { addService } from '../../../../daemon/api/rpc/server.ts'
 import { fromRaftError } from '../../../../manager/state/raft/errors.ts'
-import { unary } from '../../../../proto/call.ts'
 import { make } from '../../../../proto/codec.ts'
-import { clientFor } from '../../../../proto/grpc.ts'
 import { v1 } from '../../../../proto/index.ts'
-import type { Caller, HandlersOf } from '../../../../proto/service.ts'
-import { clientCredentials } from '../../../../proto/tls.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { silentLog } from '../../../../runtime/log.ts'
-import { until } from '../../../support/cluster.ts'
-import { clock, serve, testCluster } from './fixture.ts'
-
-const cluster = await testCluster()
-
-class HandMoved implements LeaderView {
-  leads = false
-  address: string | undefined
-  readonly #listeners = new Set<() => void>()
-  isLeader = (): boolean => this.leads
-  leaderAddress = (): string | undefined => this.address
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
-  }
-  move(leads: boolean, address?: string): void {
-    this.leads = leads
-    this.address = address
-    for (const listener of this.#listeners) listener()
-  }
-}
-
-type CA = HandlersOf<'CA'>
-interface Member {
-  readonly handlers: CA
-  readonly identity: Identity
-  readonly leadership: HandMoved
-  readonly address: string
-  readonly calls: Caller[]
-  handle: (caller: Caller) => Promise<object>
-  stop(): void
-}
-
-/** The metrics registry that all members share. */
-const registry = new Registry()
-
-async function member(waitMs = 2_000, limits = {}): Promise<Member> {
-  const identity = await cluster.node('manager')
-  const leadership = new HandMoved()
-  const credentials = clientCredentials(() => trustOf(identity))
-  const proxy = new LeaderProxy({
-    registry,
-    leadership,
-    credentials,
-    clock,
-    log: silentLog,
-    waitMs,
-    ...limits,
-  })
-  const calls: Caller[] = []
-  const self = { identity, leadership, calls, handle: async () => ({ nodeId: identity.nodeId }) }
-  const answer = (_request: unknown, caller: Caller): Promise<object> => {
-    calls.push(caller)
-    return (self as unknown as Member).handle(caller)
-  }
-  const ca: CA = { getRootCertificate: answer, issueCertificate: answer }
-  const options = { ...cluster.rpcOptions(), leaderAddress: () => leadership.leaderAddress() }
-  const handlers = proxy.wrap('CA', ca)
-  const server = await serve(identity, grpcServer =>
-    addService(grpcServer, 'CA', handlers, options),
-  )
-  t.teardown(() => {
-    proxy.close()
-    server.stop()
-  })
-  return Object.assign(self, { handlers, address: server.address, stop: () => server.stop() })
-}
-
-function call(to: Member, method: 'issue' | 'root', as?: Identity) {
-  const client = clientFor(
-    v1.CA,
-    v1,
-    to.address,
-    clientCredentials(() => (as ? trustOf(as) : { rootPems: [cluster.rootCa.certificatePem] })),
-  )
-  const calling: Promise<{ readonly certificatePem: string }> =
-    method === 'issue'
-      ? unary(client, client.issueCertificate, {})
-      : unary(client, client.getRootCertificate, {})
-  return calling.finally(() => client.close())
-}
+import { clock } from './fixture.ts'
+import { cluster, registry, member, call } from './members.ts'
 
 t.test('a follower forwards a call on behalf of its caller', async t => {
   const [leader, follower] = [await member(), await member()]
@@ -300,108 +211,6 @@ t.test('returns Unavailable when the leader is unreachable', async t => {
   })
 })
 
-t.test('a follower relays a stream from the leader until it ends or fails', async t => {
-  const identity = await cluster.node('manager')
-  const [leads, follows] = [new HandMoved(), new HandMoved()]
-  let cancelled = false
-  const logs: HandlersOf<'Logs'> = {
-    subscribe(request, outlet) {
-      outlet.onEnd(() => {
-        cancelled = true
-      })
-      for (const warning of ['one', 'two']) outlet.send({ warning })
-      if (request.targets.includes('bad')) outlet.end(new StatusError('NotFound', 'no bad'))
-      else if (!request.query?.follow) outlet.end()
-    },
-  }
-  const start = (leadership: LeaderView) => {
-    const credentials = clientCredentials(() => trustOf(identity))
-    const proxy = new LeaderProxy({
-      registry,
-      leadership,
-      credentials,
-      clock,
-      log: silentLog,
-    })
-    t.teardown(() => proxy.close())
-    return serve(identity, server =>
-      addService(server, 'Logs', proxy.wrap('Logs', logs), cluster.rpcOptions()),
-    )
-  }
-  const [leader, follower] = [await start(leads), await start(follows)]
-  t.teardown(() => leader.stop())
-  t.teardown(() => follower.stop())
-  leads.move(true)
-  follows.move(false, leader.address)
-  const client = clientFor(
-    v1.Logs,
-    v1,
-    follower.address,
-    clientCredentials(() => trustOf(identity)),
-  )
-  t.teardown(() => client.close())
-  const read = (request: object) =>
-    new Promise<unknown[]>(resolve => {
-      const seen: unknown[] = []
-      const call = client.subscribe(request)
-      call.on('data', (message: { warning: string }) => {
-        seen.push(message.warning)
-        if (message.warning === 'two' && 'query' in request) call.cancel()
-      })
-      call.on('error', (error: { code: number }) => resolve([...seen, error.code]))
-      call.on('end', () => resolve(seen))
-    })
-  t.same(await read({ targets: ['web'] }), ['one', 'two'])
-  t.same(await read({ targets: ['bad'] }), ['one', 'two', 5])
-  cancelled = false
-  t.same(await read({ targets: ['web'], query: { follow: true } }), ['one', 'two', 1])
-  for (let i = 0; i < 50 && !cancelled; i += 1)
-    await new Promise(resolve => setTimeout(resolve, 20))
-  t.equal(cancelled, true)
-})
-
 t.test('the gauge of forwarded calls returns to zero', async t => {
   t.same(await resourcesInUse(registry), {})
 })
-
-t.test(
-  'cancelling while the follower is connecting does not leak a stream on the leader',
-  async t => {
-    const identity = await cluster.node('manager')
-    const open = new Set<string>()
-    const logs: HandlersOf<'Logs'> = {
-      subscribe({ targets: [name = ''] }, outlet) {
-        open.add(name)
-        outlet.onEnd(() => open.delete(name))
-      },
-    }
-    const leader = await serve(identity, server =>
-      addService(server, 'Logs', logs, cluster.rpcOptions()),
-    )
-    t.teardown(() => leader.stop())
-    const leadership = new HandMoved()
-    leadership.move(false, leader.address)
-    const credentials = clientCredentials(() => trustOf(identity))
-    const proxy = new LeaderProxy({
-      registry: new Registry(),
-      leadership,
-      credentials,
-      clock,
-      log: silentLog,
-    })
-    t.teardown(() => proxy.close())
-    const caller: Caller = { nodeId: identity.nodeId, role: 'local', address: 'local' }
-    const subscribe = (name: string): OutletQueue<never> => {
-      const outlet = new OutletQueue<never>()
-      proxy.wrap('Logs', logs).subscribe(make(v1.LogsRequest, { targets: [name] }), outlet, caller)
-      return outlet
-    }
-    const stillOpen = (): string => `open on the leader: ${[...open].join(', ')}`
-    subscribe('first')
-    await until(async () => open.has('first'), 2_000, stillOpen)
-    subscribe('abandoned').end()
-    subscribe('last')
-    await until(async () => open.has('last') && open.size === 2, 1_000, stillOpen)
-    t.same([...open], ['first', 'last'])
-  },
-)
