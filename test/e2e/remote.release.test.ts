@@ -25,7 +25,8 @@ WantedBy=multi-user.target
 `
 
 const installing = new ManualPage('docs/start/install.md')
-const page = new ManualPage('docs/operations/upgrade.md')
+// These hosts have no journal, and no logs of an earlier release to search.
+const page = new ManualPage('docs/operations/upgrade.md', ['Secrets in error messages'])
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], line => t.comment(line))
 const packages = await builtPackages()
 const lab = await labFor(t, 'remote', 3)

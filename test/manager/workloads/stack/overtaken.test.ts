@@ -39,7 +39,7 @@ async function aShop(t: Test, migration: string) {
     )
     await s.run(5 * SECOND)
     const [task] = s.w.running(s.service('web').id)
-    return `${task?.spec?.container?.image} ${task?.spec?.container?.env}`
+    return `${task?.spec?.container?.image} ${task?.spec?.container?.env.join()}`
   }
   const finding = () =>
     s.w.store.view(tx => serviceFinding(tx, s.service(migration), nodesById(tx), s.w.clock.now()))
