@@ -26,6 +26,9 @@ import { serveDocker } from './api/docker/listen.ts'
 import { clusterMetrics } from './api/monitoring/cluster-metrics.ts'
 import { discoverTargets } from './api/monitoring/discovery.ts'
 import { httpServer, listen } from './api/monitoring/server.ts'
+import { HelperProgram } from './process/helper.ts'
+import { RELAY_NAME } from './process/helper-order.ts'
+import { installHostPrograms } from './process/host-programs.ts'
 import { StandbyProcess } from './dns/standby-process.ts'
 import { agentDir } from './member/agent-runtime.ts'
 import { entryChecks } from './doctor/entry-checks.ts'
@@ -78,11 +81,16 @@ async function main(): Promise<void> {
   surviveUnhandledRejections(log, registry)
 
   const effects = { config, log, clock: systemClock, random: systemRandom }
+  const programDir = import.meta.dirname
+  const hostPrograms = await installHostPrograms(config, programDir, log)
+  const helpers = { ...effects, programDir, hostPrograms, stateDir: agentDir(config.dataDir) }
   const node = new SkeinNode({
     ...effects,
     fs: systemFs,
     commands: persistentCommands(systemClock, systemKernelFiles),
-    dnsStandby: new StandbyProcess({ ...effects, stateDir: agentDir(config.dataDir) }),
+    dnsStandby: new StandbyProcess(helpers),
+    relayProgram: new HelperProgram(helpers, RELAY_NAME),
+    hostPrograms,
     checks: entryChecks(config),
     processRegistry: registry,
     onFatal: error => die('fatal manager error', error),

@@ -74,9 +74,11 @@ const escaped = char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
 const cliSource = readFileSync(cliBundle, 'utf8').replace(/[\x80-\uffff]/g, escaped)
 writeFileSync(cliBundle, `(function (module, require, __filename) {${cliSource}\n})\n`)
 writeFileSync(join(root, 'dist', 'cli', 'package.json'), '{ "type": "commonjs" }\n')
-bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts', 'check-passwords.ts'])
-// The DNS standby is one file, so that the daemon can keep it open while the package is replaced.
+bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts'])
+// Each program that outlives the daemon is one file, which the daemon can keep open or copy.
+bundle('daemon', ['check-passwords.ts'], { splitting: false })
 bundle('daemon', ['dns/standby.ts'], { ...script('dns-standby'), outExtension: { '.js': '.cjs' } })
+bundle('daemon', ['relay/main.ts'], { ...script('port-relay'), outExtension: { '.js': '.cjs' } })
 
 // Build the console and precompress its assets, so that they are not compressed on every request.
 run('vite', 'build', 'web')

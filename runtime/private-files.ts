@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { systemFs, type Fs } from './fs.ts'
 
 /** The file system type that statfs(2) reports for a tmpfs on Linux. */
-const TMPFS_MAGIC = 0x01021994
+export const TMPFS_MAGIC = 0x01021994
 const MOUNT_TIMEOUT_MS = 10_000
 
 export interface FileOwner {

@@ -193,13 +193,13 @@ export const RESOURCE_LIMITS = {
   },
   port_connections: {
     limit: 10_000,
-    what: 'TCP connections that the agent relays (PROXY protocol, IPv6)',
+    what: 'TCP connections that a node relays (PROXY protocol, IPv6)',
     per: 'node',
     whenFull: 'dropped',
   },
   port_flows: {
     limit: 10_000,
-    what: 'UDP clients that the agent relays (IPv6)',
+    what: 'UDP clients that a node relays (IPv6)',
     per: 'node',
     whenFull: 'dropped',
   },

@@ -1,5 +1,8 @@
 // Determines from the kernel's socket tables whether a container is serving any client.
+import type { Task } from '../../proto/index.ts'
 import { KERNEL_FILE_MAX_BYTES, type KernelFiles } from '../../runtime/kernel-files.ts'
+import { publishedTcpPorts } from '../../services/model/listening.ts'
+import { isStandalone } from '../../services/model/task.ts'
 import { connectionsOf } from '../usage/connections.ts'
 import { LOOPBACK } from './listeners.ts'
 
@@ -13,6 +16,7 @@ const FIRST_EPHEMERAL_PORT = 32_768
 const FORWARDS_NOTHING = /^Ip: (?:\d+ ){5}0 /m
 
 interface SocketRow {
+  readonly address: string
   readonly port: number
   readonly state: string
 }
@@ -33,6 +37,26 @@ export function acceptedIfIdle(files: KernelFiles, pid: number): number | undefi
   return FORWARDS_NOTHING.test(counters) ? connectionsOf(counters)?.accepted : undefined
 }
 
+/**
+ * Whether a service's task has a client on its ingress address, other than of a published port.
+ * Only proxies connect there, and they close an idle connection within a second.
+ */
+export function hasRoutedRequest(files: KernelFiles, pid: number, task: Task): boolean {
+  if (task.routePorts.length === 0 || isStandalone(task)) return false
+  const ingress = task.networks.find(
+    ({ networkId }) => !task.spec?.networks.some(({ target }) => target === networkId),
+  )
+  if (!ingress) return false
+  const hex = Buffer.from(ingress.address.split('.').map(Number).toReversed()).toString('hex')
+  const sockets = readSockets(files, `/proc/${pid}/net/tcp`) ?? []
+  const ports = new Set(sockets.filter(({ state }) => state === LISTEN).map(({ port }) => port))
+  for (const port of publishedTcpPorts(task)) ports.delete(port)
+  return sockets.some(
+    ({ address, port, state }) =>
+      state === ESTABLISHED && ports.has(port) && address.endsWith(hex.toUpperCase()),
+  )
+}
+
 function hasClient(sockets: readonly SocketRow[]): boolean {
   const listening = new Set(sockets.filter(({ state }) => state === LISTEN).map(({ port }) => port))
   return sockets
@@ -49,5 +73,9 @@ function readSockets(files: KernelFiles, path: string): readonly SocketRow[] | u
     return undefined
   return [...`${ipv4}\n${ipv6}`.matchAll(SOCKET)]
     .filter(([, address = '']) => !LOOPBACK.test(address))
-    .map(([, , port = '', state = '']) => ({ port: Number.parseInt(port, 16), state }))
+    .map(([, address = '', port = '', state = '']) => ({
+      address,
+      port: Number.parseInt(port, 16),
+      state,
+    }))
 }

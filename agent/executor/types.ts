@@ -117,6 +117,8 @@ export interface Controller {
    * it certainly has no client now.
    */
   acceptedIfIdle?(): number | undefined
+  /** Whether the container certainly has a connection from a proxy. */
+  hasRoutedRequest?(): boolean
   /** No other task may start with these locations until this one has exited. */
   heldLocations?(): HeldLocations
   /** Deletes the secrets and configs of a container that will not run again. */

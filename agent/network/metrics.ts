@@ -141,8 +141,8 @@ export class NetworkMetrics implements DnsMetrics {
     this.#metrics.repairs.inc({ kind }, count)
   }
 
-  relayed(result: RelayResult): void {
-    this.#metrics.relayed.inc({ result })
+  relayed(result: RelayResult, count = 1): void {
+    this.#metrics.relayed.inc({ result }, count)
   }
 
   query(type: string, result: DnsResult, durationMs: number): void {

@@ -208,6 +208,7 @@ export class NetworkPass {
           .filter(network => network.ingress === undefined)
           .flatMap(occupiedSubnets)
           .map(({ gateway }) => gateway),
+        programmed.length > 0,
       )
       return { failed, ok: failed.length === 0 }
     })

@@ -83,8 +83,10 @@ export class ProxyFeed {
 
 function authPortsOf({ routes }: RouteTable): NetworkState['authPorts'] {
   const ports = new Map<string, number[]>()
-  for (const { route, authOwnerId } of routes.values())
+  for (const { route, authOwnerId, authFallbacks } of routes.values()) {
     if (route?.forwardAuth && authOwnerId !== '') addTo(ports, authOwnerId, route.forwardAuth.port)
+    for (const { port } of authFallbacks?.tasks ?? []) addTo(ports, authOwnerId, port)
+  }
   return ports
 }
 

@@ -1,6 +1,7 @@
 import { type Leaving, Monitoring, type Task, TaskState } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { isMonitored } from '../../services/model/monitor.ts'
+import { DRAIN_WAIT_MS } from '../../services/model/task-shutdown.ts'
 import type { TaskManagerDeps } from './deps.ts'
 
 /** Minimum interval between inspections of a new task's container. */
@@ -15,6 +16,8 @@ const UNHEALTHY_WAIT_MS = 1_000
  * attempts that were under way when the last node removed the task.
  */
 const IDLE_MS = 200
+/** Limits the extension of the default drain wait, because a WebSocket never finishes. */
+const SLOW_REQUEST_MS = 8_000
 
 /**
  * Tracks a task's drain period (how long it keeps running before it is stopped) and its monitoring
@@ -60,10 +63,19 @@ export class TaskPeriods {
     if (!isLeaving && !isCondemned) return 0
     const untilMs = this.#lingersUntilMs ?? (isLeaving ? Infinity : 0)
     const leftMs = Math.max(0, untilMs - this.#clock.monotonic())
+    if (leftMs === 0 && leaving && !isCondemned && this.#awaitsRequest(leaving, untilMs))
+      return IDLE_MS
     // A node that did not acknowledge the withdrawal may still send new connections.
     const mayEndEarly =
       leaving?.endsWhenIdle && leaving.withdrawnAtMs > 0 && leaving.unacknowledged === ''
     return mayEndEarly && leftMs > 0 ? Math.min(leftMs, this.#checkIdle()) : leftMs
+  }
+
+  /** Many programs drop their requests on the stop signal. A waiting successor is not delayed. */
+  #awaitsRequest({ waitMs, stopFirst }: Leaving, untilMs: number): boolean {
+    if (waitMs !== DRAIN_WAIT_MS || stopFirst !== '') return false
+    if (this.#clock.monotonic() >= untilMs + SLOW_REQUEST_MS) return false
+    return this.#deps.controller.hasRoutedRequest?.() === true
   }
 
   /**

@@ -10,7 +10,8 @@ import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts
 import { IngressRecord } from '../../agent/network/ingress-record.ts'
 import { Firewall } from '../../agent/network/nft/firewall.ts'
 import { systemSendSyn } from '../../agent/network/paths/stranded.ts'
-import { PortHolder, systemPortSockets } from '../../agent/network/ports/hold.ts'
+import { systemPortSockets } from '../../agent/network/ports/sockets.ts'
+import { PortHolder } from '../../agent/network/ports/hold.ts'
 import { Relay } from '../../agent/network/ports/relay.ts'
 import { OverlayNetworks, type OverlayNetworksDeps } from '../../agent/network/overlay-networks.ts'
 import { NetworkMetrics } from '../../agent/network/metrics.ts'
@@ -18,6 +19,7 @@ import { CommandOutputCache } from '../../agent/network/readings.ts'
 import type { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
 import { Tunnel } from '../../agent/network/wireguard/tunnel.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
+import { RelayProcess } from '../relay/relay-process.ts'
 import type { NodeDeps } from './options.ts'
 import type { NodeListeners } from '../../services/net/reserved-ports.ts'
 
@@ -28,7 +30,7 @@ export function agentNetworks(
   listeners: () => NodeListeners,
   callbacks: Pick<OverlayNetworksDeps, 'problemsChanged' | 'engineStamp'>,
 ): OverlayNetworks {
-  const { config, clock, random, fs, log, registry } = options
+  const { config, clock, random, fs, log, registry, relayProgram } = options
   const commands = new CommandOutputCache(options.commands)
   const sockets = systemDnsSockets(clock, registry)
   const metrics = new NetworkMetrics(registry, systemKernelFiles)
@@ -50,6 +52,10 @@ export function agentNetworks(
     standby: options.dnsStandby,
     metrics,
   })
+  const relayDeps = { clock, registry, relayed: metrics.relayed.bind(metrics) }
+  const relay = relayProgram?.isInstalled
+    ? new RelayProcess(relayDeps, relayProgram)
+    : new Relay({ ...relayDeps, sockets: systemPortSockets })
   return new OverlayNetworks({
     clock,
     random,
@@ -58,11 +64,7 @@ export function agentNetworks(
     engine: dockerNetworkEngine(docker, clock),
     firewall: new Firewall(commands),
     hostFirewall: new HostFirewall({ clock, log: networkLog, commands: options.commands }),
-    holder: new PortHolder(
-      systemPortSockets,
-      new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
-      listeners,
-    ),
+    holder: new PortHolder(systemPortSockets, relay, listeners),
     ingressRecord: new IngressRecord(fs, join(options.stateDir, 'ingress')),
     sendSyn: systemSendSyn,
     tunnel: new Tunnel(commands, keys),

@@ -6,6 +6,8 @@ import type { Fs } from '../../runtime/fs.ts'
 import type { LoopContext } from '../../runtime/loop.ts'
 import type { EntryChecks } from '../doctor/finding.ts'
 import type { DaemonConfig } from '../options.ts'
+import type { HelperProgram } from '../process/helper.ts'
+import type { HostPrograms } from '../process/host-programs.ts'
 import type { StoredAddresses } from '../host/stored-addresses.ts'
 
 export interface NodeDeps extends LoopContext {
@@ -15,6 +17,9 @@ export interface NodeDeps extends LoopContext {
   readonly commands: Commands
   /** Absent if the node does not have a process of its own. */
   readonly dnsStandby?: DnsStandby
+  readonly relayProgram?: HelperProgram
+  /** Set if the daemon runs in a container. */
+  readonly hostPrograms?: HostPrograms | undefined
   /** Runs the checks of `skein doctor` before the node enters a cluster. */
   readonly checks: EntryChecks
   /**

@@ -83,12 +83,13 @@ export async function removeProxy(deps: NodeDeps): Promise<void> {
   }
 }
 
-function haproxyProcess({ config, clock }: NodeDeps): HostHaproxy {
+function haproxyProcess({ config, clock, hostPrograms }: NodeDeps): HostHaproxy {
   return new HostHaproxy({
     clock,
     commands: hostCommands,
     files: systemPrivateFiles,
     dir: proxyDir(config.runDir),
     program: config.haproxy,
+    hostPrograms,
   })
 }

@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path'
 import { type HaproxyHost, PASSWORD_SOCKET } from '../../agent/proxy/haproxy/types.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { isListening } from '../../runtime/reachability.ts'
+import { CHECKER_SCRIPT } from '../process/host-programs.ts'
 import { findBinary, type HaproxyBuild } from './binary.ts'
 import { chooseSupervisor, type HaproxySupervisorDeps } from './supervisors.ts'
 
@@ -53,17 +54,23 @@ export class PasswordChecker {
     this.#startedMs = this.#deps.clock.monotonic()
     try {
       const supervisor = await chooseSupervisor(this.#deps)
-      await supervisor.startChecker(checkerCommand(this.#deps.dir, user))
+      const { dir, hostPrograms } = this.#deps
+      await supervisor.startChecker(checkerCommand(dir, user, hostPrograms !== undefined))
     } catch (error) {
       this.#failure = messageOf(error)
     }
   }
 }
 
-export function checkerCommand(dir: string, user?: HaproxyHost['user']): readonly string[] {
+export function checkerCommand(
+  dir: string,
+  user?: HaproxyHost['user'],
+  isCopy = false,
+): readonly string[] {
   const program = import.meta.url.endsWith('.ts')
     ? ['--import=tsx', resolve(import.meta.dirname, '../check-passwords.ts')]
     : [resolve(import.meta.dirname, 'check-passwords.js')]
   const ids = user ? [String(user.uid), String(user.gid)] : []
-  return [process.execPath, '--max-semi-space-size=1', '--v8-pool-size=1', ...program, dir, ...ids]
+  const [node, script] = isCopy ? ['node', [CHECKER_SCRIPT]] : [process.execPath, program]
+  return [node, '--max-semi-space-size=1', '--v8-pool-size=1', ...script, dir, ...ids]
 }

@@ -10,6 +10,7 @@ import { CONFIG_FILE, MASTER_SOCKET } from '../../agent/proxy/haproxy/types.ts'
 import type { CommandResult, Commands } from '../../agent/tools/commands.ts'
 import { type Clock, sleep } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import type { HostPrograms } from '../process/host-programs.ts'
 import { startFailure } from './failure.ts'
 
 const UNIT = 'skein-proxy.service'
@@ -48,12 +49,14 @@ export interface HaproxySupervisorDeps {
   readonly dir: string
   readonly commands: Commands
   readonly clock: Clock
+  readonly hostPrograms?: HostPrograms | undefined
 }
 
 /** Prefers the unit, unless a detached HAProxy from before its installation is still running. */
 export async function chooseSupervisor(deps: HaproxySupervisorDeps): Promise<HaproxySupervisor> {
   const detached = new DetachedSupervisor(deps)
-  if (deps.dir !== UNIT_DIR || !existsSync('/run/systemd/system')) return detached
+  if (deps.hostPrograms || deps.dir !== UNIT_DIR || !existsSync('/run/systemd/system'))
+    return detached
   const unit = new UnitSupervisor(deps)
   return (await detached.pid()) === undefined && (await unit.isInstalled()) ? unit : detached
 }
@@ -144,19 +147,27 @@ class DetachedSupervisor implements HaproxySupervisor {
 
   async start(binary: string): Promise<void> {
     if ((await this.pid()) !== undefined) return
-    const { dir, commands } = this.#deps
+    const { dir, commands, hostPrograms } = this.#deps
+    const program = hostPrograms?.command([join(hostPrograms.dir, 'haproxy')]) ?? [binary]
     const files = ['-f', join(dir, CONFIG_FILE), '-S', `${join(dir, MASTER_SOCKET)},mode,600`]
     // Without -dR, HAProxy would silently share its ports with another HAProxy.
-    const haproxy = [binary, '-W', '-D', '-dR', '-p', this.#pidFile, ...files]
+    const haproxy = [...program, '-W', '-D', '-dR', '-p', this.#pidFile, ...files]
     const argv = ['nice', ...niceArguments(haproxy)]
     const { code, stdout, stderr } = await commands.run(argv, undefined, START_TIMEOUT_MS)
     if (code !== 0) throw await startFailure(commands, stdout + stderr)
+    const master = hostPrograms && (await this.pid())
+    if (master) hostPrograms.release(master)
   }
 
   async startChecker(argv: readonly string[]): Promise<void> {
-    // The shell exits immediately, so that the checker is not a child of the daemon.
-    const args = ['-c', 'nice "$@" &', 'sh', ...niceArguments(argv)]
-    await once(spawn('sh', args, { detached: true, stdio: 'ignore' }), 'spawn')
+    const { hostPrograms } = this.#deps
+    // The shell exits once it is released, so that the checker is not a child of the daemon.
+    const command = niceArguments(hostPrograms?.command(argv) ?? argv)
+    const args = ['-c', 'read -r _; nice "$@" &', 'sh', ...command]
+    const shell = spawn('sh', args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
+    await once(shell, 'spawn')
+    if (shell.pid) hostPrograms?.release(shell.pid)
+    shell.stdin.destroy()
   }
 
   async stop(): Promise<void> {

@@ -113,8 +113,8 @@ uninstall() {
     run rm -f "$UNIT" "$SOCKET" "$PROXY"
     run systemctl daemon-reload
   fi
-  # The DNS standby exits when its pid file is gone.
-  [ ! -e /run/skein/dns-standby ] || run rm -f /run/skein/dns-standby
+  # The standby and the relay exit when their pid files are gone.
+  [ ! -e /run/skein/dns-standby ] || run rm -f /run/skein/dns-standby /run/skein/port-relay
   # Without a proxy, the host must not attract the traffic for the floating address.
   [ ! -s /run/skein/floating-address ] || run ip -4 address flush to "$(cat /run/skein/floating-address)/32"
   run rm -rf "$PREFIX/lib/skein" "$PREFIX/lib/skein.2" "$PREFIX/lib/skein.incoming" "$PREFIX/bin/skein" "$PREFIX/bin/skein.new" \

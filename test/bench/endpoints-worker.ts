@@ -101,7 +101,12 @@ const pass = new NetworkPass({
   firewall,
   holder: new PortHolder(
     { hold: async () => undefined },
-    new Relay({ registry: new Registry(), clock, relayed: () => undefined }),
+    new Relay({
+      sockets: { hold: async () => undefined },
+      registry: new Registry(),
+      clock,
+      relayed: () => undefined,
+    }),
   ),
   dns,
   metrics,

@@ -29,6 +29,7 @@ t.test(
       return { release: async () => void bound.delete(address) }
     }
     const relay = new Relay({
+      sockets: { hold },
       registry: new Registry(),
       clock: new SimClock(),
       relayed: () => undefined,

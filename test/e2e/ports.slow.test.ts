@@ -207,6 +207,20 @@ async function untilAllTasksListen(): Promise<void> {
   )
 }
 
+t.test('a host without its daemon relays ports, and avoids an unreachable node', async t => {
+  await untilAllTasksListen()
+  await cluster.stopDaemon(h2)
+  t.match(await asked(client, `${h2.address}:7002`), client.address)
+  await h2.exec(['ip', 'route', 'add', 'blackhole', h3.address])
+  const chain = async (): Promise<string> =>
+    (await h2.exec('nft list chain ip skein port_tcp_7000'.split(' '))).stdout
+  await until(async () => /mod [12] /.test(await chain()), 40_000, chain)
+  for (let turn = 0; turn < 3; turn++)
+    t.match(await asked(client, `${h2.address}:7000`), client.address)
+  await h2.exec(['ip', 'route', 'del', 'blackhole', h3.address])
+  await cluster.startDaemon(h2)
+})
+
 t.test('removing a task closes its open connections', async t => {
   await untilAllTasksListen()
   const watched = await Promise.all([7000, 7002].map(watch))

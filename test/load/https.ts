@@ -33,7 +33,11 @@ export async function loadOverHttps(cluster: Cluster, plan: HttpsLoadPlan): Prom
   await cluster.run(first, 'swarm', 'update', '--node-down-grace', '60s')
   await storeServer(cluster)
   const pinned = `--constraint node.hostname==${first.name}`
-  await cluster.run(first, ...createServer('shop', `--replicas 6 --route ${SITE}:80`))
+  // With the default wait, the WebSockets would delay each task by 10 s.
+  await cluster.run(
+    first,
+    ...createServer('shop', `--replicas 6 --drain-wait 1900ms --route ${SITE}:80`),
+  )
   await cluster.run(first, ...createServer('chat', `${pinned} --route ${STEADY_SITE}:80`))
   const rootPem = await cluster.run(first, 'certificate', 'authority')
   for (const site of [SITE, STEADY_SITE]) await untilServed(lab, `https://${site}/`, rootPem)

@@ -7,7 +7,7 @@ import { containerName, isJobTask, observedState } from '../../../services/model
 import { reportedHostname } from '../../../services/model/identity.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
-import { acceptedIfIdle } from '../idle-sockets.ts'
+import { acceptedIfIdle, hasRoutedRequest } from '../idle-sockets.ts'
 import {
   ABSENT,
   type Controller,
@@ -291,6 +291,10 @@ export class DockerController implements Controller {
   acceptedIfIdle(): number | undefined {
     if (!this.#hasVisibleSockets) return undefined
     return acceptedIfIdle(this.#deps.kernelFiles, this.#servingPid)
+  }
+
+  hasRoutedRequest(): boolean {
+    return hasRoutedRequest(this.#deps.kernelFiles, this.#servingPid, this.#task)
   }
 
   async stop(maxGraceMs = Infinity): Promise<void> {

@@ -99,14 +99,15 @@ export class DnsServer {
 
   /**
    * Listens on exactly these addresses. Calls must not overlap.
+   * @param hasNetworks whether the standby is needed even without an address
    * @returns an error message for each address that could not be bound
    */
-  async listenOn(addresses: readonly string[]): Promise<readonly string[]> {
+  async listenOn(addresses: readonly string[], hasNetworks = false): Promise<readonly string[]> {
     const { standby } = this.#deps
     const listen = (): Promise<readonly string[]> => this.#listenOn(addresses)
     if (!standby || this.#stopped) return listen()
     const problems = await standby.takeOver(addresses, this.handle.bind(this), listen)
-    if (this.#listeners.size > 0) standby.arm(this.#tables.nodeId)
+    if (hasNetworks || this.#listeners.size > 0) standby.arm(this.#tables.nodeId)
     else standby.dismiss()
     return problems
   }

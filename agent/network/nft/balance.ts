@@ -1,6 +1,6 @@
 import { ipToNumber } from '../../../services/net/ip.ts'
 import { ClientIp } from '../../../proto/index.ts'
-import { isRelayed, type MeshPort } from '../plan/balance.ts'
+import { isRelayed, type MeshPort, type VirtualService } from '../plan/balance.ts'
 import { ENTRANCE_MARK, HOP_MAC, MARK, MARK_MASK, MASQUERADE_MARK } from '../plan/mesh.ts'
 import { chain, backendChain, hex, map, set, type NftChain, type NftObject } from './text.ts'
 import { ingressPlans, type NetworkPlan } from '../plan/plan.ts'
@@ -58,9 +58,7 @@ function virtualRules(networks: readonly NetworkPlan[]): BalanceRules {
   const open = services.filter(service => service.backends.length > 0)
   const own = networks.filter(network => network.virtual.length > 0).flatMap(n => n.own)
   const addresses = services.map(({ address }) => address)
-  const chains = open.map(({ address, backends }) =>
-    backendChain(vipChain(address), [MARKED], 'dnat to', choice(backends)),
-  )
+  const chains = open.map(vipChooser)
   // Also match on the device, so that a task cannot be used to cross from one overlay into another.
   const there = open.map(
     ({ bridge, address }) => `"${bridge}" . ${address} : goto ${vipChain(address)}`,
@@ -91,7 +89,7 @@ function virtualRules(networks: readonly NetworkPlan[]): BalanceRules {
 function meshRules(networks: readonly NetworkPlan[], ports: readonly MeshPort[]): BalanceRules {
   const meshes = ingressPlans(networks)
   const entrances = meshes.flatMap(({ ingress }) => ingress.entrances)
-  // Ports without a backend are rejected, and relayed ports are handled by the agent's listeners.
+  // Ports without a backend are rejected, and relayed ports are handled by the relay's listeners.
   const served = ports.filter(port => port.backends.length > 0 && !isRelayed(port))
   const dnat = [
     'fib daddr type local ip daddr != @exempt ip daddr . meta l4proto . th dport vmap @ports_at',
@@ -174,7 +172,11 @@ function choice(backends: readonly string[]): string {
   return `numgen inc mod ${backends.length} map { ${elements.join(', ')} }`
 }
 
-function portChooser(port: MeshPort): NftChain {
+export function vipChooser({ address, backends }: VirtualService): NftChain {
+  return backendChain(vipChain(address), [MARKED], 'dnat to', choice(backends))
+}
+
+export function portChooser(port: MeshPort): NftChain {
   const targets = port.backends.map(({ address, target }) => `${address} . ${target}`)
   const rule = `meta l4proto ${port.protocol} dnat ip addr . port to`
   const mark = port.clientIp === ClientIp.MASQUERADE ? MASQUERADE_MARK : MARK

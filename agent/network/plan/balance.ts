@@ -93,7 +93,7 @@ export function meshPorts(
   )
 }
 
-/** A port whose connections the agent relays itself. `hostIp` may be a network in CIDR form. */
+/** A port whose connections pass through the relay. `hostIp` may be a network in CIDR form. */
 export type RelayedPort = Pick<MeshPort, 'published' | 'hostIp' | 'backends'>
 
 export function relayedPorts(table: MeshMembers, nodeId: string): RelayedPort[] {
@@ -117,7 +117,7 @@ export function portName({
   return `${hostIp === '' ? '' : `${hostIp}:`}${published}/${protocol}`
 }
 
-/** Whether the agent relays the port's connections itself. */
+/** Whether the port's IPv4 connections also pass through the relay. */
 export function isRelayed({ clientIp }: Pick<MeshPort, 'clientIp'>): boolean {
   return clientIp === ClientIp.PROXY_PROTOCOL
 }

@@ -1,10 +1,14 @@
-import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
-import { createServer, type Socket } from 'node:net'
-import { messageOf } from '../../../runtime/errors.ts'
 import { hostAddressesOverlap, portKey } from '../../../services/model/port.ts'
 import { isRelayed, portName, type MeshPort, type RelayedPort } from '../plan/balance.ts'
 import type { DataPlanePlan } from '../plan/plan.ts'
-import type { Relay } from './relay.ts'
+import type { PortRelay } from './relay.ts'
+import {
+  bindingName,
+  BoundPorts,
+  type PortBinding,
+  type PortSockets,
+  type PortTraffic,
+} from './sockets.ts'
 import {
   DNS_PORT,
   hostPort,
@@ -21,62 +25,22 @@ import { type Port, PortProtocol } from '../../../proto/index.ts'
 // IPv4. Traffic to the host's IPv6 addresses is relayed to the same port over IPv4, as Docker
 // Engine does for containers without an IPv6 address.
 
-const ALL_IPV4 = '0.0.0.0'
-const ALL_IPV6 = '::'
-
-export interface HeldPort {
-  release(): Promise<void>
-}
-
-/** Handles the traffic that arrives on a reserved port. */
-export interface PortTraffic {
-  /** Called with each new TCP connection, before any data is read. */
-  readonly connected: (client: Socket) => void
-  /** Called with the socket once a UDP port has been bound. */
-  readonly bound: (socket: DatagramSocket) => void
-}
-
-/** Binds sockets to ports on this host. */
-export interface PortSockets {
-  /**
-   * @returns undefined if the host does not have the address
-   * @throws Error if the port is in use by another process
-   */
-  hold(
-    protocol: 'tcp' | 'udp',
-    address: string,
-    port: number,
-    traffic: PortTraffic,
-  ): Promise<HeldPort | undefined>
-}
-
-/** One address on which a published port is open. */
-interface Listener {
-  readonly port: MeshPort
-  readonly address: string
-}
-
-/** Returns the listeners of a port, each with a name such as `80/tcp` or `[::]:80/tcp`. */
-function listenersOf(port: MeshPort): readonly (readonly [string, Listener])[] {
-  const name = portName(port)
-  if (port.hostIp !== '') return [[name, { port, address: port.hostIp }]]
-  return [
-    [name, { port, address: ALL_IPV4 }],
-    [`[${ALL_IPV6}]:${name}`, { port, address: ALL_IPV6 }],
-  ]
+/** A connection reaches a reserved port only while the packet filter is being repaired. */
+const RESERVED: PortTraffic = {
+  connected: client => void client.resetAndDestroy(),
+  bound: () => undefined,
 }
 
 export class PortHolder {
-  readonly #sockets: PortSockets
-  readonly #relay: Relay
+  readonly #reserved: BoundPorts
+  readonly #relay: PortRelay
   readonly #listeners: () => NodeListeners
-  readonly #held = new Map<string, HeldPort>()
-  #relayed: readonly RelayedPort[] = []
+  #relayed: readonly PortBinding[] = []
 
   /** @param listeners the daemon's own listeners, which may open after the published ports */
-  constructor(sockets: PortSockets, relay: Relay, listeners: () => NodeListeners = () => ({})) {
+  constructor(sockets: PortSockets, relay: PortRelay, listeners: () => NodeListeners = () => ({})) {
     this.#listeners = listeners
-    this.#sockets = sockets
+    this.#reserved = new BoundPorts(sockets, () => RESERVED)
     this.#relay = relay
   }
 
@@ -95,35 +59,41 @@ export class PortHolder {
       const problem = reservedPortProblem([requested], reserved)
       if (problem !== undefined) rejected.set(portName(port), problem)
     }
-    const wanted = new Map(ports.filter(port => !rejected.has(portName(port))).flatMap(listenersOf))
-    for (const [key, held] of this.#held) {
-      if (wanted.has(key)) continue
-      this.#held.delete(key)
-      await held.release()
-    }
-    for (const [key, { port, address }] of wanted) {
+    const own: PortBinding[] = []
+    const relayed: PortBinding[] = []
+    for (const port of ports) {
+      const { protocol, published, hostIp } = port
+      // Node.js has no SCTP sockets, and SCTP port conflicts are rare.
+      if (rejected.has(portName(port)) || protocol === 'sctp') continue
       // The agent's DNS server already listens on this port.
-      if (port.published === DNS_PORT && port.hostIp === '') {
-        if (isRelayed(port)) rejected.set(key, "the port is in use by Skein's DNS server")
+      if (published === DNS_PORT && hostIp === '') {
+        if (isRelayed(port))
+          rejected.set(portName(port), "the port is in use by Skein's DNS server")
         continue
       }
-      // Node.js has no SCTP sockets, and SCTP port conflicts are rare.
-      if (this.#held.has(key) || port.protocol === 'sctp') continue
-      if (rejected.has(portName(port))) continue
-      try {
-        const traffic = this.#trafficOf(port, address === ALL_IPV6)
-        const held = await this.#sockets.hold(port.protocol, address, port.published, traffic)
-        if (held !== undefined) this.#held.set(key, held)
-      } catch (error) {
-        rejected.set(key, messageOf(error))
-      }
+      const owner = isRelayed(port) ? relayed : own
+      owner.push({ protocol, published, hostIp, isIpv6: false })
+      if (hostIp === '') relayed.push({ protocol, published, hostIp, isIpv6: true })
     }
-    return rejected
+    return new Map([...rejected, ...(await this.#bind(own, relayed))])
   }
 
-  /** Sets the ports whose connections the agent relays, and their current backends. */
+  async #bind(
+    own: readonly PortBinding[],
+    relayed: readonly PortBinding[],
+  ): Promise<ReadonlyMap<string, string>> {
+    // The relay must first release a port that no longer uses the PROXY protocol.
+    const names = new Set(relayed.map(bindingName))
+    const kept = this.#relayed.filter(each => each.isIpv6 || names.has(bindingName(each)))
+    if (kept.length < this.#relayed.length) await this.#relay.bind(kept)
+    const rejected = await this.#reserved.bind(own)
+    this.#relayed = relayed.filter(each => !rejected.has(portName(each)))
+    return new Map([...rejected, ...(await this.#relay.bind(this.#relayed))])
+  }
+
+  /** Sets the ports that use the PROXY protocol, and their current backends. */
   serve(ports: readonly RelayedPort[]): void {
-    this.#relayed = ports
+    this.#relay.serve(ports)
   }
 
   /** Closes relayed connections to addresses that no longer belong to a task. */
@@ -132,89 +102,9 @@ export class PortHolder {
   }
 
   async stop(): Promise<void> {
-    await this.hold([])
-    this.#relay.stop()
+    await this.#reserved.bind([])
+    await this.#relay.stop()
   }
-
-  #trafficOf(port: MeshPort, isIpv6: boolean): PortTraffic {
-    const ipv4Side = [{ address: '127.0.0.1', target: port.published }]
-    return {
-      connected: client => {
-        if (isIpv6 && !isRelayed(port))
-          this.#relay.pass(client, () => ipv4Side, 'plain').catch(() => client.destroy())
-        else this.#accept(port, client)
-      },
-      bound: socket => {
-        if (isIpv6) this.#relay.passDatagrams(socket)
-      },
-    }
-  }
-
-  #accept(port: MeshPort, client: Socket): void {
-    const find = (): RelayedPort | undefined =>
-      this.#relayed.find(
-        each => each.published === port.published && hostAddressesOverlap(each, port),
-      )
-    if (find() !== undefined)
-      this.#relay.pass(client, () => find()?.backends ?? []).catch(() => client.destroy())
-    // The port is not relayed, so this connection arrived while the packet filter was being
-    // repaired. Reset it.
-    else client.resetAndDestroy()
-  }
-}
-
-export const systemPortSockets: PortSockets = {
-  hold: (protocol, address, port, traffic) =>
-    protocol === 'tcp' ? holdTcp(address, port, traffic) : holdUdp(address, port, traffic),
-}
-
-function holdTcp(
-  address: string,
-  port: number,
-  { connected }: PortTraffic,
-): Promise<HeldPort | undefined> {
-  return new Promise((resolve, reject) => {
-    const options = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true }
-    const server = createServer(options, connected)
-    server.on('error', error => settle(error, resolve, reject))
-    server.listen({ host: address, port, exclusive: true, ipv6Only: true }, () =>
-      resolve({
-        // Established connections do not prevent the port from being released.
-        release: async () => void server.close(),
-      }),
-    )
-  })
-}
-
-function holdUdp(
-  address: string,
-  port: number,
-  { bound }: PortTraffic,
-): Promise<HeldPort | undefined> {
-  return new Promise((resolve, reject) => {
-    const isIpv6 = address === ALL_IPV6
-    const socket = createSocket({ type: isIpv6 ? 'udp6' : 'udp4', ipv6Only: isIpv6 })
-    socket.on('error', error => settle(error, resolve, reject))
-    socket.bind({ address, port, exclusive: true }, () => {
-      bound(socket)
-      resolve({ release: () => new Promise(done => void socket.close(() => done())) })
-    })
-  })
-}
-
-function settle(
-  error: NodeJS.ErrnoException,
-  resolve: (held: undefined) => void,
-  reject: (error: Error) => void,
-): void {
-  // EAFNOSUPPORT means that the kernel has no IPv6 support.
-  if (error.code === 'EADDRNOTAVAIL' || error.code === 'EAFNOSUPPORT') resolve(undefined)
-  else
-    reject(
-      error.code === 'EADDRINUSE'
-        ? new Error('the port is in use by another process', { cause: error })
-        : error,
-    )
 }
 
 /**

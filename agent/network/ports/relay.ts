@@ -1,14 +1,15 @@
-import type { Socket as DatagramSocket } from 'node:dgram'
 import { connect, type Socket } from 'node:net'
 import type { Registry } from 'prom-client'
 import type { Clock } from '../../../runtime/clock.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
-import type { PortBackend } from '../plan/balance.ts'
+import { hostAddressesOverlap } from '../../../services/model/port.ts'
+import type { PortBackend, RelayedPort } from '../plan/balance.ts'
 import { relayDatagrams } from './datagrams.ts'
 import { proxyHeader } from './proxy-header.ts'
+import { BoundPorts, type PortBinding, type PortSockets } from './sockets.ts'
 
 // Relays two kinds of connections to published ports: those that use the PROXY protocol, and those
-// to the host's IPv6 addresses. This is the only part of the data path that runs inside the agent.
+// to the host's IPv6 addresses. The daemon runs this in a separate process (daemon/relay/).
 // The firewall does not translate either kind, so a connection's local address is still the address
 // that the client connected to.
 
@@ -21,7 +22,16 @@ const KEEPALIVE_MS = 60_000
  */
 export type RelayResult = 'passed' | 'refused' | 'full'
 
+/** The effects of serve() and gone() may be deferred until the next bind(). */
+export interface PortRelay extends Pick<BoundPorts, 'bind'> {
+  serve(ports: readonly RelayedPort[]): void
+  gone(addresses: ReadonlySet<string>): void
+  /** A relay in another process keeps serving. */
+  stop(): Promise<void>
+}
+
 export interface RelayDeps {
+  readonly sockets: PortSockets
   readonly clock: Clock
   readonly registry: Registry
   /** Callback that receives the result of each relayed connection. */
@@ -36,17 +46,40 @@ interface Relayed {
   task: string
 }
 
-export class Relay {
+export class Relay implements PortRelay {
   readonly #deps: RelayDeps
   readonly #active = new Set<Relayed>()
-  readonly #connections: ResourcePool
-  readonly #flows: ResourcePool
+  readonly connections: ResourcePool
+  readonly flows: ResourcePool
+  readonly #bound: BoundPorts
+  #ports: readonly RelayedPort[] = []
   #turn = 0
 
   constructor(deps: RelayDeps) {
     this.#deps = deps
-    this.#connections = new ResourcePool(deps.registry, 'port_connections', deps.most)
-    this.#flows = new ResourcePool(deps.registry, 'port_flows')
+    this.connections = new ResourcePool(deps.registry, 'port_connections', deps.most)
+    this.flows = new ResourcePool(deps.registry, 'port_flows')
+    this.#bound = new BoundPorts(deps.sockets, binding => ({
+      connected: client => void this.#accept(binding, client).catch(() => client.destroy()),
+      bound: socket => relayDatagrams(deps.clock, socket, this.flows),
+    }))
+  }
+
+  bind(bindings: readonly PortBinding[]): Promise<ReadonlyMap<string, string>> {
+    return this.#bound.bind(bindings)
+  }
+
+  serve(ports: readonly RelayedPort[]): void {
+    this.#ports = ports
+  }
+
+  #accept(binding: PortBinding, client: Socket): Promise<void> {
+    const { published, isIpv6 } = binding
+    const find = (): RelayedPort | undefined =>
+      this.#ports.find(each => each.published === published && hostAddressesOverlap(each, binding))
+    return isIpv6 && !find()
+      ? this.#pass(client, () => [{ address: '127.0.0.1', target: published }], 'plain')
+      : this.#pass(client, () => find()?.backends ?? [], 'proxied')
   }
 
   /**
@@ -56,10 +89,10 @@ export class Relay {
    * @param backends returns the tasks that currently accept connections
    * @param form with `proxied`, a PROXY header is sent to the task first
    */
-  async pass(
+  async #pass(
     client: Socket,
     backends: () => readonly PortBackend[],
-    form: 'proxied' | 'plain' = 'proxied',
+    form: 'proxied' | 'plain',
   ): Promise<void> {
     const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = client
     const relayed: Relayed = { client, task: '' }
@@ -68,7 +101,7 @@ export class Relay {
     client.on('close', () => this.#active.delete(relayed))
     // The client disconnected before it was accepted.
     if (remoteAddress === undefined || localAddress === undefined) return void client.destroy()
-    const release = this.#connections.tryAcquire()
+    const release = this.connections.tryAcquire()
     if (!release) return this.#reject(client, 'full')
     client.on('close', release)
     this.#active.add(relayed)
@@ -94,17 +127,13 @@ export class Relay {
     }
   }
 
-  /** Relays datagrams from an IPv6 socket to the same port over IPv4, until the socket closes. */
-  passDatagrams(socket: DatagramSocket): void {
-    relayDatagrams(this.#deps.clock, socket, this.#flows)
-  }
-
   /** Resets connections to addresses that no longer belong to a task. */
   gone(addresses: ReadonlySet<string>): void {
     for (const { client, task } of this.#active) if (addresses.has(task)) client.resetAndDestroy()
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
+    await this.bind([])
     for (const { client } of this.#active) client.resetAndDestroy()
   }
 

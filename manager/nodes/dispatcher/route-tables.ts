@@ -24,6 +24,7 @@ export class RouteTables {
   #isStale = true
   /** The services whose routes depend on which of their tasks are ready. */
   #changing: ReadonlySet<string> = new Set()
+  #authServices: ReadonlySet<string> = new Set()
 
   reset(): void {
     this.#isStale = true
@@ -38,7 +39,11 @@ export class RouteTables {
   }
 
   #shiftsTraffic({ kind, before, after }: StoreChange): boolean {
-    if (kind !== 'task' || !this.#changing.has((after ?? before)?.serviceId ?? '')) return false
+    if (kind !== 'task') return false
+    const serviceId = (after ?? before)?.serviceId ?? ''
+    const [was, is] = [before, after].map(task => task?.status?.container?.listeners)
+    if (this.#authServices.has(serviceId) && !equal(was, is)) return true
+    if (!this.#changing.has(serviceId)) return false
     // The proxies must have a new task's protocol before it is ready.
     return !before || takesRequests(before) !== (!!after && takesRequests(after))
   }
@@ -51,6 +56,9 @@ export class RouteTables {
     this.#changing = new Set(changing.map(({ id }) => id))
     const before = this.#table
     this.#table = buildRouteTable(tx, before)
+    this.#authServices = new Set(
+      [...this.#table.routes.values()].flatMap(it => it.authOwnerId || []),
+    )
     if (this.#table !== before) this.#variants.clear()
     const [cluster] = tx.list('cluster')
     this.#constraints = (cluster?.spec?.proxy?.constraints ?? []).map(text => parseConstraint(text))

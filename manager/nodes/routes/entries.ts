@@ -5,6 +5,7 @@ import { isServing } from '../../../services/model/task.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { routedWorkloads } from '../routed-workloads.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { authFallbackResolver } from './auth-fallbacks.ts'
 import { areRivals, type RoutedWorkload } from './claims.ts'
 import { authResolver } from './forward-auth.ts'
 import { middlewareResolver } from './middlewares.ts'
@@ -34,6 +35,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
   )
   const withMiddlewares = middlewareResolver(tx)
   const withAuthOwner = authResolver(tx, workloads)
+  const withFallbacks = authFallbackResolver(tx)
   const handovers = trafficHandovers(tx)
   return [...groupBy(declarations, ({ route }) => routeId(route))].flatMap(([id, all]) => {
     const [first, ...others] = all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
@@ -57,7 +59,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const handover = handovers.find(
       ({ to, routes }) => to.id === workload.id && routes.some(each => routeId(each) === id),
     )
-    const resolved = { ...first, entry, peers }
+    const resolved = { ...first, entry: withFallbacks(entry), peers }
     return [handover ? servedBy(handover.from, resolved) : resolved]
   })
 }

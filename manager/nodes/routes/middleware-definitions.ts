@@ -24,6 +24,7 @@ const sections = new WeakMap<WorkloadSpec, TraefikSection>()
 /** Returns the definitions by middleware name. Those of newer containers come first. */
 export function middlewareDefinitions(
   tx: ReadTx,
+  specOf: typeof trafficSpec = trafficSpec,
 ): ReadonlyMap<string, readonly MiddlewareDefinition[]> {
   const found = new Map<string, MiddlewareDefinition[]>()
   const add = (spec: WorkloadSpec | null, owner: () => string): void => {
@@ -35,7 +36,7 @@ export function middlewareDefinitions(
   const successors = new Set(trafficHandovers(tx).map(({ to }) => to.id))
   for (const service of tx.list('service'))
     if (!service.retiring)
-      add(trafficSpec(service) ?? (successors.has(service.id) ? service.spec : null), () =>
+      add(specOf(service) ?? (successors.has(service.id) ? service.spec : null), () =>
         ownerOf(tx, 'service', service),
       )
   const containers = tx

@@ -1,6 +1,6 @@
 // Applies the middlewares that a route shares with other workloads. This happens whenever the route
 // table is built, so that a changed password reaches every route that uses it.
-import type { WebRoute } from '../../../proto/index.ts'
+import type { Service, WebRoute } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { applyMiddlewares } from '../../../services/routes/labels/middlewares.ts'
 import {
@@ -32,10 +32,11 @@ export interface RouteWithMiddlewares {
  */
 export function middlewareResolver(
   tx: ReadTx,
+  specOf?: (service: Service) => Service['spec'],
 ): (route: WebRoute, stack: string) => RouteWithMiddlewares {
   let definitions: ReturnType<typeof middlewareDefinitions> | undefined
   const find = (name: string, stack: string | undefined): MiddlewareDefinition | undefined =>
-    (definitions ??= middlewareDefinitions(tx))
+    (definitions ??= middlewareDefinitions(tx, specOf))
       .get(name)
       ?.find(({ owner }) => foldName(owner) === foldName(stack ?? ''))
   return (given, stack) => {

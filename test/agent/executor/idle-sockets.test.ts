@@ -1,7 +1,8 @@
 // Goal: a container counts as idle only if the kernel's tables rule out that it has a client.
 // Method: read tables with one kind of socket each.
 import t from 'tap'
-import { acceptedIfIdle } from '../../../agent/executor/idle-sockets.ts'
+import { acceptedIfIdle, hasRoutedRequest } from '../../../agent/executor/idle-sockets.ts'
+import { aTask } from '../builders.ts'
 
 const row = (local: string, state: string): string =>
   `   0: ${local} 0300000A:C000 ${state} 00000000:00000000 00:00000000\n`
@@ -29,4 +30,24 @@ for (const [name, isIdle, tables] of [
   const all: Record<string, string | undefined> = { tcp: '', udp: '', snmp: counters(0), ...tables }
   const read = (path: string): string | undefined => all[path.replace('/proc/5/net/', '')]
   t.equal(acceptedIfIdle({ read, link: () => undefined }, 5), isIdle ? 7 : undefined, name)
+}
+
+for (const [name, isRouted, local] of [
+  ['a request from a proxy', true, HTTP],
+  ['an outgoing connection', false, HIGH],
+  ['a client on another network', false, '0201000A:0050'],
+  ['a client of a published port', false, '0200000A:0051'],
+] as const) {
+  const task = aTask({
+    routePorts: [80],
+    endpoint: { spec: { ports: [{ target: 81 }] } },
+    spec: { networks: [{ target: 'blue' }] },
+    networks: [
+      { networkId: 'blue', address: '10.0.1.2' },
+      { networkId: 'ingress', address: '10.0.0.2' },
+    ],
+  })
+  const read = (): string =>
+    row('00000000:0050', '0A') + row('00000000:0051', '0A') + row(local, '01')
+  t.equal(hasRoutedRequest({ read, link: () => undefined }, 5, task), isRouted, name)
 }

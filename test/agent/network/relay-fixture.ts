@@ -4,7 +4,8 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import type { Test } from 'tap'
 import { Registry } from 'prom-client'
 import type { MeshPort } from '../../../agent/network/plan/balance.ts'
-import { PortHolder, systemPortSockets } from '../../../agent/network/ports/hold.ts'
+import { systemPortSockets } from '../../../agent/network/ports/sockets.ts'
+import { PortHolder } from '../../../agent/network/ports/hold.ts'
 import { Relay, type RelayResult } from '../../../agent/network/ports/relay.ts'
 import { ClientIp } from '../../../proto/index.ts'
 import { systemClock } from '../../../runtime/clock.ts'
@@ -29,7 +30,7 @@ export async function task(
 
 export const portOf = (server: Server): number => (server.address() as AddressInfo).port
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const port = portOf(server)
@@ -45,6 +46,7 @@ export async function published(t: Test, target: number, most?: number, hostIp =
   const results: RelayResult[] = []
   const relayed = (result: RelayResult): void => void results.push(result)
   const relay = new Relay({
+    sockets: systemPortSockets,
     registry: new Registry(),
     clock: systemClock,
     relayed,

@@ -7,6 +7,7 @@ import type { DnsSockets } from '../../../agent/network/dns/sockets.ts'
 import { HostFirewall } from '../../../agent/network/host-firewall/host-firewall.ts'
 import { IngressRecord } from '../../../agent/network/ingress-record.ts'
 import { Firewall } from '../../../agent/network/nft/firewall.ts'
+import type { PortSockets } from '../../../agent/network/ports/sockets.ts'
 import { PortHolder } from '../../../agent/network/ports/hold.ts'
 import { Relay } from '../../../agent/network/ports/relay.ts'
 import { OverlayNetworks } from '../../../agent/network/overlay-networks.ts'
@@ -83,6 +84,15 @@ export class World {
       maxAgeMs: 3_600_000,
       newPrivateKey,
     })
+    const ports: PortSockets = {
+      hold: async (protocol, address, port) => {
+        if (this.listening.has(`${port}/${protocol}`))
+          throw new Error('the port is in use by another process')
+        const key = `${address}:${port}/${protocol}`
+        this.held.add(key)
+        return { release: async () => void this.held.delete(key) }
+      },
+    }
     this.networks = new OverlayNetworks({
       clock,
       random,
@@ -95,16 +105,13 @@ export class World {
       firewall: new Firewall(commands),
       hostFirewall: new HostFirewall({ clock, log, commands: this.hostRules }),
       holder: new PortHolder(
-        {
-          hold: async (protocol, address, port) => {
-            if (this.listening.has(`${port}/${protocol}`))
-              throw new Error('the port is in use by another process')
-            const key = `${address}:${port}/${protocol}`
-            this.held.add(key)
-            return { release: async () => void this.held.delete(key) }
-          },
-        },
-        new Relay({ registry: new Registry(), clock, relayed: result => metrics.relayed(result) }),
+        ports,
+        new Relay({
+          sockets: ports,
+          registry: new Registry(),
+          clock,
+          relayed: result => metrics.relayed(result),
+        }),
       ),
       ingressRecord: new IngressRecord(fs, '/ingress'),
       sendSyn: () => () => undefined,

@@ -15,6 +15,7 @@ import { aTask, advance } from '../builders.ts'
 async function stopsAfterMs(
   acceptedAt: (ms: number) => number | undefined,
   leaving: InitOf<typeof v1.Leaving> = {},
+  respondsAtMs = 0,
 ): Promise<number | undefined> {
   const clock = new SimClock(0)
   let stoppedMs: number | undefined
@@ -25,6 +26,7 @@ async function stopsAfterMs(
     controller: {
       observe: async () => ({ ...ABSENT, phase: stoppedMs === undefined ? 'running' : 'exited' }),
       acceptedIfIdle: () => acceptedAt(clock.now()),
+      hasRoutedRequest: () => clock.now() < respondsAtMs,
       stop: async () => void (stoppedMs = clock.now()),
       missing: () => [],
       prepare: async () => {},
@@ -40,7 +42,7 @@ async function stopsAfterMs(
     leaving: make(v1.Leaving, { waitMs: 2_000, withdrawnAtMs: 1, endsWhenIdle: true, ...leaving }),
   })
   clock.advance(0)
-  await advance(clock, 3_000)
+  await advance(clock, respondsAtMs > 0 ? 11_000 : 3_000)
   await manager.stop()
   return stoppedMs
 }
@@ -53,6 +55,13 @@ t.test('the agent stops a task once it has no clients', async t => {
   t.equal(await stopsAfterMs(() => 3, { endsWhenIdle: false }), 2_000, 'not allowed')
   t.equal(await stopsAfterMs(() => 3, { unacknowledged: 'n2' }), 2_000, 'still in one balancer')
   t.equal(await stopsAfterMs(() => 3, { withdrawnAtMs: 0 }), undefined, 'not withdrawn yet')
+})
+
+t.test('the default wait lets a slow request of a route finish', async t => {
+  const busy = (): undefined => undefined
+  t.equal(await stopsAfterMs(busy, {}, 5_000), 5_000)
+  t.equal(await stopsAfterMs(busy, {}, Infinity), 10_000, 'a WebSocket')
+  t.equal(await stopsAfterMs(busy, { waitMs: 1_000 }, 5_000), 1_000, 'an explicit wait')
 })
 
 t.test('the managers allow that only for the default wait of a balanced task', async t => {

@@ -13,6 +13,8 @@ export interface Check {
 
 /** A manager's document process, which starts on demand and stops when it is idle. */
 const DOCUMENTS = /\/daemon\/documents\.js$/
+/** The relay has only its control socket. */
+const RELAY = /^port-relay/
 /** The kernel monitors have no standard streams. */
 const MONITOR = /^(ip|nft) monitor /
 /**
@@ -24,11 +26,12 @@ const POOLED: readonly (readonly [RegExp, number])[] = [
   [DOCUMENTS, 1],
   [MONITOR, 1],
   [/ dns-standby$/, 1],
+  [RELAY, 1],
   [/^(ip|bridge) .*-batch -$|^nft (-[sy] )?-i$/, 1],
 ]
 /** A tool has sockets for its three standard streams, the document process for errors and IPC. */
 const socketsOf = (command: string): readonly string[] =>
-  Array.from({ length: DOCUMENTS.test(command) ? 2 : 3 }, () => 'socket')
+  Array.from({ length: RELAY.test(command) ? 1 : DOCUMENTS.test(command) ? 2 : 3 }, () => 'socket')
 
 export function baselineChecks(before: Sample, after: Sample): readonly Check[] {
   const kinds = Object.keys(before.objects).map(kind =>

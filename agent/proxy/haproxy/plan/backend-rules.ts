@@ -3,6 +3,7 @@
 import { HTTPS_PORT } from '../../../../services/routes/settings.ts'
 import type { AccessLogRules } from './access-log.ts'
 import { HOST } from './frontend-rules.ts'
+import { GRPC_SERVER_ERRORS } from './lua/grpc.ts'
 import { LAST_RESORTS_MAP, ROUTES_MAP } from './names.ts'
 import { pageReply } from './pages.ts'
 
@@ -10,13 +11,14 @@ import { pageReply } from './pages.ts'
 export const STICKY_RULE = 'use-server %[var(txn.server)] if { var(txn.server) -m found }'
 
 /**
- * Counts gRPC calls that fail with UNKNOWN, INTERNAL or UNAVAILABLE before their first message.
+ * Counts gRPC calls that fail with UNKNOWN, INTERNAL or UNAVAILABLE.
  * Failed rewrites (`wrew`) are the only counter of a server that a rule can increase without
  * affecting the response, and adding a header always fails if its name exceeds 255 bytes. These
  * rules must come last, because they turn off strict mode.
  */
-const COUNT_GRPC_ERRORS = `  http-response strict-mode off
-  http-response add-header ${'x'.repeat(256)} 1 if { res.hdr(grpc-status) -m str 2 13 14 } { status 200 }
+const COUNT_GRPC_ERRORS = `  http-response lua.watch_trailers if { res.hdr(content-type) -m beg application/grpc } { status 200 } !{ res.hdr(grpc-status) -m found }
+  http-response strict-mode off
+  http-response add-header ${'x'.repeat(256)} 1 if { res.hdr(grpc-status) -m str ${GRPC_SERVER_ERRORS} } { status 200 } || { var(txn.grpc_failed) -m found }
 `
 
 export function backendRules(dir: string, httpsPort: number, log: AccessLogRules): string {

@@ -85,7 +85,7 @@ function challengeEntries({ challenges }: ProxyFrame): Entries {
 
 /**
  * Lists the ready servers of each authentication service as "ADDRESS:PORT,...", and the services
- * that expect one in the format of awaitedBackends().
+ * that expect one in the format of awaitedBackends(). A server's fallback follows it after "|".
  */
 function authEntries(
   routes: MapSources['routes'],
@@ -97,20 +97,24 @@ function authEntries(
   for (const { entry, route, action } of routes) {
     if (!route.forwardAuth || action === 'closed') continue
     const { port } = route.forwardAuth
-    const service = `${entry.authOwnerId} ${port}`
-    if (seen.has(service)) continue
+    const service = `${entry.authOwnerId} ${port} ${entry.stack}`
+    if (seen.has(service) && !entry.authFallbacks) continue
     seen.add(service)
-    const key = authServersKey(entry.authOwnerId, port)
+    const key = authServersKey(entry.authOwnerId, port, entry.stack)
     const tasks = endpoints.get(entry.authOwnerId) ?? []
     const serversIn = (wanted: EndpointState): readonly string[] =>
       tasks
         .filter(({ state, exposedPort }) => state === wanted && isPort(port || exposedPort))
-        .map(({ address, exposedPort }) => `${address}:${port || exposedPort}`)
+        .map(({ taskId, address, exposedPort }) => {
+          const fallback = entry.authFallbacks?.tasks.find(each => each.taskId === taskId)
+          return `${address}:${port || exposedPort}${fallback ? `|${address}:${fallback.port}` : ''}`
+        })
         .toSorted()
     const servers = serversIn(EndpointState.ENDPOINT_READY)
     const [lastResort] = serversIn(EndpointState.ENDPOINT_UNREPLACED)
     if (servers.length > 0) ready.set(key, servers.slice(0, MAX_AUTH_SERVERS).join(','))
-    else if (lastResort || tasks.some(isStartingEndpoint)) awaited.set(key, lastResort ?? '-')
+    else if (lastResort || tasks.some(isStartingEndpoint))
+      awaited.set(key, lastResort?.split('|')[0] ?? '-')
   }
   return { ready, awaited }
 }

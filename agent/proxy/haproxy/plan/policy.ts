@@ -36,17 +36,21 @@ export interface RoutePolicy {
 export const NO_POLICY: RoutePolicy = { id: '', chunks: [] }
 
 /** Returns the key under which the servers of an authentication service are listed. */
-export function authServersKey(ownerId: string, port: number): string {
-  return digestOf(`${ownerId} ${port}`)
+export function authServersKey(ownerId: string, port: number, stack = ''): string {
+  // One stack's fallback ports must not decide on another stack's requests.
+  return digestOf(`${ownerId} ${port} ${stack}`)
 }
 
 /** Returns undefined if an option is invalid. The route must then be closed. */
-export function policyOf(route: WebRoute, { authOwnerId }: RouteEntry): RoutePolicy | undefined {
+export function policyOf(
+  route: WebRoute,
+  { authOwnerId, stack }: RouteEntry,
+): RoutePolicy | undefined {
   const { basicAuth, forwardAuth, stickyCookie } = route
   const directives: Directives = [
     ...route.allow.map(allowDirective),
     ...(basicAuth ? basicAuthDirectives(basicAuth) : []),
-    ...(forwardAuth ? forwardAuthDirectives(forwardAuth, authOwnerId) : []),
+    ...(forwardAuth ? forwardAuthDirectives(forwardAuth, authOwnerId, stack) : []),
     ...stripDirectives(route),
     ...route.rewrites.map(rewriteDirective),
     ...(route.cors ? corsDirectives(route.cors) : []),
@@ -88,13 +92,13 @@ function basicAuthDirectives({ realm, users }: BasicAuth): Directives {
   ]
 }
 
-function forwardAuthDirectives(auth: ForwardAuth, ownerId: string): Directives {
+function forwardAuthDirectives(auth: ForwardAuth, ownerId: string, stack: string): Directives {
   const path = auth.path || '/'
   const isValid =
     ownerId !== '' && (auth.port === 0 || isPort(auth.port)) && /^\/[!-~]*$/.test(path)
   const host = /^[\w.-]+$/.test(auth.service) ? auth.service : 'localhost'
   return [
-    isValid ? ['auth', authServersKey(ownerId, auth.port), host, path] : undefined,
+    isValid ? ['auth', authServersKey(ownerId, auth.port, stack), host, path] : undefined,
     ...auth.cookies.map((name): Directive => ['cookie', name]),
     ...auth.responseHeaders.map((name): Directive | undefined =>
       isSettable(name) ? ['copy', name.toLowerCase()] : undefined,

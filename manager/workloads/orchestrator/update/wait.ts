@@ -1,4 +1,5 @@
 // Why an update does not begin with a slot, and how it shows what it is waiting for.
+import { isLastResort } from '../../../../services/model/working-revision.ts'
 import { RolloutCode, type Service, type Task } from '../../../../proto/index.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
@@ -44,11 +45,12 @@ export function completionObstacle(draft: PlanDraft, slots: readonly TaskSlot[])
 
 /**
  * Whether an outdated task is kept for a host that could not learn of its replacement. A rollback
- * does not wait, because a bad version fails requests on every node.
+ * from a revision that does not work goes ahead, because that fails requests on every node.
  */
 export function awaitsDaemon(draft: PlanDraft, task: Task): boolean {
   const { service, situation } = draft
-  if (!isUpdating(service) || isRollback(service) || onLostNode(draft, task)) return false
+  if (!isUpdating(service) || isLastResort(service) || onLostNode(draft, task)) return false
+  if (isRollback(service) && task.specVersion > (service.watch?.workingVersion ?? 0)) return false
   return situation.hasStaleSender?.(task) === true && draft.isDirty(task)
 }
 

@@ -10,7 +10,11 @@ import {
   NodeAvailability,
   UpdateOrder,
   UpdateState,
+  v1,
 } from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import { caller } from '../../api/fixture.ts'
+import { aCluster } from '../../workloads/rollout/cluster.ts'
 import { shutdownDelayText } from '../../../../services/model/task-shutdown.ts'
 import { isDesired, isServing } from '../../../../services/model/task.ts'
 import { aNode, aService, aTaskSpec, aWorld, SECOND, type SpecInit, tablesAt } from '../../world.ts'
@@ -84,6 +88,26 @@ t.test('a start-first step that is under way keeps the old task', async t => {
   await r.w.run(15 * SECOND)
   t.strictSame([r.isKept(), r.status()?.state], [false, UpdateState.UPDATE_COMPLETED])
 })
+
+for (const works of [true, false])
+  t.test(`a rollback ${works ? 'waits if' : 'goes ahead unless'} the revision works`, async t => {
+    const { w, control } = await aCluster(t, ['n1', 'n2', 'n3'])
+    const { id } = await w.create(aService('web', { task: aTaskSpec({ placement }), endpoint }))
+    await w.run(10 * SECOND)
+    await w.update(id, ({ task }) => ({
+      task: { ...task, container: { ...task?.container, image: 'web:2' } },
+    }))
+    await w.run((works ? 20 : 3) * SECOND)
+    w.answering.add(HOST)
+    w.agent('n3').cut()
+    await w.run(SECOND)
+    await control.updateService(make(v1.UpdateServiceRequest, { id, rollback: true }), caller)
+    await w.run(30 * SECOND)
+    t.same(
+      w.running(id).map(task => task.spec?.container?.image),
+      [works ? 'web:2' : 'web:1'],
+    )
+  })
 
 t.test('a service that the host sends no requests to is updated', async t => {
   const r = await rig(t, {})

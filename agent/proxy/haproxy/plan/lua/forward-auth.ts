@@ -51,8 +51,10 @@ local function query_auth_service(txn, key, request)
   -- A single server is tried twice, because it may just have closed a pooled connection.
   if #servers == 1 then servers[2] = servers[1] end
   for attempt = 1, math.min(AUTH_ATTEMPTS, #servers) do
-    local response = relay_request(servers[attempt], request)
-    if response then return response end
+    for address in servers[attempt]:gmatch('[^|]+') do
+      local response = relay_request(address, request)
+      if response then return response end
+    end
     failed_at.set(servers[attempt], now_ms())
   end
 end

@@ -9,6 +9,7 @@ import { CORS_LUA } from './cors.ts'
 import { PATHS_LUA } from './paths.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
+import { GRPC_LUA } from './grpc.ts'
 import { HOLD_LUA } from './hold.ts'
 import { UNANSWERED_LUA } from './unanswered.ts'
 
@@ -25,6 +26,7 @@ export function luaScript(): string {
     PATHS_LUA,
     ACTIONS_LUA,
     UNANSWERED_LUA,
+    GRPC_LUA,
   ].join('')
   return script
 }

@@ -155,6 +155,11 @@ testEachVersion(t, 'asks an authentication service', async (t, version) => {
       guarded('refused.test', 'refusing', port),
       guarded('broken.test', 'auth', brokenPort),
       guarded('partly.test', 'partly', port),
+      {
+        ...guarded('moved.test', 'auth', brokenPort),
+        stack: 'other',
+        authFallbacks: { tasks: [{ taskId: 'auth-1', port }] },
+      },
     ],
     endpoints: [
       endpointEntry('web', await echoApp(t, 'web')),
@@ -181,6 +186,7 @@ testEachVersion(t, 'asks an authentication service', async (t, version) => {
       'x-other': undefined,
     },
   })
+  t.has(await proxy.echo('http://moved.test/', good), { headers: { 'remote-user': 'ada' } })
   t.has(
     { method: asked[0]?.method, url: asked[0]?.url, headers: asked[0]?.headers },
     {

@@ -76,6 +76,44 @@ testEachVersion(t, 'counts requests that get no response', async (t, version) =>
   t.equal(await streakAt(8, 0), before + 3, 'dropped requests')
 })
 
+testEachVersion(t, 'counts gRPC server errors in trailers', async (t, version) => {
+  const app = createH2Server().on('stream', (stream, headers) => {
+    stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
+    const trailers = { a: 'b', 'grpc-status': headers[':path']?.slice(1), 'grpc-message': 'why' }
+    stream.on('wantTrailers', () => stream.sendTrailers(trailers)).pipe(stream)
+  })
+  const proxy = await startProxy(t, version, {
+    routes: [routeEntry('web', { host: 'web.test', h2c: true })],
+    certificates: [await certificateEntry('web.test')],
+    endpoints: [endpointEntry('web', await listen(t, app))],
+  })
+  const options = { servername: 'web.test', rejectUnauthorized: false }
+  const session = connect(`https://127.0.0.1:${proxy.httpsPort}`, options).on('error', () => {})
+  t.teardown(() => session.destroy())
+  const sizes = [0, 1, 30_000, 100_000]
+  for (const code of ['5', '2', '13', '14', '0'])
+    for (const size of sizes) {
+      const call = session.request({
+        ':authority': 'web.test',
+        ':method': 'POST',
+        ':path': `/${code}`,
+      })
+      let bytes = 0
+      call.on('data', (data: Buffer) => (bytes += data.length))
+      const ended = Promise.all([once(call, 'end'), once(call, 'trailers')])
+      // A message is echoed while both directions are still open.
+      if (size > 0) call.write(Buffer.alloc(size))
+      if (size > 0) await once(call, 'data')
+      call.end()
+      const [, [trailers]] = await ended
+      t.same([bytes, trailers['grpc-status']], [size, code])
+    }
+  const [server] = parseStats((await proxy.command('show stat route0 4 -1')).trim())
+  t.equal(server?.counts.status_5xx, 3 * sizes.length, proxy.output())
+  const streams = (): Promise<string> => proxy.command('show sess')
+  await until(async () => !(await streams()).includes('be=route0'), 10_000, streams)
+})
+
 testEachVersion(t, 'counts gRPC server errors, and forwards them unchanged', async (t, version) => {
   const app = createH2Server().on('stream', (stream, headers) => {
     const response = { 'grpc-status': headers[':path']?.slice(1), date: 'today' }
