@@ -71,9 +71,9 @@ export class TaskPeriods {
     return mayEndEarly && leftMs > 0 ? Math.min(leftMs, this.#checkIdle()) : leftMs
   }
 
-  /** Many programs drop their requests on the stop signal. A waiting successor is not delayed. */
-  #awaitsRequest({ waitMs, stopFirst }: Leaving, untilMs: number): boolean {
-    if (waitMs !== DRAIN_WAIT_MS || stopFirst !== '') return false
+  /** Many programs drop their requests on the stop signal. An outage is not prolonged. */
+  #awaitsRequest({ waitMs, stopFirst, hasPeers }: Leaving, untilMs: number): boolean {
+    if (waitMs !== DRAIN_WAIT_MS || (stopFirst !== '' && !hasPeers)) return false
     if (this.#clock.monotonic() >= untilMs + SLOW_REQUEST_MS) return false
     return this.#deps.controller.hasRoutedRequest?.() === true
   }

@@ -48,6 +48,7 @@ function leavingOf(
   // Nothing takes over while a volume is copied, so a drain wait would only prolong the downtime.
   const waitMs = serves && cause !== 'volume' && cause !== 'backup' ? drainWaitMs(task, spec) : 0
   if (!isListed && waitMs === 0 && stopFirst === undefined) return null
+  const hasPeers = task.routePorts.length > 0 && (spec?.replicated?.replicas ?? 0) > 1
   return {
     sinceMs: nowMs,
     waitMs,
@@ -55,6 +56,7 @@ function leavingOf(
     unacknowledged: '',
     stopFirst: stopFirst ?? '',
     ...(stopFirst !== undefined && { stopFirstCause: cause }),
+    ...(stopFirst !== undefined && hasPeers && { hasPeers: true }),
     ...(waitMs > 0 && drainEndsWhenIdle(task, spec) && { endsWhenIdle: true }),
     ...(isListed && isFallback && !isJobTask(task) && { fallback: true }),
   }

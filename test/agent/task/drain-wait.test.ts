@@ -62,6 +62,8 @@ t.test('the default wait lets a slow request of a route finish', async t => {
   t.equal(await stopsAfterMs(busy, {}, 5_000), 5_000)
   t.equal(await stopsAfterMs(busy, {}, Infinity), 10_000, 'a WebSocket')
   t.equal(await stopsAfterMs(busy, { waitMs: 1_000 }, 5_000), 1_000, 'an explicit wait')
+  t.equal(await stopsAfterMs(busy, { stopFirst: 'x' }, 5_000), 2_000, 'nothing else serves')
+  t.equal(await stopsAfterMs(busy, { stopFirst: 'x', hasPeers: true }, 5_000), 5_000)
 })
 
 t.test('the managers allow that only for the default wait of a balanced task', async t => {
