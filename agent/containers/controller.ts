@@ -27,6 +27,7 @@ import { laterNetworks } from './endpoints.ts'
 import { filesToCopy, provideWritableCopy, sharedCopies, withCopiedFiles } from './host-files.ts'
 import { repeatUploads } from './uploads.ts'
 import { lostLeaseFile, restoreLeaseFile, writeLeaseFile } from './lease-file.ts'
+import { OutdatedCheck } from './outdated.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -40,6 +41,7 @@ export class ContainerController implements Controller {
   #task: Task
   readonly #deps: TaskDeps
   readonly #disks: DiskWatch
+  readonly #outdated: OutdatedCheck
   readonly #ports: PortWatch
   readonly #connections: ContainerConnections
   readonly #crashLoops = new CrashLoopDetector()
@@ -58,7 +60,8 @@ export class ContainerController implements Controller {
   constructor(task: Task, deps: TaskDeps) {
     this.#task = task
     this.#deps = deps
-    this.#disks = new DiskWatch(deps, task.id)
+    this.#disks = new DiskWatch(deps, task)
+    this.#outdated = new OutdatedCheck(deps)
     this.#ports = new PortWatch(task, deps)
     this.#connections = new ContainerConnections(deps)
   }
@@ -76,6 +79,7 @@ export class ContainerController implements Controller {
     const lastLines = await this.#linesIfFailing(inspect, crashLoop !== null)
     const networks = await this.#connections.compare(this.#task, inspect)
     const dataError = await this.#disks.check(inspect)
+    const outdated = this.#outdated.check(this.#task, inspect)
     const isToStart = this.#task.engine?.start === true && inspect.State.Status === 'created'
     const seen: Observation = {
       phase: isToStart ? 'created' : 'running',
@@ -90,6 +94,7 @@ export class ContainerController implements Controller {
         macs: chosenMacs(this.#task, inspect),
         exposedPorts: routablePorts(this.#task, inspect),
         warnings: [...this.#warnings],
+        ...(outdated && { outdated }),
       },
       ...observedVolumes({ spec: null }, inspect),
       recheckInMs,

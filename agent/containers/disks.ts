@@ -48,13 +48,13 @@ interface DiskWatchDeps extends DiskRecordDeps {
 /** Stops a container that the engine has restarted without one of its disks, as after a reboot. */
 export class DiskWatch {
   readonly #deps: DiskWatchDeps
-  readonly #taskId: string
+  readonly #task: Task
   #startedAt: string | undefined
   #error = ''
 
-  constructor(deps: DiskWatchDeps, taskId: string) {
+  constructor(deps: DiskWatchDeps, task: Task) {
     this.#deps = deps
-    this.#taskId = taskId
+    this.#task = task
   }
 
   /** Returns what was missing at the container's last start, or ''. */
@@ -62,7 +62,9 @@ export class DiskWatch {
     const { Running, StartedAt } = inspect.State
     if (!Running || StartedAt === this.#startedAt) return this.#error
     // A disk that cannot be examined is not known to be missing.
-    this.#error = await missingDisk(this.#deps, this.#taskId).catch(() => '')
+    this.#error = await missingDisk(this.#deps, this.#task.id).catch(() => '')
+    // A container from 0.4 has no record, and a path may have moved to a disk since.
+    if (!this.#error) await recordDisks(this.#deps, this.#task).catch(() => undefined)
     if (this.#error && this.#deps.clock.now() - Date.parse(StartedAt) < RECENT_START_MS)
       await this.#deps.adapter.stop(inspect.Id, graceMsOf(inspect))
     this.#startedAt = StartedAt

@@ -12,6 +12,12 @@ export async function writeLeaseFile(files: TaskFiles, task: Task): Promise<read
   return hasExclusiveVolume(task) ? files.write(task.id, [plainFile(TARGET, '')]) : []
 }
 
+/** Whether the container needs a lease file, but was created by 0.4. */
+export function lacksLeaseFile(task: Task, { Mounts, HostConfig }: ContainerInspectData): boolean {
+  if (!hasExclusiveVolume(task) || (HostConfig.RestartPolicy?.Name || 'no') === 'no') return false
+  return !Mounts.some(({ Destination }) => Destination === TARGET)
+}
+
 /** Returns the host path of the container's lease file, if that file is missing. */
 export async function lostLeaseFile(
   files: TaskFiles,

@@ -96,6 +96,7 @@ export function isReported(
     reported?.health === container?.health &&
     reported?.pid === container?.pid &&
     reported?.state === container?.state &&
+    reported?.outdated === container?.outdated &&
     equal(reported?.crashLoop, container?.crashLoop) &&
     equal(reported?.networkIds, container?.networkIds) &&
     equal(reported?.listeners, container?.listeners) &&

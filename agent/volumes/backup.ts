@@ -19,7 +19,7 @@ import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, withDataIds } from './restic/history.ts'
 import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
 import { Restic } from './restic/restic.ts'
-import { isOfOtherCluster, tagValue } from './restic/snapshots.ts'
+import { isOfOtherCluster, ROOT_IDS_TAG, tagValue, TORN_TAG } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
 import { allFinished, type SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
@@ -88,7 +88,7 @@ interface Capture {
   /** The backup includes all writes made before this monotonic time. */
   readonly atMs: number
   readonly pausedMs: number
-  /** Set if the first pass is kept although it needed an automatic pause. */
+  /** Set if the first pass is kept although a database changed during it. */
   readonly fallback?: Pick<VolumeReport, 'torn' | 'nextPauseAtMs'>
 }
 
@@ -182,6 +182,7 @@ async function readLive(
   const tags = [`volume=${volume}`, `${SET_TAG}${set.id}`, ...historyTags(opened.order, set.atMs)]
   const siblings = !isHostPath && (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
   if (siblings.length > 0) tags.push(SEEDED_TAG)
+  if (opened.order.rootIds) tags.push(`${ROOT_IDS_TAG}${opened.order.rootIds}`)
   const options = { tags, siblings, readAll: opened.order.readAll === true }
   const sinceMs = deps.clock.monotonic()
   const reading = await restic.read(path, options)
@@ -206,11 +207,15 @@ async function readFinalPass(
     (backup.pause && !backup.stop) || pausesIfNeeded(backup) ? volume : [],
   )
   const isRequested = live.reads.some(({ backup }) => backup.pause || backup.stop)
-  const needsPause = async ({ backup, data }: Read): Promise<boolean> =>
-    pausesIfNeeded(backup) && mayBeTorn(deps, data, startedAtMs)
-  if (!isRequested && !(await forEach(live.reads, needsPause)).includes(true)) return live
-  if (!isRequested && !(await isPauseFeasible(deps, live.reads)))
-    return { ...live, fallback: { torn: true } }
+  if (!isRequested) {
+    const isTorn = async ({ backup, data }: Read): Promise<boolean> =>
+      backup.before === '' && mayBeTorn(deps, data, startedAtMs)
+    const torn = await forEach(live.reads, isTorn)
+    if (!torn.includes(true)) return live
+    const mayPause = live.reads.some(({ backup }, at) => torn[at] && pausesIfNeeded(backup))
+    if (!mayPause || !(await isPauseFeasible(deps, live.reads)))
+      return { ...live, fallback: { torn: true } }
+  }
   const limitMs = isRequested
     ? Math.max(LAST_PASS_MS, Math.ceil(clock.monotonic() - live.atMs) * LAST_PASS_FACTOR)
     : AUTO_PAUSE_MS
@@ -294,13 +299,18 @@ export async function listBackups(
     throw new StatusError('InvalidArgument', 'the backup request does not specify a repository')
   const restic = new Restic(deps, { repository: backup.repository, environment }, signal)
   const { snapshots: listed, restoreIds } = await restic.listWithMarkers()
-  const snapshots = withDataIds(listed).map(({ id, time, tags, dataId }) => ({
-    id,
-    atMs: Date.parse(time),
-    setId: tagValue(tags, SET_TAG) ?? '',
-    ...(dataId !== '' && { dataId }),
-    ...(isOfOtherCluster(tags, deps.clusterId) && { ofOtherCluster: true }),
-  }))
+  const snapshots = withDataIds(listed).map(({ id, time, tags, dataId }) => {
+    const rootIds = tagValue(tags, ROOT_IDS_TAG)
+    return {
+      id,
+      atMs: Date.parse(time),
+      setId: tagValue(tags, SET_TAG) ?? '',
+      ...(dataId !== '' && { dataId }),
+      ...(isOfOtherCluster(tags, deps.clusterId) && { ofOtherCluster: true }),
+      ...(tags.includes(TORN_TAG) && { torn: true }),
+      ...(rootIds && { rootIds }),
+    }
+  })
   return { snapshots, ...(restoreIds.length > 0 && { restoreIds }) }
 }
 

@@ -26,6 +26,11 @@ export function snapshotList(
       inTable: ({ dataId }) => dataId || 'unknown',
       hidden: !hasMixedData(backups),
     },
+    {
+      name: 'Warning',
+      value: ({ torn }) => (torn ? 'may be inconsistent' : ''),
+      hidden: !backups.some(({ torn }) => torn),
+    },
   ]
   return renderList(backups, fields, options)
 }

@@ -57,6 +57,8 @@ function hasTakenOver(tx: ReadTx, before: Task, task: Task): boolean {
   const newer = others.filter(other => byAge(other, task) > 0)
   if (isServing(task)) return !newer.some(isServing)
   if (others.some(isServing)) return false
+  // A task that is replaced for lacking the slot's data may save its empty state when it stops.
+  if (!isDesired(task) && !task.storage?.keepsVolumes) return false
   return isDesired(task) || ![before, ...newer].some(each => each.status?.anonymousVolumes)
 }
 

@@ -4,7 +4,7 @@ import type { VolumeBackup } from '../../proto/index.ts'
 export type BackupMode = 'auto' | 'live' | 'pause' | 'stop'
 
 export const TORN_BACKUP =
-  'the latest backup may be inconsistent, because a database changed and could not be read in a short pause; allow a longer one with --pause, dump the database with --before, or accept this with --live'
+  'the latest backup may be inconsistent, because a database changed while it was read; back it up with --pause, or dump it with --before'
 
 export function backupMode({ stop, pause, autoPause }: Partial<VolumeBackup>): BackupMode {
   return stop ? 'stop' : pause ? 'pause' : autoPause ? 'auto' : 'live'

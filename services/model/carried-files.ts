@@ -59,10 +59,10 @@ export function hasCarriedFileFields({ task }: ServiceSpec): boolean {
 }
 
 /**
- * Returns the container paths of the uploaded directories and files that each task receives as a
- * private, writable copy.
+ * Returns the container paths of the uploaded directories and files of which each node keeps a
+ * writable copy.
  */
-export function writableCopies({ task }: ServiceSpec): readonly string[] {
+export function writableCopies({ task }: Pick<ServiceSpec, 'task'>): readonly string[] {
   const { mounts = [], configs = [] } = task?.container ?? {}
   const dirs = mounts.flatMap(each =>
     (each.entries.length > 0 || each.bundle !== '') && !each.readOnly ? each.target : [],

@@ -11,6 +11,7 @@ import { inheritsVolumes } from './kept-volumes.ts'
 import { isJob } from './service.ts'
 import { writtenVolumes } from './task-shutdown.ts'
 import { holdsResources } from './task.ts'
+import { writableCopies } from './carried-files.ts'
 
 /**
  * Returns why a task cannot overlap with another task of its slot on any node, or '' if it can.
@@ -18,7 +19,8 @@ import { holdsResources } from './task.ts'
  */
 export function exclusiveReason(spec: ServiceSpec | null, task = spec?.task ?? null): string {
   if (spec !== null && isJob(spec)) return 'a job must run only once'
-  const [source] = writtenVolumes({ spec: task })
+  const copies = spec?.mode === 'global' ? writableCopies({ task }) : []
+  const [source = copies[0]] = writtenVolumes({ spec: task })
   if (source !== undefined) return `only one task at a time may write to ${source}`
   if (hasExclusiveVolume({ spec: task })) return 'its volume is exclusive'
   if (task?.networks.some(hasStaticAddresses))

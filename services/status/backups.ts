@@ -2,7 +2,7 @@
 import type { Volume, VolumeBackup } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { backupsOf, destinationName } from '../model/backup-destinations.ts'
-import { TORN_BACKUP } from '../model/backup-mode.ts'
+import { pausesIfNeeded, TORN_BACKUP } from '../model/backup-mode.ts'
 import { displayName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
@@ -27,7 +27,8 @@ export function volumeFindings(
     // A damaged copy on a node is repaired automatically.
     ...damage.filter(({ nodeId }) => nodeId === '').map(({ detail }) => detail),
   ])
-  const isTorn = backups.some(({ torn }) => torn)
+  // A user who restores a live backup gets a warning, but nobody attends a failover.
+  const isTorn = backups.some(each => each.torn && (pausesIfNeeded(each) || volume.failover))
   const commandFor = (backup: VolumeBackup): string =>
     `skein volume backup ${name}${backups.length > 1 ? ` --to ${shellQuote(destinationName(volume, backup))}` : ''}`
   return [

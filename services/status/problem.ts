@@ -58,6 +58,7 @@ export const PROBLEM_CODES = {
   'processes-killed': 'warning',
   'file-outdated': 'warning',
   'database-shared': 'critical',
+  'container-outdated': 'warning',
   'replicas-missing': 'warning',
   'replicas-on-one-node': 'warning',
   'content-copies-missing': 'warning',

@@ -20,6 +20,7 @@ import { spreadCheck } from './spread.ts'
 import { retirementFinding, rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
 import { killedProcessFinding } from './memory.ts'
+import { outdatedFinding } from './outdated.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
 export interface StatusFacts {
@@ -75,6 +76,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     return [
       finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
       sharedDatabaseFinding(service, state.tasksOfService(service.id), nodes),
+      outdatedFinding(state.tasksOfService(service.id), nodes),
       retirementFinding(service, nowMs),
       killedProcessFinding(state.tasksOfService(service.id), nodes),
       contentProblem !== '' && {
@@ -94,6 +96,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
         remedy:
           'recreate the container from that node, for example with: docker compose up -d --force-recreate SERVICE',
       },
+      task && outdatedFinding([task], nodes),
     ]
   })
   const stacksByHost = new Map<string, string>()

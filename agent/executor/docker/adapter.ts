@@ -111,12 +111,22 @@ export class EngineAdapter {
 
   /** Returns the target of a symbolic link in a container, or '' if the path is not a link. */
   async linkTarget(id: string, path: string): Promise<string> {
+    const stat = (await this.stat(id, path)) ?? ''
+    const { linkTarget } = asObject(tryParseJson(Buffer.from(stat, 'base64').toString()))
+    return typeof linkTarget === 'string' ? linkTarget : ''
+  }
+
+  /** Returns a path's metadata as base64-encoded JSON, or undefined if it does not exist. */
+  async stat(id: string, path: string): Promise<string | undefined> {
     const request = head('stat path', `/containers/${id}/archive`, { query: { path } })
     const response = await this.#engine.stream(request).catch(ignoreCodes('NotFound'))
-    if (!response) return ''
-    const stat = (response.resume() as IncomingMessage).headers['x-docker-container-path-stat']
-    const { linkTarget } = asObject(tryParseJson(Buffer.from(String(stat), 'base64').toString()))
-    return typeof linkTarget === 'string' ? linkTarget : ''
+    if (!response) return undefined
+    const { headers } = response.resume() as IncomingMessage
+    return String(headers['x-docker-container-path-stat'] ?? '')
+  }
+
+  changes(id: string): Promise<unknown> {
+    return this.#engine.find(get('list changes', `/containers/${id}/changes`))
   }
 
   async connect(network: string, body: ConnectBody): Promise<void> {

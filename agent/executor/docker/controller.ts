@@ -43,6 +43,7 @@ import { SocketSurvey } from '../socket-survey.ts'
 import { StartupProbe } from './startup-probe.ts'
 import { ContainerPreparer } from './preparer.ts'
 import { VolumeWriteWatch } from './volume-writes.ts'
+import { KeptCopies, usesKeptCopies } from '../../bundles/kept-copies.ts'
 
 /**
  * How long to wait for a server to accept its pending connections before the stop signal is sent.
@@ -97,12 +98,14 @@ export class DockerController implements Controller {
   /** True until the anonymous volumes that the task keeps have been marked. */
   #needsMarks: boolean
   readonly #writes: VolumeWriteWatch
+  readonly #copies: KeptCopies | undefined
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = withUnboundMounts(task)
     this.#objects = objects
     this.#needsMarks = task.storage?.keepsVolumes ?? false
     this.#writes = new VolumeWriteWatch(task, deps)
+    this.#copies = usesKeptCopies(task) ? new KeptCopies(task, deps) : undefined
     this.#deps = deps
     this.#name = containerName(task)
     this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
@@ -152,6 +155,10 @@ export class DockerController implements Controller {
     const isServing = phase === 'running' && health !== 'unhealthy'
     this.#servingPid = isServing ? inspect.State.Pid : 0
     const error = await this.#errorOf(inspect, phase, health)
+    const outdated = await this.#copies?.observe(inspect).catch((error: unknown) => {
+      // The copies of a task that has ended are deleted, so its end waits for another attempt.
+      if (phase !== 'running') throw error
+    })
     const observed: Observation = {
       phase,
       health: phase !== 'running' ? '' : this.#hooks.isStarting ? 'starting' : health,
@@ -165,6 +172,7 @@ export class DockerController implements Controller {
       container: {
         ...containerStatus(inspect, this.#lastLines ?? []),
         health,
+        ...(outdated && { outdated }),
         macs: chosenMacs(this.#task, inspect),
         exposedPorts: routablePorts(this.#task, inspect),
         ...reportedHostname(this.#task, inspect.Id, inspect.Config.Hostname),
@@ -195,6 +203,7 @@ export class DockerController implements Controller {
   }
 
   keepVolumes(): void {
+    this.#writes.stop()
     this.#needsMarks = true
     this.#running = undefined
   }
@@ -236,8 +245,9 @@ export class DockerController implements Controller {
     this.#olderSpec = null
   }
 
-  prepare(signal: AbortSignal): Promise<void> {
-    return this.#preparer.prepare(this.#phase === 'absent', signal)
+  async prepare(signal: AbortSignal): Promise<void> {
+    await this.#preparer.prepare(this.#phase === 'absent', signal)
+    await this.#copies?.prepare(await this.#deps.adapter.inspect(this.#name)).catch(failAs('mount'))
   }
 
   async start(again = false): Promise<void> {
@@ -249,6 +259,7 @@ export class DockerController implements Controller {
       this.#lastLines = undefined
     } else if (!(await this.#isFresh())) return
     await this.#preparer.provideMounts().catch(failAs('mount'))
+    await this.#copies?.link(await adapter.inspect(this.#name)).catch(failAs('mount'))
     try {
       await adapter.start(this.#name)
     } catch (error) {

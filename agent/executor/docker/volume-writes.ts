@@ -10,19 +10,25 @@ import type { Observation } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import type { TaskDeps } from './controller-deps.ts'
 
+/** The interval while inotify watches the volumes. It misses writes through a memory mapping. */
+const WATCHED_POLL_MS = 60_000
+/** Each directory takes one inotify watch, and a host may allow only 8,192. */
+const WATCHES_MAX = 256
 const POLL_MS = 1_000
 /** A volume that the image has filled with many files is searched less often. */
 const POLL_MS_PER_ENTRY = 10
 
-type VolumeWriteDeps = Pick<TaskDeps, 'clock' | 'hostPaths' | 'pinDirectory'>
+type VolumeWriteDeps = Pick<TaskDeps, 'changed' | 'clock' | 'hostPaths' | 'pinDirectory'>
 
 export class VolumeWriteWatch {
   readonly #deps: VolumeWriteDeps
-  readonly #isWatched: boolean
+  #isWatched: boolean
   #hasData: boolean
   #inspect: ContainerInspectData | undefined
   #dueMs = -Infinity
   #entries = 0
+  /** Defined while inotify covers every directory, and has reported nothing since the search. */
+  #watches: AbortController[] | undefined
 
   constructor(task: Task, deps: VolumeWriteDeps) {
     this.#deps = deps
@@ -38,19 +44,48 @@ export class VolumeWriteWatch {
     this.#inspect = inspect
   }
 
+  stop(): void {
+    this.#isWatched = false
+    this.#unwatch()
+  }
+
   async annotate(seen: Observation): Promise<Observation> {
     const { anonymousVolumes, phase } = seen
+    if (phase !== 'running') this.#unwatch()
     if (!this.#isWatched || !this.#inspect || !anonymousVolumes || phase === 'created') return seen
     const { clock } = this.#deps
-    if (!this.#hasData && clock.monotonic() >= this.#dueMs) {
+    if (!this.#hasData && clock.monotonic() >= this.#nextSearchMs()) {
+      this.#unwatch()
+      if (phase === 'running') this.#watches = []
       // A volume that cannot be read may have data.
       this.#hasData = await this.#search(this.#inspect, anonymousVolumes).catch(() => true)
       this.#dueMs = clock.monotonic() + Math.max(POLL_MS, this.#entries * POLL_MS_PER_ENTRY)
+      if (this.#hasData) this.#unwatch()
     }
     if (this.#hasData) return { ...seen, hasVolumeData: true }
     if (phase !== 'running') return seen
-    const dueInMs = Math.max(1, Math.ceil(this.#dueMs - clock.monotonic()))
+    const dueInMs = Math.max(1, Math.ceil(this.#nextSearchMs() - clock.monotonic()))
     return { ...seen, recheckInMs: Math.min(seen.recheckInMs ?? Infinity, dueInMs) }
+  }
+
+  #nextSearchMs(): number {
+    return this.#dueMs + (this.#watches ? WATCHED_POLL_MS : 0)
+  }
+
+  #watch(directory: PinnedFile): void {
+    if (!this.#watches) return
+    const watch = new AbortController()
+    const onChange = (): void => {
+      this.#unwatch()
+      this.#deps.changed()
+    }
+    if (this.#watches.push(watch) > WATCHES_MAX || !directory.watch(watch.signal, onChange))
+      this.#unwatch()
+  }
+
+  #unwatch(): void {
+    for (const watch of this.#watches ?? []) watch.abort()
+    this.#watches = undefined
   }
 
   async #search(
@@ -65,6 +100,7 @@ export class VolumeWriteWatch {
       // The engine copies the image's files before the start, with their modification times.
       if (kind !== 'directory')
         return kind === 'file' && (modifiedUs > createdUs || changedUs > startedUs)
+      this.#watch(file)
       for await (const name of file.names()) {
         const inner = `${path}/${name}`
         // The engine also creates mount points.

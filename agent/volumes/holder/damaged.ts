@@ -7,7 +7,7 @@ import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { SET_TAG } from '../backup.ts'
 import { listFiles } from '../restic/files.ts'
 import type { ResticDeps, ResticProcess } from '../restic/process.ts'
-import { isVerified, parseSnapshots, tagValue } from '../restic/snapshots.ts'
+import { isVerified, parseSnapshots, tagValue, TORN_TAG } from '../restic/snapshots.ts'
 import { LINK_FILES, salvage } from './salvage.ts'
 
 const NAME = /^([\w-]+)\.damaged-(\d+)$/
@@ -100,5 +100,6 @@ async function snapshotsIn(
       id,
       atMs: Date.parse(time),
       setId: tagValue(tags, SET_TAG) ?? '',
+      ...(tags.includes(TORN_TAG) && { torn: true }),
     }))
 }

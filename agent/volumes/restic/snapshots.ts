@@ -12,6 +12,8 @@ export const UNVERIFIED_TAG = 'unverified'
 export const EMPTY_TAG = 'empty'
 /** Tag for a snapshot that may be inconsistent. See VolumeReport.torn. */
 export const TORN_TAG = 'torn'
+/** Tag that stores BackupOrder.root_ids. */
+export const ROOT_IDS_TAG = 'root-ids='
 /** Tag for a snapshot that contains no sparse files. */
 export const SOLID_TAG = 'solid'
 /** Tag that stores the owner and mode of the top-level directory. */

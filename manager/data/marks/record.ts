@@ -8,10 +8,11 @@ import { isPerNode, pathsOfTask } from '../paths/task-paths.ts'
 import { markedSource, marksExcept, markOn } from '../volumes/marks.ts'
 import { mountedVolumes, dataVolumeNames } from '../volumes/mounted.ts'
 import { volumeWithoutCopies } from '../volumes/record.ts'
-import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
-import { isDiskMark } from '../../../services/model/missing-data.ts'
+import { type DataSite, type SiteQuery, siteMark, siteQuery, storedMark } from './sites.ts'
+import { diskMark, isDiskMark } from '../../../services/model/missing-data.ts'
 import { dataIdOf } from '../volumes/identity.ts'
 import { withNodeSources } from './node-names.ts'
+import { preferredPaths } from '../slot-data.ts'
 
 /** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
@@ -30,7 +31,10 @@ export function withDataMarks(tx: ReadTx, task: Task): Task {
       // The disk of an unused path is checked, and can be accepted, only for a service's writes.
       return [path, isDiskMark(mark) && (!writes || isStandalone(task)) ? '' : mark] as const
     })
-  const marks = [...ofVolumes, ...ofPaths].filter(([, mark]) => mark !== '')
+  const ofDisks = preferredPaths(task).map(
+    path => [path, diskMark(markOn(tx.get('path', path), nodeId))] as const,
+  )
+  const marks = [...ofVolumes, ...ofPaths, ...ofDisks].filter(([, mark]) => mark !== '')
   if (marks.length === 0) return task
   const dataMarks = Object.fromEntries(marks)
   return { ...task, storage: make(v1.TaskStorage, { ...task.storage, dataMarks }) }
@@ -44,11 +48,12 @@ export function recordMark(
   tx: Tx,
   site: DataSite,
   query: SiteQuery,
-  found: DataMark,
+  response: DataMark,
   id: string,
 ): void {
   if (!equal(query, siteQuery(tx, site))) return
   const { kind, name, nodeId } = site
+  const found = { ...response, mark: siteMark(site, response.mark) }
   const { mark = '', missing = '' } = storedMark(tx, site) ?? {}
   if (mark === found.mark && missing === found.missing) return
   const own = found.mark === '' ? [] : [{ ...found, nodeId }]

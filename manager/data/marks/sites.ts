@@ -9,7 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { directoryOn, volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { isVolatile } from '../../../services/model/host-path.ts'
-import { isExactMark, lackedData } from '../../../services/model/missing-data.ts'
+import { diskMark, isExactMark, lackedData } from '../../../services/model/missing-data.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
 import { isGlobal } from '../../../services/model/service.ts'
@@ -29,6 +29,8 @@ import { hasWrongDataOn } from '../volumes/restore/state.ts'
 import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 import { isNamedByNode, withNodeSources } from './node-names.ts'
 import { make } from '../../../proto/codec.ts'
+import { preferredPaths } from '../slot-data.ts'
+import { allKeptSlots } from '../volumes/anonymous.ts'
 
 export interface DataSite {
   readonly kind: 'volume' | 'path'
@@ -39,6 +41,8 @@ export interface DataSite {
   readonly tasks: readonly Task[]
   /** Whether a service can write to the volume. Undefined if no service mounts it. */
   readonly isWritten?: boolean | undefined
+  /** Set for a path with preferred locality, such as a cache, which users may delete. */
+  readonly needsOnlyDisk?: boolean
 }
 
 /** What a node is asked about a site. The response is obsolete if any of these fields changes. */
@@ -59,13 +63,21 @@ export function siteKey({ kind, name, nodeId }: Omit<DataSite, 'tasks'>): string
 export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
   const sites = new Map<string, DataSite & { readonly tasks: Task[] }>()
   const written = writtenVolumes(tx)
-  const add = (kind: DataSite['kind'], name: string, nodeId: string): void => {
-    const site = { kind, name, nodeId, tasks: [], isWritten: written.get(name) }
+  const add = (
+    kind: DataSite['kind'],
+    name: string,
+    nodeId: string,
+    needsOnlyDisk = false,
+  ): void => {
+    const site = { kind, name, nodeId, tasks: [], isWritten: written.get(name), needsOnlyDisk }
     if (!isVolatile(name) && !sites.has(siteKey(site))) sites.set(siteKey(site), site)
   }
   for (const volume of tx.list('volume'))
     for (const { nodeId, unclaimed } of volume.copies)
       if (!unclaimed) add('volume', nameOf(volume), nodeId)
+  for (const { slot, nodeId, volumes } of allKeptSlots(tx))
+    for (const name of slot === 0 ? Object.values(volumes) : [])
+      if (tx.byName('volume', name).length > 0) add('volume', name, nodeId)
   // A relative path that has become a volume is marked as that volume.
   const ofVolumes = new Set(
     tx.list('volume').map(({ directory }) => directory?.backupOnly === false && directory.path),
@@ -85,6 +97,10 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
       for (const { name } of mountedVolumes(task)) add('volume', name, task.nodeId)
     for (const { path, writes } of pathsOfTask(task)) if (writes) add('path', path, task.nodeId)
   }
+  for (const task of tx.list('task').filter(each => isDesired(each) && !isStandalone(each)))
+    for (const path of preferredPaths(task))
+      for (const { nodeId } of task.nodeId ? [task] : (tx.get('path', path)?.marks ?? []))
+        add('path', path, nodeId, true)
   for (const task of placed) {
     const { nodeId } = task
     for (const name of dataVolumeNames(task))
@@ -148,11 +164,16 @@ export function storedMark(tx: ReadTx, { kind, name, nodeId }: DataSite): DataMa
   return findMark(kind === 'path' ? tx.get('path', name) : tx.byName('volume', name)[0], nodeId)
 }
 
+/** Returns the part of a mark that the site requires. */
+export function siteMark({ needsOnlyDisk }: DataSite, mark: string): string {
+  return needsOnlyDisk ? diskMark(mark) : mark
+}
+
 /** Returns undefined if the site cannot be checked at present. */
 export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
   const { kind, name, nodeId } = site
   if (kind === 'path')
-    return { source: name, mark: markOn(tx.get('path', name), nodeId), moveId: '' }
+    return { source: name, mark: siteMark(site, markOn(tx.get('path', name), nodeId)), moveId: '' }
   const [volume] = tx.byName('volume', name)
   if (!volume) return lastUseMs(site) > 0 ? { source: name, mark: '', moveId: '' } : undefined
   const source = markedSource(volume, nodeId)

@@ -1,21 +1,14 @@
 // Finds files that were copied into a standalone container, but are not stored for its replacement.
-import { posix } from 'node:path'
 import type { StandaloneContainer, Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { asObject, tryParseJson } from '../../../runtime/json.ts'
 import { unstoredUpload } from '../../../services/docker/containers/stored-files.ts'
 import { COMPOSE_LABEL } from '../../../services/model/compose-project.ts'
-import { isWithin, normalPath } from '../../../services/model/host-path.ts'
 import { taskName } from '../../../services/model/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { requestEngine } from '../../nodes/engines/engine-query.ts'
-import { mountTargets } from './mounted.ts'
+import { inlineFileLoss } from '../../../services/docker/containers/inline-files.ts'
 
 const RESPONSE_MS = 20_000
-/** Each file takes one request to the engine. */
-const FILES_MAX = 200
-/** Allows for a client with a wrong clock. */
-const SKEW_MS = 3_600_000
 
 /** @throws StatusError FailedPrecondition if a replacement may lack such files */
 export async function requireStoredUploads(
@@ -30,7 +23,7 @@ export async function requireStoredUploads(
       `the files that were copied to ${unstored.path} in container ${taskName(task)} would be lost when it is recreated; mount them instead, or remove the container`,
     )
   if (spec?.uploads || !spec?.annotations?.labels[COMPOSE_LABEL]) return
-  const loss = await inlineFileLoss(deps, task, meta?.createdAtMs ?? 0)
+  const loss = await queryInlineFiles(deps, task, meta?.createdAtMs ?? 0)
   if (loss !== '')
     throw new StatusError(
       'FailedPrecondition',
@@ -39,7 +32,7 @@ export async function requireStoredUploads(
 }
 
 /** Describes what a container from 0.4 would lose, or returns '' if it has no inline files. */
-async function inlineFileLoss(
+async function queryInlineFiles(
   deps: AgentStreamDeps,
   task: Task,
   createdAtMs: number,
@@ -55,33 +48,10 @@ async function inlineFileLoss(
     )
   const changes = await request('GET', 'changes').catch(() => undefined)
   if (changes?.status === 404) return ''
-  const files = ownFiles(changes?.json, task)
-  if (changes?.status !== 200 || files.length > FILES_MAX) return 'may lose files'
-  for (const path of files) {
+  if (changes?.status !== 200) return 'may lose files'
+  const stat = async (path: string): Promise<string | undefined> => {
     const { status, headers } = await request('HEAD', `archive?path=${encodeURIComponent(path)}`)
-    if (status === 404) continue
-    const stat = headers['x-docker-container-path-stat']
-    if (!stat) return `may lose ${path}`
-    if (isFromCompose(stat, createdAtMs)) return `would lose ${path}`
+    return status === 404 ? undefined : (headers['x-docker-container-path-stat'] ?? '')
   }
-  return ''
-}
-
-/** Omits parent directories, mount points and Python's numerous cache files. */
-function ownFiles(changes: unknown, { engine }: Task): readonly string[] {
-  const paths = Array.isArray(changes) ? changes.map(each => String(asObject(each)['Path'])) : []
-  const parents = new Set(paths.map(path => posix.dirname(path)))
-  const mounts = engine ? mountTargets(engine.config).map(normalPath) : []
-  return paths
-    .filter(path => !parents.has(path) && !path.endsWith('.pyc'))
-    .filter(path => !mounts.some(target => isWithin(path, target)))
-}
-
-/**
- * Compose dates a file when it creates the container, and Go's archive/tar rounds that to a second.
- * The files that a program writes have nanoseconds.
- */
-function isFromCompose(stat: string, createdAtMs: number): boolean {
-  const mtime = String(asObject(tryParseJson(Buffer.from(stat, 'base64').toString()))['mtime'])
-  return !mtime.includes('.') && Math.abs(Date.parse(mtime) - createdAtMs) < SKEW_MS
+  return inlineFileLoss(task, { createdAtMs, changes: changes.json, stat })
 }

@@ -14,10 +14,16 @@ export function idRangeObstacle(
   to: Node,
 ): string {
   const [before, after] = [from, to].map(node => node?.description?.engine?.rootIds)
-  if (!from || !before || !after || before === after) return ''
-  const users = tasksThatUsed(tx, [nameOf(volume)], from.id)
-  if (users.length > 0 && users.every(usesHostIds)) return ''
+  if (!from || !before || !after || before === after || !rootIdsOf(tx, volume, from)) return ''
   return `the files of volume ${nameOf(volume)} would have the wrong owners, because a container's root user is ${before} on ${nodeName(from)} but ${after} on ${nodeName(to)}; give ${nodeName(to)} the same userns-remap setting and ranges in /etc/subuid and /etc/subgid`
+}
+
+/** See BackupOrder.root_ids. */
+export function rootIdsOf(tx: ReadTx, volume: Volume, node: Node | undefined): string | undefined {
+  const rootIds = node?.description?.engine?.rootIds
+  if (!rootIds) return undefined
+  const users = tasksThatUsed(tx, [nameOf(volume)], node.id)
+  return users.length > 0 && users.every(usesHostIds) ? undefined : rootIds
 }
 
 function usesHostIds({ spec, engine }: Task): boolean {

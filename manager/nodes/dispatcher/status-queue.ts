@@ -17,6 +17,7 @@ import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 import { withOvertakenExit } from './overtaken.ts'
+import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
 
 const BATCH_MAX = 500
 const DEBOUNCE_MS = 1
@@ -207,6 +208,7 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   const updated = { ...task, status: merged }
   tx.update('task', updated)
   recordKeptVolumes(tx, task, updated)
+  markVolumesIfVanished(tx, task, updated)
   return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
 }
 

@@ -21,6 +21,7 @@ import {
   observedState,
   taskName,
 } from '../../../services/model/task.ts'
+import { backupMode, TORN_BACKUP } from '../../../services/model/backup-mode.ts'
 
 /** Delay before retrying a failover whose restore failed. */
 export const RETRY_MS = 30_000
@@ -94,7 +95,8 @@ export function decideFailover(input: FailoverInput): FailoverDecision {
   const chosen = set ?? members.map(member => withSet(member, member.sources[0]?.setId ?? ''))
   const capturedAtMs = Math.min(...chosen.map(({ sources }) => sources[0]?.capturedAtMs ?? 0))
   const lostMs = Math.max(0, outageStartMs(input) - capturedAtMs)
-  const risk = fenceRisk(input) || (set ? '' : setRisk(members)) || ageRisk(input, lostMs)
+  const risk =
+    fenceRisk(input) || (set ? '' : setRisk(members)) || ageRisk(input, lostMs) || tornRisk(chosen)
   if (risk !== '' && mode !== 'forced') return { do: 'block', obstacle: risk, isForcible: true }
   return { do: 'restore', members: chosen, capturedAtMs, lostMs }
 }
@@ -178,6 +180,14 @@ function fenceRisk({ members, home, tasks, mode }: FailoverInput): string {
 
 function setRisk(members: readonly FailoverMember[]): string {
   return `the backups of volumes ${members.map(nameIn).join(', ')} were not taken at the same point in time`
+}
+
+/** The mode `live` accepts this risk. */
+function tornRisk(members: readonly FailoverMember[]): string {
+  const torn = members.find(
+    ({ volume, sources }) => sources[0]?.torn && backupMode(volume.backup ?? {}) !== 'live',
+  )
+  return torn ? `volume ${nameIn(torn)}: ${TORN_BACKUP}` : ''
 }
 
 function ageRisk({ members, mode }: FailoverInput, lostMs: number): string {

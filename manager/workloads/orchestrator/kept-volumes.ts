@@ -1,9 +1,11 @@
 // Decides which of a service's tasks keep and inherit anonymous volumes.
-import { isRenewedSpec, withRenewal } from '../../../services/model/kept-volumes.ts'
+import { isRenewedSpec, keptVolumesOf, withRenewal } from '../../../services/model/kept-volumes.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { isActive } from '../../../services/model/task.ts'
+import { byAge, isActive, isSameSlot, observedState } from '../../../services/model/task.ts'
 import { isRunning } from './slots.ts'
-import type { PlanDraft } from './draft.ts'
+import { onLostNode, type PlanDraft } from './draft.ts'
+import { type Task, TaskState } from '../../../proto/index.ts'
+import { isDataGivenUp } from '../../data/slot-data.ts'
 
 export function reconcileKeptVolumes(draft: PlanDraft): void {
   const { service } = draft
@@ -12,5 +14,28 @@ export function reconcileKeptVolumes(draft: PlanDraft): void {
     draft.setService(withRenewal(service, 0))
   // A task that does not run yet may still have to be exchanged. See noData().
   for (const task of draft.tasks.filter(each => isActive(each) && isRunning(each)))
-    if (!task.storage?.keepsVolumes) draft.setStorage(task, { keepsVolumes: true })
+    if (!task.storage?.keepsVolumes && !missedSlotData(draft, task) && !awaitsReport(draft, task))
+      draft.setStorage(task, { keepsVolumes: true })
+}
+
+/** Whether the task has stored nothing, and another one stored the slot's data after it started. */
+export function missedSlotData(draft: PlanDraft, task: Task): boolean {
+  if (task.storage?.keepsVolumes || task.status?.anonymousVolumes || !isRunning(task)) return false
+  const kept = keptVolumesOf(draft.service, task, task.spec)
+  if (!kept || isDataGivenUp(draft.node(kept.nodeId), task)) return false
+  return draft.tasks.some(other => isEarlier(other, task) && other.status?.anonymousVolumes)
+}
+
+/** Whether the task's predecessor may yet report data. */
+function awaitsReport(draft: PlanDraft, task: Task): boolean {
+  return draft.tasks.some(
+    other =>
+      isEarlier(other, task) &&
+      observedState(other) === TaskState.RUNNING &&
+      !onLostNode(draft, other),
+  )
+}
+
+function isEarlier(other: Task, task: Task): boolean {
+  return isSameSlot(other, task) && byAge(other, task) < 0
 }

@@ -6,12 +6,8 @@ import { equal } from '../../../runtime/equal.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import { holdsResources } from '../../../services/model/task.ts'
 import { isDrainedNode, withDispensable } from '../../data/slot-data.ts'
-import {
-  type KeptSlot,
-  keptSlots,
-  obsoleteKeptVolumes,
-  volumesOfSlot,
-} from '../../data/volumes/anonymous.ts'
+import { allKeptSlots, obsoleteKeptVolumes } from '../../data/volumes/anonymous.ts'
+import { type KeptSlot, volumesOfSlot } from '../../state/kept-volume-objects.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
 import { OperationRunner } from '../../loops/operations.ts'
@@ -100,7 +96,7 @@ function changedEmptyVolumes(
 
 /** Omits the slots on nodes that cannot be queried. */
 function stoppedSlots(tx: ReadTx): readonly KeptSlot[] {
-  return keptSlots(tx).filter(
+  return allKeptSlots(tx).filter(
     ({ service, slot, nodeId }) =>
       isEngineUp(tx.get('node', nodeId)) &&
       !tx

@@ -13,6 +13,7 @@ import { nodesById } from '../../state/nodes-by-id.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { reap } from '../orchestrator/reaper.ts'
 import { perSlotWarnings } from '../../data/volumes/replica-copies.ts'
+import { isGlobal } from '../../../services/model/service.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`, and returns warnings for its plan.
@@ -98,15 +99,13 @@ export function stopTasks(tx: Tx, { id, spec: lastSpec }: Service, nowMs: number
   for (const task of plan.remove) tx.update('task', task)
 }
 
-/**
- * Returns a warning for each writable uploaded path, because changes to it are lost when the task
- * is replaced.
- */
+/** Returns a warning for each writable uploaded path. */
 export function copyWarnings(specs: readonly ServiceSpec[]): readonly string[] {
   return specs.flatMap(spec =>
-    writableCopies(spec).map(
-      target =>
-        `service ${spec.annotations?.name}: each task has its own copy of ${target}, so changes are lost when the task is replaced. Use a volume or an absolute path to persist them, or add :ro`,
+    writableCopies(spec).map(target =>
+      isGlobal(spec)
+        ? `service ${spec.annotations?.name}: each node keeps its own copy of ${target}, which is not backed up, and updates stop the old task first. Add :ro if the service does not write to it`
+        : `service ${spec.annotations?.name}: each task has its own copy of ${target}, so changes are lost when the task is replaced. Use a volume or an absolute path to persist them, or add :ro`,
     ),
   )
 }

@@ -9,6 +9,7 @@ import { SimClock } from '../../../runtime/clock.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { advance, aTask } from '../builders.ts'
+import { EventEmitter, once } from 'node:events'
 
 function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
   const dir = t.testdir({ sub: { image: 'from the image' }, config: '' })
@@ -27,7 +28,9 @@ function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
     ],
   }
   const clock = new SimClock()
+  const events = new EventEmitter()
   const deps = {
+    changed: () => events.emit('changed'),
     clock,
     adapter: { inspect: async () => inspect, inspectVolume: async () => undefined },
     processes: { hasExited: () => false, isRunning: () => true },
@@ -41,7 +44,7 @@ function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
     await advance(clock, seen.recheckInMs ?? 0)
     return leavesVolumes(task, seen)
   }
-  return { dir, inspect, isKept }
+  return { dir, inspect, isKept, controller, clock, events }
 }
 
 t.test("a new file is data, unlike the image's files and mount points", async t => {
@@ -67,4 +70,16 @@ t.test("a database's volume is kept before the first write, except in a job", as
   const spec = { container: { image: 'redis:7' } }
   t.ok(await rig(t, { spec }).isKept())
   t.notOk(await rig(t, { spec, desiredState: TaskState.COMPLETE }).isKept())
+})
+
+t.test('an idle volume is searched once a minute, and a write ends the wait', async t => {
+  const { dir, isKept, controller, clock, events } = rig(t)
+  t.equal((await controller.observe(true)).recheckInMs, 61_000)
+  await advance(clock, 1_000)
+  // A watch does not keep the process alive.
+  const timer = setTimeout(() => undefined, 10_000)
+  t.teardown(() => clearTimeout(timer))
+  writeFileSync(`${dir}/sub/table`, 'row')
+  await once(events, 'changed')
+  t.ok(await isKept())
 })

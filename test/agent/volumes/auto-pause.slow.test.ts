@@ -3,7 +3,7 @@
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import type { Commands } from '../../../agent/tools/commands.ts'
-import { type BackupDeps, backupVolumes } from '../../../agent/volumes/backup.ts'
+import { type BackupDeps, backupVolumes, listBackups } from '../../../agent/volumes/backup.ts'
 import { withDirectories } from '../../../agent/volumes/directories.ts'
 import { Restic } from '../../../agent/volumes/restic/restic.ts'
 import { afterRun } from '../../../manager/data/volumes/backup/schedule.ts'
@@ -23,7 +23,7 @@ const CASES = [
   { written: ['000003.log'], pauses: true },
   { written: ['new.aof'], pauses: true },
   { written: ['access.log', 'new.jpg'], pauses: false },
-  { written: ['16384'], settings: { autoPause: false }, pauses: false },
+  { written: ['16384'], settings: { autoPause: false }, pauses: false, torn: true },
   { written: ['16384'], settings: { before: 'dump' }, pauses: false },
 ]
 
@@ -45,6 +45,7 @@ for (const each of CASES)
     }
     const order = make(v1.BackupOrder, {
       backup: { repository, autoPause: true, ...each.settings },
+      rootIds: '7:7',
     })
     const set = { id: 's', members: [{ volume: 'db', order }] }
     const [report] = await withDirectories(
@@ -53,6 +54,8 @@ for (const each of CASES)
       (deps: BackupDeps) => backupVolumes(deps, set, new AbortController().signal, () => undefined),
     )
     t.same([pausedInPass, report?.totalBytes], each.pauses ? [[false, true], 1] : [[false], 0])
+    const [listed] = (await listBackups(side, order, new AbortController().signal)).snapshots ?? []
+    t.same([report?.torn, listed?.torn, listed?.rootIds], [each.torn, each.torn, '7:7'])
   })
 
 t.test('if a pause is too short, the live backup and the last consistent one are kept', async t => {

@@ -109,11 +109,15 @@ t.test('a path may move to another disk, and a RAM disk may be empty after a reb
 t.test("docker start requires a container's disk, but not its directory", async t => {
   const { root, node } = rig(t)
   const config = Buffer.from(JSON.stringify({ HostConfig: { Binds: ['/mnt/db:/db'] } }))
-  await recordDisks(node, make(v1.Task, { id: 't1', engine: { config } }))
+  const task = make(v1.Task, { id: 't1', engine: { config } })
+  await recordDisks(node, task)
+  const running = { State: { Running: true, StartedAt: '' } } as never
+  await new DiskWatch(node as never, { ...task, id: 'upgraded' }).check(running)
   rmSync(`${root}/mnt/db`, { recursive: true })
   await t.resolves(requireRecordedDisks(node, 't1'))
   writeFileSync(`${root}/proc/1/mountinfo`, '')
   await t.rejects(requireRecordedDisks(node, 't1'), MISSING)
+  await t.rejects(requireRecordedDisks(node, 'upgraded'), MISSING)
   await t.resolves(requireRecordedDisks(node, 'other'))
 
   const stopped: string[] = []
@@ -121,9 +125,12 @@ t.test("docker start requires a container's disk, but not its directory", async 
   const deps = { ...node, adapter, clock: { now: () => 3_600_000 } }
   const startedAt = (Id: string, ms: number) =>
     ({ Id, Config: {}, State: { Running: true, StartedAt: new Date(ms).toISOString() } }) as never
-  t.match(await new DiskWatch(deps, 't1').check(startedAt('old', 0)), 'nothing is mounted')
-  t.match(await new DiskWatch(deps, 't1').check(startedAt('new', 3_590_000)), 'nothing is mounted')
-  t.equal(await new DiskWatch(deps, 'other').check(startedAt('other', 3_590_000)), '')
+  t.match(await new DiskWatch(deps, task).check(startedAt('old', 0)), 'nothing is mounted')
+  t.match(await new DiskWatch(deps, task).check(startedAt('new', 3_590_000)), 'nothing is mounted')
+  t.equal(
+    await new DiskWatch(deps, { ...task, id: 'other' }).check(startedAt('other', 3_590_000)),
+    '',
+  )
   t.same(stopped, ['new'], 'only a container that the engine has just restarted is stopped')
 })
 

@@ -140,3 +140,29 @@ t.test(
     await agent.until(one.id, TaskState.SHUTDOWN)
   },
 )
+
+t.test("a global service's next task finds what was written to a writable copy", async t => {
+  agent.apply({ configs: [make(v1.Config, { id: 'seed', spec: { data: Buffer.from('0') } })] })
+  const container = {
+    args: [
+      'sh',
+      '-c',
+      'printf x | tee -a /one /dir/a >/dev/null; echo $(cat /one /dir/a); sleep 100',
+    ],
+    stopGraceMs: 1,
+    configs: ['/one', '/dir/a'].map(name => ({
+      configId: 'seed',
+      configName: 'seed',
+      file: { name, mode: 0o644, writable: true },
+    })),
+    mounts: [{ type: MountType.TMPFS, target: '/dir', entries: [{ path: '.', mode: 0o755 }] }],
+  }
+  for (const expected of ['0x0x', '0xx0xx']) {
+    const one = task(container, { slot: 0 })
+    agent.assign(one)
+    await agent.until(one.id, TaskState.RUNNING)
+    t.strictSame(await agent.readLog(one, { tail: -1, follow: true }, 1), [expected])
+    agent.assign({ ...one, desiredState: TaskState.SHUTDOWN })
+    await agent.until(one.id, TaskState.SHUTDOWN)
+  }
+})

@@ -23,6 +23,7 @@ import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { bench, caller } from '../../manager/api/fixture.ts'
 import { withoutEntries } from '../../../services/model/carried-files.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
 
 /**
  * Creates a project directory. Each value is a file's content, `-> target` for a symlink, or `dir`.
@@ -195,12 +196,13 @@ t.test('symlinks that dangle on the client are resolved in the container', async
 
 const GLOBAL = 'deploy: { mode: global }, volumes: ["./conf:/c", "./a.conf:/a.conf"]'
 
-t.test('each task of a global service gets a writable copy, with a warning', async t => {
+t.test('each node of a global service gets a writable copy, with a warning', async t => {
   const dir = project(t, { 'conf/x': 'x', 'a.conf': 'a' })
   const { deploy, located, mounted } = await cluster()
   const { stack, locations } = await located(dir, GLOBAL)
   t.strictSame(locations, [])
   const spec = withDefaults(stack.services.get('a') ?? {})
+  t.match(exclusiveReason(spec), 'only one task at a time may write to /c')
   const sentBack = readServiceSpec(JSON.parse(JSON.stringify(serviceSpecObject(spec))), spec)
   t.strictSame(
     withDefaults(sentBack).task,
@@ -214,7 +216,7 @@ t.test('each task of a global service gets a writable copy, with a warning', asy
   ])
   t.strictSame(
     (await deploy(stack)).warnings.map(
-      text => /own copy of (\S+), so changes are lost/.exec(text)?.[1],
+      text => /own copy of (\S+), which is not backed up/.exec(text)?.[1],
     ),
     ['/c', '/a.conf'],
   )

@@ -35,7 +35,9 @@ export async function listSets(
     // The store already records the latest backup on each node that holds backups. A copy selects
     // its backup from the listing.
     const isRecorded = volume.backup?.repository === CLUSTER_REPOSITORY && isLatest(request)
-    if (isRecorded && !request.replace && !together.some(each => each.dataChangedAtMs)) return []
+    const isDoubtful = (each: Volume): boolean =>
+      Boolean(each.dataChangedAtMs) || backupSources(tx, each).some(({ torn }) => torn)
+    if (isRecorded && !request.replace && !together.some(isDoubtful)) return []
     return together
       .filter(({ backup }) => backup !== null)
       .map(each => ({

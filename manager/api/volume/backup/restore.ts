@@ -30,6 +30,7 @@ import { checkOtherDestinations, requireCurrentDefault } from './default-source.
 import { requireRecreatable } from '../../../data/volumes/container-data.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { volumesTogether } from '../../../data/volumes/together.ts'
+import { checkSelected } from './check-selected.ts'
 
 /** The volume names that Docker Engine accepts. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/
@@ -77,6 +78,7 @@ export async function restoreVolume(
     )
     const replaced = request.name === '' ? (source ?? existing) : target
     const select = () => withSnapshot(tx, restore, listed.get(restore.volume), source, id)
+    const selection = { request, source, backups: listed.get(restore.volume) ?? [] }
     if (!replaced) {
       const volume = newVolume(tx, { ...request, name: name ?? '' }, select(), source, {
         id,
@@ -84,7 +86,7 @@ export async function restoreVolume(
         nowMs,
       })
       tx.create('volume', volume)
-      return { volume, warnings: notes }
+      return { volume, warnings: [...notes, ...checkSelected(tx, volume, selection)] }
     }
     if (request.stack !== '')
       throw new StatusError('InvalidArgument', '--stack applies only to a new volume (--as)')
@@ -96,7 +98,8 @@ export async function restoreVolume(
       id: moveId,
       nowMs,
     })
-    return { volume, warnings: [...notes, ...warnings, ...copyWarnings(tx, source, volume)] }
+    const risks = [...copyWarnings(tx, source, volume), ...checkSelected(tx, volume, selection)]
+    return { volume, warnings: [...notes, ...warnings, ...risks] }
   })
 }
 

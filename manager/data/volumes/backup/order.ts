@@ -14,6 +14,7 @@ import { tasksUsing } from '../users.ts'
 import { markOn } from '../marks.ts'
 import { dataIdOf, dataSinceMs } from '../identity.ts'
 import { orderedRetention } from './retention.ts'
+import { rootIdsOf } from '../id-ranges.ts'
 
 /**
  * Builds the request that instructs a node to back up a volume.
@@ -29,7 +30,9 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   const backup = { ...volume.backup, ...orderedRetention(volume), repository, snapshot }
   requireDirectoryBackup(tx, volume, backup)
   const directory = directoryOn(volume, nodeId)
+  const rootIds = rootIdsOf(tx, volume, tx.get('node', nodeId))
   const source = {
+    ...(rootIds && { rootIds }),
     ...(directory && { directory }),
     dataMark: markOn(volume, nodeId),
     dataId: dataIdOf(volume),

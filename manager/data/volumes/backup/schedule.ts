@@ -122,8 +122,8 @@ export function withSnapshot(
     late: false,
   }
   if (!nodeId) return succeeded
-  const { snapshot, setId, capturedAtMs } = succeeded
-  return withHolder(succeeded, { nodeId, snapshot, setId, capturedAtMs })
+  const { snapshot, setId, capturedAtMs, torn } = succeeded
+  return withHolder(succeeded, { nodeId, snapshot, setId, capturedAtMs, ...(torn && { torn }) })
 }
 
 /** Whether the current run has recorded its snapshot, and has yet to remove expired ones. */

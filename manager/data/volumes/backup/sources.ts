@@ -19,6 +19,8 @@ export interface BackupSource {
   readonly setId: string
   /** The capture time. All data written before this time is included in the backup. */
   readonly capturedAtMs: number
+  /** See VolumeReport.torn. */
+  readonly torn?: boolean
 }
 
 /**
@@ -38,9 +40,9 @@ export function backupSources(tx: ReadTx, { backup, copies }: Volume): readonly 
   // A directory can only be read by the node that has the volume.
   const onlyOnNodeId = isDirectory(tx, backup.repository) ? (copies[0]?.nodeId ?? '') : ''
   if (onlyOnNodeId !== '' && !isServed(onlyOnNodeId)) return []
-  const [snapshot, { setId }] = [recordedSnapshot(backup), backup]
+  const [snapshot, { setId, torn }] = [recordedSnapshot(backup), backup]
   const capturedAtMs = backup.capturedAtMs || backup.succeededAtMs
-  return [{ holderId: '', snapshot, setId, capturedAtMs }]
+  return [{ holderId: '', snapshot, setId, capturedAtMs, ...(torn && { torn }) }]
 }
 
 /**
@@ -51,8 +53,8 @@ export function recordedSnapshot({ snapshot, setId }: VolumeBackup): string {
   return setId === '' ? 'latest' : snapshot
 }
 
-function sourceOf({ nodeId, snapshot, setId, capturedAtMs }: BackupHolder): BackupSource {
-  return { holderId: nodeId, snapshot, setId, capturedAtMs }
+function sourceOf({ nodeId, snapshot, setId, capturedAtMs, torn }: BackupHolder): BackupSource {
+  return { holderId: nodeId, snapshot, setId, capturedAtMs, ...(torn && { torn }) }
 }
 
 /** Whether the repository, or its backup target, is a local directory on a node. */

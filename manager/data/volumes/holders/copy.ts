@@ -82,7 +82,7 @@ export async function copyBackups(
 ): Promise<CopiedBackups> {
   const copied = new Map<string, FinishedCopy>()
   for (const { volume, source, isHandover = false } of missing) {
-    const { holderId: from, setId, capturedAtMs } = source
+    const { holderId: from, setId, capturedAtMs, torn } = source
     const access = { holderId: nodeId, volumeId: volume.id, toNodeId: from, checkAll: isHandover }
     await withRepositoryLink(deps, writeAccess(context, access), context.signal, (to, linked) => {
       const copy = {
@@ -94,7 +94,7 @@ export async function copyBackups(
       }
       const order = { moveId: '', volume: nameOf('volume', volume), kind: 'copy', copy } as const
       return orderNode(deps, from, order, linked, ({ snapshot }) => {
-        const holder = { nodeId, snapshot, setId, capturedAtMs }
+        const holder = { nodeId, snapshot, setId, capturedAtMs, ...(torn && { torn }) }
         if (snapshot !== '')
           copied.set(volume.id, { from: holderOn(volume, from), to: holder, isHandover })
       })

@@ -65,7 +65,8 @@ function afterRepair(
     if (!newest) return []
     // The snapshot's time comes from another node's clock.
     const capturedAtMs = Math.min(newest.atMs, holder.capturedAtMs - 1)
-    return { ...holder, snapshot: newest.id, setId: newest.setId, capturedAtMs }
+    const [{ torn: _, ...others }, { id: snapshot, setId, torn }] = [holder, newest]
+    return { ...others, snapshot, setId, capturedAtMs, ...(torn && { torn }) }
   })
 }
 

@@ -39,7 +39,7 @@ import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type EventContext } from './causes.ts'
 import { emitMarkEvents } from './data-marks.ts'
 import { emitLinkEvents } from './git.ts'
-import { lostVolumes } from './lost-volumes.ts'
+import { emitUnusedVolumes, lostVolumes } from './lost-volumes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
 import { decisionReason } from '../../../../services/model/autoscale-text.ts'
@@ -103,6 +103,7 @@ function emitTaskEvents(
 ): void {
   // Deleting a task from a slot's history does not emit an event.
   if (!after) return
+  emitUnusedVolumes(before, after, facts, to)
   const [was, is] = [before ? observedState(before) : TaskState.NEW, observedState(after)]
   const isMade = before === undefined
   // No stop event is emitted if the task had already terminated, or if a job task's desired state

@@ -1,7 +1,9 @@
-import type { Service } from '../../../../proto/index.ts'
-import { hasExplicitMount } from '../../../../services/model/kept-volumes.ts'
+import type { Service, Task } from '../../../../proto/index.ts'
+import { hasExplicitMount, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
+import { isDesired, taskName } from '../../../../services/model/task.ts'
+import { type EventSink, subjectOf } from './sink.ts'
 
 /** Describes each anonymous volume that a slot has had to replace with a new one. */
 export function lostVolumes(
@@ -23,4 +25,29 @@ export function lostVolumes(
       )
       .toSorted()
   })
+}
+
+export function emitUnusedVolumes(
+  before: Task | undefined,
+  task: Task,
+  facts: EventContext,
+  to: EventSink,
+): void {
+  if (!task.status?.anonymousVolumes || before?.status?.anonymousVolumes) return
+  const { serviceId, serviceName } = task
+  const subject = { ...subjectOf('service', serviceId, serviceName), serviceId, serviceName }
+  for (const detail of unusedVolumes(task, facts)) to.tell(subject, 'volume-lost', { detail })
+}
+
+/** Describes the volumes that a stopping task first wrote to after its slot had adopted others. */
+function unusedVolumes(task: Task, facts: EventContext): readonly string[] {
+  if (task.storage?.keepsVolumes || isDesired(task)) return []
+  const kept = keptVolumesOf(facts.get('service', task.serviceId), task, task.spec)
+  return Object.entries(task.status?.anonymousVolumes?.names ?? {})
+    .filter(([target, name]) => kept && kept.volumes[target] !== name)
+    .map(
+      ([target, name]) =>
+        `two tasks of ${taskName(task)} stored files in ${target}: anonymous volume ${name} was left on ${nodeNameOf(facts, task.nodeId)}`,
+    )
+    .toSorted()
 }

@@ -9,6 +9,7 @@ import { holdsResources } from '../../../../services/model/task.ts'
 import { onDrainedNode, onLostNode, onUnableNode, type PlanDraft } from '../draft.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from '../slots.ts'
 import { isOutdated } from '../update/progress.ts'
+import { missedSlotData } from '../kept-volumes.ts'
 
 /** Returns the first cause that applies to a desired task, or undefined if the task can stay. */
 export function causeOf(
@@ -23,7 +24,7 @@ export function causeOf(
   if (isMoving(task) && task.move?.volumeMove) return 'move'
   if (onDrainedNode(draft, task)) return 'drain'
   if (violatesConstraints(draft, task) || !draft.situation.mayStay(task)) return 'unfit'
-  if (isMoving(task)) return 'move'
+  if (isMoving(task) || missedSlotData(draft, task)) return 'move'
   return isOutdated(draft, task) ? 'update' : undefined
 }
 

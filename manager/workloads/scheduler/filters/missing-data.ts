@@ -6,6 +6,7 @@ import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
 import { dataVolumeNames } from '../../../data/volumes/mounted.ts'
 import { withNodeSources } from '../../../data/marks/node-names.ts'
+import { preferredPaths } from '../../../data/slot-data.ts'
 
 /** Rejects the nodes that no longer find data that the task requires. */
 export function missingDataFilter(stored: Task, view: ClusterView): Filter | undefined {
@@ -24,6 +25,12 @@ export function missingDataFilter(stored: Task, view: ClusterView): Filter | und
   }
   for (const { path, isOptional } of pathsOfTask(task))
     if (!isOptional) add(path, view.paths.marks(path), false)
+  for (const path of preferredPaths(task))
+    add(
+      path,
+      view.paths.marks(path).filter(({ unmounted }) => unmounted),
+      false,
+    )
   if (reasons.size === 0) return undefined
   // Earlier filters reject the nodes that have other replicas' data, so report a node that this
   // filter was asked about.

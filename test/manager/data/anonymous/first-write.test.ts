@@ -73,14 +73,24 @@ t.test('a successor that is still starting is exchanged', async t => {
   c.expectKept()
 })
 
-t.test('an event reports a first write after the successor has taken over', async t => {
+t.test('a first write after the successor has taken over survives', async t => {
   const c = await created(t)
-  c.writeAt(TaskState.SHUTDOWN)
+  // Every task saves its state when it stops.
+  for (const agent of c.w.agents.values())
+    agent.details = (task, state) =>
+      state >= (task.storage?.keepsVolumes ? TaskState.RUNNING : TaskState.SHUTDOWN)
+        ? { anonymousVolumes: { names: { '/data': c.volumeOf(task) } } }
+        : {}
+  const original = c.data()
   await c.restart()
-  const agent = c.w.agent(c.task().nodeId)
-  agent.report(agent.tasks.get(c.task().id) ?? c.task(), TaskState.RUNNING)
-  await c.w.run(SECOND)
-  t.match(c.losses(), [{ message: `of-${c.first.id}` }])
+  await c.w.run(20 * SECOND)
+  t.not(c.task().id, c.first.id)
+  t.equal(c.data(), original)
+  t.same(
+    c.losses().map(({ message }) => message.includes('two tasks')),
+    [true],
+    "the interim task's volume is reported",
+  )
 })
 
 t.test('a report that a 0.4 leader stored is used', async t => {

@@ -242,3 +242,42 @@ t.test('a clone on another node does not stand in for a disk that is not mounted
   const volume = r.world.store.view(tx => tx.resolve('volume', 'shop_path-data'))
   t.has(volume.directory, { nodeId: 'n1' })
 })
+
+t.test('a preferred path waits for its disk, but needs nothing else', async t => {
+  const r = await rig(t)
+  const preferred = 'x-skein: { volumes: { /mnt/db: { locality: preferred } } }'
+  r.data.set('/mnt/db', '7:7:/mnt')
+  await r.deploy(stack('/mnt/db', '', preferred))
+  t.equal(
+    r.world.store.view(tx => tx.get('path', '/mnt/db')?.marks[0]?.mark),
+    '::/mnt',
+  )
+  r.data.set('/mnt/db', 'unmounted')
+  await r.deploy(stack('/mnt/db', '', `user: "7", ${preferred}`))
+  t.match(r.p.where('db').join(), 'skein volume accept /mnt/db --node n1')
+  r.data.set('/mnt/db', '::/mnt')
+  await r.world.run(20 * SECOND)
+  t.equal(r.p.tasks('db').find(({ id }) => id === r.running())?.spec?.container?.user, '7')
+})
+
+for (const mode of ['replicated', 'global'])
+  t.test(
+    `a ${mode} task waits for an anonymous volume that vanished with its container`,
+    async t => {
+      const r = await rig(t)
+      const agent = r.world.agent('n1')
+      const anonymousVolumes = { names: { '/data': 'anon' } }
+      agent.details = (_, state) =>
+        state === TaskState.RUNNING ? { anonymousVolumes, container: { containerId: 'c1' } } : {}
+      await r.deploy(service('db', [], `deploy: { ${ON_N1}, mode: ${mode} }`))
+      const { details } = agent
+      agent.details = () => ({ anonymousVolumes, container: null })
+      for (const task of r.p.tasks('db')) agent.report(task, TaskState.FAILED, 'exit')
+      agent.details = details
+      await r.world.run(20 * SECOND)
+      t.match(r.p.where('db')[0], 'skein volume accept anon --node n1')
+      await r.accept('anon')
+      await r.world.run(3 * SECOND)
+      t.ok(r.running())
+    },
+  )

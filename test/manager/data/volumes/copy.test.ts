@@ -1,6 +1,6 @@
 // Goal: a backup of one volume replaces the data of another, and leaves the source alone.
 // Method: run the Control API and the leader's loops with in-memory agents in virtual time.
-import t from 'tap'
+import t, { type Test } from 'tap'
 import type { ControlDeps } from '../../../../manager/api/deps.ts'
 import { restoreVolume } from '../../../../manager/api/volume/backup/restore.ts'
 import { backupOrder } from '../../../../manager/data/volumes/backup/order.ts'
@@ -77,3 +77,44 @@ t.test('no mistake restores the source', async t => {
   await t.rejects(copy(deps, { name: 'missing' }), { code: 'NotFound' })
   t.equal(volume('live').move, null)
 })
+
+const KINDS = {
+  into: {},
+  as: { name: 'new', replace: false },
+  'in place': { name: '', replace: false },
+}
+
+for (const [kind, target] of Object.entries(KINDS))
+  for (const [flaw, problem, choice] of [
+    [{ torn: true }, /inconsistent.*--snapshot a1/, { snapshot: 'a2' }],
+    [{ rootIds: '9:9' }, /9:9 in the backup but n.:0/, { force: true }],
+  ] as const)
+    t.test(`the user decides about a backup with ${JSON.stringify(flaw)} (${kind})`, async t => {
+      const { w, disks, deps, completed, volume } = await remapped(t)
+      const good = { id: 'a1', atMs: 1, setId: 'a1', dataId: volume('live').id }
+      disks.snapshots.set('live', [good, { ...good, id: 'a2', atMs: 2, setId: 'a2', ...flaw }])
+      const request = { ...target, force: 'torn' in flaw }
+      await completed(t.rejects(copy(deps, request), problem))
+      t.notOk(w.store.view(tx => tx.list('volume').some(each => each.move ?? each.lastMove)))
+      t.match((await completed(copy(deps, { ...request, ...choice }))).warnings.join(), problem)
+    })
+
+t.test("a backup without an ID range has that of its volume's node", async t => {
+  const { w, deps, completed, volume } = await remapped(t)
+  await completed(t.rejects(copy(deps), /wrong owners/))
+  t.equal(w.store.view(tx => backupOrder(tx, volume('live'), 'n1')).rootIds, 'n1:0')
+})
+
+/** Gives each node its own ID range. */
+async function remapped(t: Test) {
+  const world = await destinationWorld(t, [['live'], ['staging']])
+  await world.request({ ...FAR, pause: true }, 'live')
+  await world.w.store.update(tx => {
+    for (const node of tx.list('node')) {
+      const engine = { ...node.description?.engine, rootIds: `${node.id}:0` }
+      const description = make(v1.NodeDescription, { ...node.description, engine })
+      tx.update('node', { ...node, description })
+    }
+  })
+  return world
+}

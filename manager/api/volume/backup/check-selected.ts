@@ -1,0 +1,71 @@
+// Checks that an application will be able to use the backup that a restore has selected.
+import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
+import { backupMode } from '../../../../services/model/backup-mode.ts'
+import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
+import { rootIdsOf } from '../../../data/volumes/id-ranges.ts'
+import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { failedPrecondition } from '../../sequence.ts'
+import { isLatest, type ListedBackup } from './choose-data.ts'
+
+interface RestoreSelection {
+  readonly request: RestoreVolumeRequest
+  /** The volume that was backed up, if it exists. */
+  readonly source: Volume | undefined
+  /** Newest first. Empty if the repository was not read. */
+  readonly backups: readonly ListedBackup[]
+}
+
+/**
+ * @param volume the volume whose restore the transaction has begun
+ * @returns warnings
+ * @throws StatusError FailedPrecondition if the user must decide
+ */
+export function checkSelected(
+  tx: ReadTx,
+  volume: Volume,
+  selection: RestoreSelection,
+): readonly string[] {
+  const snapshot = volume.move?.restore?.snapshot ?? ''
+  const backup = selection.backups.find(
+    ({ id }) => isLatest({ snapshot }) || id.startsWith(snapshot),
+  )
+  return [...checkOwners(tx, volume, backup, selection), ...checkTorn(backup, selection)]
+}
+
+function checkOwners(
+  tx: ReadTx,
+  volume: Volume,
+  backup: ListedBackup | undefined,
+  { request, source }: RestoreSelection,
+): readonly string[] {
+  const to = tx.get('node', volume.move?.toNodeId ?? '')
+  const home = source && tx.get('node', homeNodeIds(source)[0] ?? '')
+  const before = backup?.rootIds ?? (source && rootIdsOf(tx, source, home))
+  const after = rootIdsOf(tx, volume, to)
+  if (!to || !before || !after || before === after) return []
+  const problem = `volume ${nameOf(volume)} gets files with the wrong owners, because a container's root user is ${before} in the backup but ${after} on ${nodeName(to)}`
+  if (request.force) return [problem]
+  throw failedPrecondition(
+    `${problem}; choose a node with the same userns-remap ranges with --to, or use --force and change the owners afterwards`,
+  )
+}
+
+function checkTorn(
+  backup: ListedBackup | undefined,
+  { request, source, backups }: RestoreSelection,
+): readonly string[] {
+  const isDefault = isLatest(request)
+  if (!(backup ? backup.torn : isDefault && source?.backup?.torn)) return []
+  const problem = `the ${isDefault ? 'latest' : 'selected'} backup may be inconsistent, because a database changed while it was read`
+  const good = backups.find(each => !each.torn && each.dataId === backup?.dataId)
+  if (!backup || !good) return [problem]
+  const other = `the last backup without this warning is ${flagFor(good)}`
+  const isAccepted = source?.backup && backupMode(source.backup) === 'live'
+  if (!isDefault || isAccepted) return [`${problem}; ${other}`]
+  throw failedPrecondition(`${problem}; to restore it anyway, pass ${flagFor(backup)}; ${other}`)
+}
+
+function flagFor({ id, atMs }: ListedBackup): string {
+  return `--snapshot ${id.slice(0, 8)} (${new Date(atMs).toISOString()})`
+}
