@@ -33,7 +33,7 @@ const RETRY_MS = 5_000
  * is current.
  */
 const READ_MS = 10_000
-/** `init` and `join` check the host first, and `join` then waits up to a minute for a session. */
+/** `init` checks the host, `join` also waits a minute for a session, and `leave` for managers. */
 const ENTRY_MS = 150_000
 /**
  * Read-only calls that access a backup repository. They use the longer timeout that normally
@@ -192,7 +192,7 @@ function unaryCalls<K extends 'Access' | 'Control' | 'Health' | 'Local'>(
     assert(method, path)
     const isRetried = isRead(path)
     const isQuick = isRetried && !SLOW_READS.includes(key)
-    const slowMs = key === 'init' || key === 'join' ? ENTRY_MS : CALL_TIMEOUT_MS
+    const slowMs = ['init', 'join', 'leave'].includes(key) ? ENTRY_MS : CALL_TIMEOUT_MS
     const timeoutMs = isQuick ? (deps.readTimeoutMs ?? READ_MS) : slowMs
     const once = (request: unknown): Promise<unknown> =>
       scope

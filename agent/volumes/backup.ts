@@ -13,7 +13,7 @@ import { hasCode, StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
-import { requireData } from './marks.ts'
+import { requireCurrentData } from './moved.ts'
 import { whileQuiesced } from './quiesce.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, withDataIds } from './restic/history.ts'
@@ -124,7 +124,7 @@ async function runSteps(
   const { clock } = deps
   const orderedAtMs = clock.monotonic()
   const requireMember = ({ volume, order }: BackupMember): Promise<void> =>
-    requireData(deps, order?.directory || volume, order?.dataMark)
+    requireCurrentData(deps, [volume], order?.directory || volume, order?.dataMark)
   await forEach(members, requireMember)
   const opened = await forEach(members, member => open(deps, acquire, member, signal))
   const capture = await withCommandOutput(deps, members, signal, async () => {

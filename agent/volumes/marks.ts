@@ -47,9 +47,12 @@ export async function requireData(
 ): Promise<void> {
   if (!mark) return
   const { missing } = await compare(deps, source, mark)
-  if (missing === '') return
+  if (missing !== '') throw missingDataError(source, missing)
+}
+
+export function missingDataError(source: string, missing: string): StatusError {
   const message = `the data of ${dataName(source)} is missing: ${missing}`
-  throw new StatusError('FailedPrecondition', message, { reason: 'data-missing' })
+  return new StatusError('FailedPrecondition', message, { reason: 'data-missing' })
 }
 
 /**
@@ -123,6 +126,11 @@ export async function comparePath(
 export async function isUnmarked(deps: DataMarkDeps, name: string): Promise<boolean> {
   const path = await markablePath(deps, name)
   return path !== '' && (await readMark(deps, path)) === ''
+}
+
+export async function isMarked(deps: DataMarkDeps, name: string): Promise<boolean> {
+  const path = await markablePath(deps, name)
+  return path !== '' && (await readMark(deps, path)) !== ''
 }
 
 async function markablePath(deps: DataMarkDeps, name: string): Promise<string> {

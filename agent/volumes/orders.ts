@@ -21,7 +21,7 @@ import { type HolderDeps, Repositories } from './holder/repositories.ts'
 import { linkedOrder, type OpenLink, withTunnels } from './holder/tunnel.ts'
 import { LatestWork } from './latest-work.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
-import { checkData, requireData } from './marks.ts'
+import { checkCurrentData, recordMoved, requireCurrentData } from './moved.ts'
 import { probeStorage } from './probe.ts'
 import { restoreVolume } from './restore.ts'
 import { RollbackPriority } from './seed/priority.ts'
@@ -106,7 +106,8 @@ export class VolumeOrders {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
-    else if (order.kind === 'check') report({ checked: await checkData(this.#deps, order.check) })
+    else if (order.kind === 'check')
+      report({ checked: await checkCurrentData(this.#deps, order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })
     else if (order.kind === 'serve') await this.#held.serve(order.serve, abort.signal, report)
     else if (order.kind === 'copy')
@@ -150,7 +151,8 @@ export class VolumeOrders {
   async #do(order: VolumeOrder, signal: AbortSignal, report: Report): Promise<void> {
     const { volume, moveId } = order
     if (order.kind === 'offer') {
-      await requireData(this.#deps, order.offer.directory || volume, order.offer.dataMark)
+      const { directory, dataMark } = order.offer
+      await requireCurrentData(this.#deps, [volume], directory || volume, dataMark)
       return withDirectories(this.#deps, directoriesOf(order), async deps => {
         const offered = await offerVolume(deps, volume, order.offer)
         report({ offer: offered.offer })
@@ -183,6 +185,8 @@ export class VolumeOrders {
         'this node does not support this type of volume operation',
       )
     report(await cleanUpLeftover(this.#deps, volume, { moveId, kind: order.remove.kind }))
+    // This comes last, because the disk may be full until the data has been removed.
+    if (order.moved) await recordMoved(this.#deps, volume, order.moved)
   }
 
   #everySecond(signal: AbortSignal, act: () => void): () => void {

@@ -62,7 +62,7 @@ export class Workspace {
       await this.#run(QUICK_MS, 'mkdir', '-p', target?.path ?? found.path)
     }
     if (target && !(await this.#isEmpty(target.path))) {
-      const message = `this node already has a volume named ${this.#name} that contains other data; remove that volume from the node, or move its data to a volume with a different name`
+      const message = `this node already has a volume named ${this.#name} that contains other data, which may be newer; to use it instead, see: skein volume settle --help; otherwise, move its data to a volume with a different name, or remove it from the node`
       throw new StatusError('FailedPrecondition', message)
     }
     if (found) return found.path

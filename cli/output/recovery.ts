@@ -63,7 +63,7 @@ export function restoredText(
     'To add managers, run: skein swarm join-token manager\nTo reconnect a node that only has the old manager addresses, and keep its data, run on that node:\n',
     `  skein swarm join --rejoin --token TOKEN ${address}\nTo remove a node that is permanently lost, run: skein node rm NODE\n`,
     objects['volume']
-      ? 'Services cannot start while their volumes are on a lost node. Make sure that host is powered off, then run: skein volume restore VOLUME --force\n'
+      ? 'Services cannot start while their volumes are on a lost node. Make sure that host is powered off, then run: skein volume restore VOLUME --force\nServices whose volumes have moved since the backup stop until you run: skein volume settle VOLUME --node NODE\n'
       : '',
     objects['link']
       ? 'Git links are paused. When the nodes and volumes are back, run: skein git resume STACK\n'

@@ -16,11 +16,14 @@ export function lackedData({ status }: Task): boolean {
 export function missingDataText(
   source: string,
   node: string,
-  { missing, replaced }: DataMark,
+  mark: DataMark,
   hasBackup: boolean,
+  otherCopyAdvice = '',
 ): string {
-  const advice = missingDataAdvice(source, node, hasBackup, replaced === true)
-  return `the data of ${dataName(source)} is missing on node ${node} (${missing}); ${advice}`
+  const advice = [otherCopyAdvice, missingDataAdvice(source, node, hasBackup, mark)]
+    .filter(Boolean)
+    .join('; otherwise, ')
+  return `the data of ${dataName(source)} is missing on node ${node} (${mark.missing}); ${advice}`
 }
 
 /** Lists the ways to continue when data is missing on a node. */
@@ -28,14 +31,14 @@ export function missingDataAdvice(
   source: string,
   node: string,
   hasBackup = false,
-  isReplaced = false,
+  { replaced, moved }: Partial<DataMark> = {},
 ): string {
   const name = shellQuote(source)
-  const recover = isReplaced ? 'move the original directory back' : 'mount its disk'
-  const restore = hasBackup
-    ? `${recover}, or restore the last backup: skein volume restore ${name}`
-    : `restore it or ${recover}`
-  return `${restore}; to start with what is there now, even if it is empty, run: skein volume accept ${name} --node ${shellQuote(node)}`
+  const backup = `restore the last backup: skein volume restore ${name}`
+  const accept = `to start with what is there now, even if it is ${moved ? 'outdated or ' : ''}empty, run: skein volume accept ${name} --node ${shellQuote(node)}`
+  if (moved) return hasBackup ? `${backup}; ${accept}` : accept
+  const recover = replaced ? 'move the original directory back' : 'mount its disk'
+  return `${hasBackup ? `${recover}, or ${backup}` : `restore it or ${recover}`}; ${accept}`
 }
 
 /**

@@ -5,12 +5,14 @@ import type { Volume } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { specName } from './object-names.ts'
 import { lastSuccessMs } from './backup-destinations.ts'
+import { boundDirectory } from './bound-volume.ts'
 
 const MAX_LISTED = 5
 
 /**
  * Checks that the host has the node's volumes. Only volumes that have a backup are checked, because
- * the other volumes could not be recovered anyway.
+ * the other volumes could not be recovered anyway. A directory is not an engine volume, and is
+ * checked by its mark.
  * @param present names of the volumes on the host, or undefined if unknown
  * @throws StatusError FailedPrecondition if one of the node's volumes is missing on the host
  */
@@ -22,7 +24,7 @@ export function requireDataOfNode(
   if (!present) return
   const names = new Set(present)
   const missing = volumes
-    .filter(volume => lastSuccessMs(volume) > 0)
+    .filter(volume => lastSuccessMs(volume) > 0 && !boundDirectory(volume))
     .filter(({ copies }) => copies.some(copy => copy.nodeId === nodeId && !copy.unclaimed))
     .map(({ spec }) => specName(spec))
     .filter(name => !names.has(name))

@@ -1,9 +1,9 @@
 // The problems of volumes and backups.
-import type { Volume, VolumeBackup } from '../../proto/index.ts'
+import type { Node, Volume, VolumeBackup } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { backupsOf, destinationName } from '../model/backup-destinations.ts'
 import { pausesIfNeeded, TORN_BACKUP } from '../model/backup-mode.ts'
-import { displayName } from '../model/object-names.ts'
+import { displayName, nodeName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
 
@@ -55,6 +55,28 @@ export function volumeFindings(
       output: isTorn ? [...exposed, TORN_BACKUP] : exposed,
     },
   ]
+}
+
+/**
+ * Restored managers cannot know of a later failover, and neither can the node that was lost then.
+ * Settling the volume, on either node, renews the copy's `usedAtMs`.
+ * @param restoredAtMs when the cluster was last restored, or 0
+ */
+export function copyConflictFinding(
+  volume: Volume,
+  nodes: ReadonlyMap<string, Node>,
+  restoredAtMs: number,
+): Finding | false {
+  const [home, second] = volume.copies.filter(({ unclaimed }) => !unclaimed)
+  if (!home || second || home.usedAtMs >= restoredAtMs) return false
+  const others = volume.copies.flatMap(copy => (copy.unclaimed && nodes.get(copy.nodeId)) || [])
+  return (
+    others.length > 0 && {
+      code: 'copy-conflict',
+      message: `has an unused copy on ${others.map(nodeName).join(' and ')}, which may be newer than the one that the restored cluster uses`,
+      remedy: `choose the copy to use: skein volume settle ${shellQuote(displayName(volume))} --node NODE`,
+    }
+  )
 }
 
 /** @param commandFor returns the command that backs up to the destination now */

@@ -64,6 +64,7 @@ export const PROBLEM_CODES = {
   'content-copies-missing': 'warning',
   'restore-failed': 'critical',
   'failover-blocked': 'critical',
+  'copy-conflict': 'warning',
   'backup-failed': 'critical',
   'backup-overdue': 'critical',
   'backup-unprotected': 'warning',

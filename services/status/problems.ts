@@ -10,7 +10,7 @@ import { shellQuote } from '../../runtime/text.ts'
 import type { StoreTables } from '../kinds/tables.ts'
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
-import { backupFindings, volumeFindings } from './backups.ts'
+import { backupFindings, copyConflictFinding, volumeFindings } from './backups.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { linkFinding, retryFinding } from './git.ts'
@@ -64,7 +64,11 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       remedy: 'remove the network, or a network whose addresses it needs; see: skein network ls',
     },
   ])
-  yield* problemsOfKind(state, 'volume', each => volumeFindings(each, facts.groupWaitOf, nowMs))
+  const restoredAtMs = state.list('cluster')[0]?.restores.at(-1)?.atMs ?? 0
+  yield* problemsOfKind(state, 'volume', each => [
+    copyConflictFinding(each, nodes, restoredAtMs),
+    ...volumeFindings(each, facts.groupWaitOf, nowMs),
+  ])
   const failing = new Set<string>()
   const checkSpread = spreadCheck(state, nodes)
   yield* problemsOfKind(state, 'service', service => {

@@ -5,7 +5,9 @@ import type { Fs } from '../../../runtime/fs.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { type BundleMountDeps, withUnpackedBundles } from '../../bundles/mounts.ts'
-import { requireData, type DataMarkDeps } from '../../volumes/marks.ts'
+import type { DataMarkDeps } from '../../volumes/marks.ts'
+import { requireCurrentData } from '../../volumes/moved.ts'
+import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
 import type { NewDirectories } from './new-directories.ts'
@@ -16,6 +18,7 @@ export interface TaskMountDeps extends BundleMountDeps {
   readonly hostFiles: HostFiles
   readonly hostPaths: HostPaths
   readonly newDirectories: NewDirectories
+  readonly stateDir: string
 }
 
 /**
@@ -41,9 +44,11 @@ export async function prepareMounts(
  * directory in its place, and again before the container starts, which may be much later.
  * @throws StatusError see requireData()
  */
-export async function requireTaskData(deps: TaskMountDeps, { storage }: Task): Promise<void> {
+export async function requireTaskData(deps: TaskMountDeps, { spec, storage }: Task): Promise<void> {
+  const binds = spec?.container?.mounts.filter(({ bindVolume }) => bindVolume) ?? []
+  const volumes = binds.flatMap(mount => volumeOfMount(mount)?.name ?? [])
   for (const [source, mark] of Object.entries(storage?.dataMarks ?? {}))
-    await requireData(markDeps(deps, deps.adapter), source, mark)
+    await requireCurrentData(markDeps(deps, deps.adapter), volumes, source, mark)
 }
 
 /** Adds access to the engine's volumes, for reading and writing marks. */

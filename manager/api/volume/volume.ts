@@ -21,11 +21,17 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { requireUnused, endWatchesUsing } from '../usage.ts'
-import { marksExcept } from '../../data/volumes/marks.ts'
+import { findMark, marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
 import { serviceWithCopies } from '../../data/volumes/replica-copies.ts'
+import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
+import { discoverPaths } from '../../data/paths/survey.ts'
+import { relocationObstacle } from '../../data/volumes/directories/limits.ts'
+import { lostDirectory, reclaimDirectory } from '../../data/volumes/directories/reclaim.ts'
+import { releaseDirectory } from '../../data/volumes/directories/release.ts'
+import { otherCopyNodeIds } from '../../data/volumes/other-copies.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -98,6 +104,8 @@ export async function settleVolume(
   deps: ControlDeps,
   request: { readonly id: string; readonly nodeId: string },
 ): Promise<{ volume: Volume }> {
+  const path = deps.store.view(tx => lostDirectory(tx, tx.resolve('volume', request.id)))
+  if (path) await discoverPaths(deps, [path])
   const id = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
     const node = tx.resolve('node', request.nodeId)
@@ -105,19 +113,29 @@ export async function settleVolume(
     const host = nodeName(node)
     if (volume.move)
       throw failedPrecondition(`volume ${name} is being moved; wait for the move to finish`)
-    if (!volume.copies.some(copy => copy.nodeId === node.id))
+    const hasCopy = volume.copies.some(copy => copy.nodeId === node.id)
+    if (!hasCopy && reclaimDirectory(tx, volume, node)) return volume.id
+    if (!hasCopy)
       throw failedPrecondition(
         `node ${host} has no data for volume ${name}${lostSlotHint(tx, volume.id)}`,
       )
     requireNoReplicaCopies(tx, volume)
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
     for (const other of others) requireUnusedCopy(tx, volume, tx.get('node', other))
+    const leavesDirectory = boundDirectory(volume) && otherCopyNodeIds(volume).includes(node.id)
+    const obstacle = leavesDirectory && relocationObstacle(tx, volume, node)
+    if (obstacle) throw failedPrecondition(obstacle)
+    // What a move has left behind must not be offered as a copy later.
+    for (const at of others)
+      if (directoryOn(volume, at) || findMark(volume, at)?.moved) others.delete(at)
     const usedAtMs = deps.clock.now()
     const copies = [
       { nodeId: node.id, owner: '', usedAtMs, unclaimed: false },
       ...[...others].map(nodeId => ({ nodeId, owner: '', usedAtMs: 0, unclaimed: true })),
     ]
-    tx.update('volume', withCopies(deps, tx, volume, copies))
+    const marks = leavesDirectory ? [] : volume.marks
+    tx.update('volume', { ...withCopies(deps, tx, volume, copies), marks })
+    if (leavesDirectory) releaseDirectory(tx, volume.id)
     return volume.id
   })
   return { volume: readCommitted(deps.store, 'volume', id, request.id) }

@@ -8,6 +8,7 @@ import { findMark } from '../volumes/marks.ts'
 import { lastBackupMs } from '../volumes/restore/lost-home.ts'
 import { dataVolumeNames } from '../volumes/mounted.ts'
 import { withNodeSources } from './node-names.ts'
+import { otherCopyAdvice } from '../volumes/other-copies.ts'
 
 export function missingDataNotes(tx: ReadTx, stored: Task): readonly string[] {
   const task = withNodeSources(stored, tx.get('node', stored.nodeId))
@@ -33,5 +34,6 @@ export function missingVolumeText(tx: ReadTx, volume: Volume, mark: DataMark): s
     nodeNameOf(tx, mark.nodeId),
     mark,
     lastBackupMs(volume) > 0,
+    otherCopyAdvice(volume, tx.list('node')),
   )
 }

@@ -8,11 +8,11 @@ import { orderNode } from '../volumes/node-orders.ts'
 export async function queryMark(
   deps: AgentStreamDeps,
   nodeId: string,
-  { source, mark, exact }: CheckData,
+  { source, mark, exact, volume = '', volumeId = '' }: CheckData,
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<DataMark> {
-  const check = { source, mark, exact: exact === true }
+  const check = { source, mark, exact: exact === true, volume, volumeId }
   const order = { moveId: '', volume: '', kind: 'check', check } as const
   const result: { found?: DataMark } = {}
   await abortAfter(deps.clock, timeoutMs, limit =>

@@ -7,7 +7,7 @@ import {
   v1,
   type Volume,
 } from '../../../proto/index.ts'
-import { directoryOn, volumeOfMount } from '../../../services/model/bound-volume.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { isVolatile } from '../../../services/model/host-path.ts'
 import { diskMark, isExactMark, lackedData } from '../../../services/model/missing-data.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -31,6 +31,7 @@ import { isNamedByNode, withNodeSources } from './node-names.ts'
 import { make } from '../../../proto/codec.ts'
 import { preferredPaths } from '../slot-data.ts'
 import { allKeptSlots } from '../volumes/anonymous.ts'
+import { volumeWritability } from '../volumes/directories/mounts.ts'
 
 export interface DataSite {
   readonly kind: 'volume' | 'path'
@@ -51,6 +52,8 @@ export interface SiteQuery {
   readonly mark: string
   /** See CheckData.exact. */
   readonly exact?: boolean
+  readonly volume?: string
+  readonly volumeId?: string
   /** Changes when a move or restore ends. */
   readonly moveId: string
 }
@@ -62,7 +65,7 @@ export function siteKey({ kind, name, nodeId }: Omit<DataSite, 'tasks'>): string
 /** Returns the sites by key. A mark that belongs to none of them is obsolete. */
 export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
   const sites = new Map<string, DataSite & { readonly tasks: Task[] }>()
-  const written = writtenVolumes(tx)
+  const written = volumeWritability(tx)
   const add = (
     kind: DataSite['kind'],
     name: string,
@@ -109,17 +112,6 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
       sites.get(siteKey({ kind: 'path', name, nodeId }))?.tasks.push(task)
   }
   return sites
-}
-
-/** Returns, for each volume that a service mounts, whether any of the mounts is writable. */
-function writtenVolumes(tx: ReadTx): ReadonlyMap<string, boolean> {
-  const written = new Map<string, boolean>()
-  for (const { spec } of tx.list('service'))
-    for (const mount of spec?.task?.container?.mounts ?? []) {
-      const name = volumeOfMount(mount)?.name
-      if (name && !written.get(name)) written.set(name, !mount.readOnly)
-    }
-  return written
 }
 
 export function mountsData(task: Task): boolean {
@@ -186,7 +178,14 @@ export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
   if (mark === '' && (volume.move || isAwaitingFirstUse(volume, site))) return undefined
   const isRelative = directoryOn(volume, nodeId) !== undefined && !volume.directory?.backupOnly
   const exact = isRelative && (site.isWritten ?? isExactMark(mark))
-  return { source, mark, exact, moveId: volume.lastMove?.id ?? '' }
+  return {
+    source,
+    mark,
+    exact,
+    volume: name,
+    volumeId: volume.id,
+    moveId: volume.lastMove?.id ?? '',
+  }
 }
 
 /** Returns when a task last started or stopped on the data, or missed it. 0 if none has. */

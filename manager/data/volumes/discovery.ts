@@ -6,7 +6,6 @@ import { newId, type Random } from '../../../runtime/random.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { isWorkspace } from '../../../services/model/workspace-volume.ts'
 import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
-import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
@@ -155,7 +154,7 @@ export function isUnrecorded(
   if ((ANONYMOUS.test(volume.Name) && !isForService) || isWorkspace(volume.Name)) return false
   const [known] = tx.byName('volume', volume.Name)
   if (!known) return true
-  if (boundDirectory(known)) return false
+  if (known.directory?.backupOnly) return false
   const { copies, leftovers, move, spec } = known
   if (isRemote(spec?.driver ?? '', spec?.options ?? {})) return false
   // Data that is still being moved does not count as a copy yet, and data left behind by a move is

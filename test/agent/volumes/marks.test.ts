@@ -7,13 +7,15 @@ import { backupVolumes } from '../../../agent/volumes/backup.ts'
 import type { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { checkData, requireData } from '../../../agent/volumes/marks.ts'
 import { make } from '../../../proto/codec.ts'
-import { v1, type StreamFrame } from '../../../proto/index.ts'
+import { MountType, v1, type StreamFrame } from '../../../proto/index.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { directoryNode } from './two-nodes.ts'
 import { DiskWatch, recordDisks, requireRecordedDisks } from '../../../agent/containers/disks.ts'
 import { mayHaveKeptVolumes } from '../../../agent/executor/docker/anonymous-volumes.ts'
 import { VolumeOrders } from '../../../agent/volumes/orders.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
+import { requireTaskData } from '../../../agent/executor/docker/task-mounts.ts'
+import { checkCurrentData, recordMoved } from '../../../agent/volumes/moved.ts'
 
 const MISSING = { code: 'FailedPrecondition', reason: 'data-missing' }
 const DB = { name: 'db', labels: {}, options: {} }
@@ -154,4 +156,46 @@ t.test('a stand-in is not offered for a move', async t => {
   const sent = t.capture(stream, 'send', () => true)
   await new VolumeOrders(node).serve(make(v1.StreamRequest, {}), order, stream)
   t.match(JSON.stringify(sent.args()), 'the data of volume db is missing')
+})
+
+t.test('a directory that a move left is not used, even after the node left', async t => {
+  const { root, node, markOf } = rig(t)
+  const source = '/mnt/db'
+  const mark = await markOf(source)
+  const start = (bindVolume: string) => {
+    const spec = { container: { mounts: [{ type: MountType.BIND, source, bindVolume }] } }
+    return requireTaskData(
+      node as never,
+      make(v1.Task, { spec, storage: { dataMarks: { [source]: mark } } }),
+    )
+  }
+  const moved = { volumeId: 'v1', source, nodeName: 'h3' }
+  const remove = { kind: v1.VolumeLeftover.Kind.WORKSPACE }
+  const notice = make(v1.VolumeOrder, { volume: 'db', moveId: 'v1', remove, moved })
+  const [stream] = duplexPair<StreamFrame, StreamFrame>()
+  await new VolumeOrders(node).serve(make(v1.StreamRequest, {}), notice, stream)
+  await node.fs.remove(node.stateDir)
+  t.same(readdirSync(root + source), ['file'])
+  await t.rejects(start('db'), MISSING)
+  await t.resolves(start(''), 'a plain host path')
+  const order = make(v1.BackupOrder, {
+    directory: source,
+    dataMark: mark,
+    backup: { repository: node.heldDir },
+  })
+  const set = { id: 's', members: [{ volume: 'db', order }] }
+  await t.rejects(
+    backupVolumes(node, set, new AbortController().signal, () => undefined),
+    MISSING,
+  )
+  await checkCurrentData(node, { source, mark, volume: 'db', volumeId: 'v2' })
+  await t.resolves(start('db'), 'a new volume with the same name')
+})
+
+t.test('the move is reported as the cause of an emptied volume', async t => {
+  const { node } = rig(t)
+  await node.volumes.create(DB)
+  await recordMoved(node, 'db', { volumeId: 'v1', source: 'db', nodeName: 'h3' })
+  const check = { source: 'db', mark: 'older', volume: 'db', volumeId: 'v1' }
+  t.match(await checkCurrentData(node, check), { missing: 'moved to a volume on h3', moved: true })
 })

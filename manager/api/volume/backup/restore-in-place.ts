@@ -21,6 +21,7 @@ import type { ListedBackup } from './choose-data.ts'
 import { sourcesTogether } from './source.ts'
 import { restoreGroupObstacle, runningPeerWarnings } from '../../../data/volumes/restore/group.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
+import { otherCopyNodeIds } from '../../../data/volumes/other-copies.ts'
 
 export interface InPlaceRequest {
   readonly restore: VolumeRestore
@@ -83,8 +84,22 @@ export function restoreInPlace(
   const [stored = volume] = beginRestore(tx, volumes, plan)
   return {
     volume: stored,
-    warnings: [...selected.warnings, ...peers],
+    warnings: [
+      ...selected.warnings,
+      ...peers,
+      ...volumes.flatMap(each => otherCopyWarning(tx, each)),
+    ],
   }
+}
+
+function otherCopyWarning(tx: ReadTx, volume: Volume): readonly string[] {
+  const hosts = otherCopyNodeIds(volume)
+    .flatMap(id => tx.get('node', id) ?? [])
+    .map(hostOf)
+  if (hosts.length === 0) return []
+  return [
+    `another copy of volume ${nameOf('volume', volume)} is on ${hosts.join(' and ')}, and may be newer than the backup; see: skein volume settle --help`,
+  ]
 }
 
 function otherNode(

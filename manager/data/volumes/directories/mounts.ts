@@ -90,3 +90,14 @@ export function withHostDirectories(tx: ReadTx, spec: ServiceSpec): ServiceSpec 
     boundDirectory(volumeOfBind(tx, mount)) ? '' : mount.bindVolume
   return { ...spec, task: spec.task && withBindVolumes(spec.task, volumeOf) }
 }
+
+/** Returns, for each volume that a service mounts, whether any of the mounts is writable. */
+export function volumeWritability(tx: ReadTx): ReadonlyMap<string, boolean> {
+  const written = new Map<string, boolean>()
+  for (const { spec } of tx.list('service'))
+    for (const mount of spec?.task?.container?.mounts ?? []) {
+      const name = volumeOfMount(mount)?.name
+      if (name && !written.get(name)) written.set(name, !mount.readOnly)
+    }
+  return written
+}

@@ -1,22 +1,28 @@
 // Ends the use of a directory, once a move or restore has put its data in an engine volume.
-import type { PathCopy, ServiceSpec } from '../../../../proto/index.ts'
+import { type PathCopy, type ServiceSpec, v1 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { boundPaths, isWithin } from '../../../../services/model/host-path.ts'
 import { projectKey } from '../../../../services/model/project-path.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import { withDirectoryVolumes } from './mounts.ts'
+import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { volumeWritability, withDirectoryVolumes } from './mounts.ts'
+import { make } from '../../../../proto/codec.ts'
 
 /**
  * Unbinds the volume, in the transaction that commits its move or restore. The host path records
  * flag the files as outdated, so that no deploy uses them even after the volume has been removed.
+ * Unless they are read-only, the node records it too, in case older cluster state is restored.
  */
 export function releaseDirectory(tx: Tx, volumeId: string): void {
   const volume = tx.get('volume', volumeId)
   const directory = volume?.directory
   if (!volume || !directory?.nodeId) return
-  tx.update('volume', { ...volume, directory: { ...directory, nodeId: '' } })
+  const kind = v1.VolumeLeftover.Kind.WORKSPACE
+  const notice = make(v1.VolumeLeftover, { nodeId: directory.nodeId, moveId: volumeId, kind })
+  const isReadOnly = volumeWritability(tx).get(nameOf(volume)) === false
+  const leftovers = isReadOnly ? volume.leftovers : [...volume.leftovers, notice]
+  tx.update('volume', { ...volume, leftovers, directory: { ...directory, nodeId: '' } })
   const stack = volume.spec?.annotations?.labels[STACK_LABEL] ?? ''
   const prefix = projectKey(stack, '')
   const released = (copy: PathCopy): PathCopy => ({

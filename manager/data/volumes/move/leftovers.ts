@@ -1,4 +1,5 @@
 import {
+  type MovedData,
   type Task,
   TaskState,
   v1,
@@ -6,7 +7,7 @@ import {
   type VolumeLeftover,
 } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
 import {
@@ -17,7 +18,7 @@ import {
 import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
-import { blocksTasks } from '../restore/state.ts'
+import { blocksTasks, homeNodeIds } from '../restore/state.ts'
 import { removeSetAsideRecord, recordSetAside } from '../restore/set-aside.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
@@ -89,7 +90,14 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
       key: keyOf(volume, leftover),
       subject: { kind: 'volume', id: volume.id },
       async run({ signal }) {
-        const order = { moveId, volume: name, kind: 'remove', remove: leftover } as const
+        const moved = store.view(tx => movedData(tx, volume, leftover))
+        const order = {
+          moveId,
+          volume: name,
+          kind: 'remove',
+          remove: leftover,
+          ...(moved && { moved }),
+        } as const
         let hasSetAside = false
         if (!isSkipped)
           await orderNode(deps, nodeId, order, signal, report => {
@@ -130,6 +138,21 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
     stopped: () => probation.keepOnly(new Set()),
   })
   return runner
+}
+
+/** Returns what the leftover's node must record, if it had the volume's data. */
+function movedData(
+  tx: ReadTx,
+  volume: Volume,
+  { kind, moveId }: VolumeLeftover,
+): MovedData | undefined {
+  const isSource = kind === Kind.SOURCE || kind === Kind.KEPT_SOURCE || kind === Kind.SUPERSEDED
+  const source = isSource ? nameOf(volume) : moveId === volume.id && volume.directory?.path
+  if (!source) return undefined
+  const nodeName = homeNodeIds(volume)
+    .map(id => nodeNameOf(tx, id))
+    .join(' or ')
+  return { volumeId: volume.id, source, nodeName }
 }
 
 function keyOf({ id }: Volume, { moveId, kind, nodeId }: VolumeLeftover): string {

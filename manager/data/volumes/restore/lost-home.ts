@@ -17,6 +17,7 @@ import { mountedVolumes } from '../mounted.ts'
 import { homeNodeIds } from './state.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import { backupsOf } from '../../../../services/model/backup-destinations.ts'
+import { otherCopyAdvice, otherCopyNodeIds } from '../other-copies.ts'
 
 /**
  * Whether the containers that use the volume on the lost node have stopped. A removed node is
@@ -95,6 +96,8 @@ export function lostHomeNotes(tx: ReadTx, task: Task, nowMs: number): readonly s
     const host = nodeNameOf(tx, homeId)
     if (volume.move?.restore)
       return `volume ${name} is being restored on ${nodeNameOf(tx, volume.move.toNodeId)}`
+    if (otherCopyNodeIds(volume).some(id => !isLostNode(tx.get('node', id))))
+      return otherCopyAdvice(volume, tx.list('node'))
     if (lastBackupMs(volume) === 0)
       return `volume ${name} has no backup; its data is only on ${host}`
     const age = humanDuration(nowMs - lastBackupMs(volume)).toLowerCase()

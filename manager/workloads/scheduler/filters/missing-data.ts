@@ -7,21 +7,29 @@ import type { Filter } from './filter.ts'
 import { dataVolumeNames } from '../../../data/volumes/mounted.ts'
 import { withNodeSources } from '../../../data/marks/node-names.ts'
 import { preferredPaths } from '../../../data/slot-data.ts'
+import { otherCopyAdvice } from '../../../data/volumes/other-copies.ts'
 
 /** Rejects the nodes that no longer find data that the task requires. */
 export function missingDataFilter(stored: Task, view: ClusterView): Filter | undefined {
   const task = withNodeSources(stored, view.nodes.get(stored.nodeId)?.node)
   const reasons = new Map<string, string>()
-  const add = (source: string, marks: readonly DataMark[], hasBackup: boolean): void => {
+  const add = (
+    source: string,
+    marks: readonly DataMark[],
+    hasBackup: boolean,
+    other = '',
+  ): void => {
     for (const mark of marks) {
       const { nodeId, missing } = mark
       if (missing === '' || reasons.has(nodeId)) continue
-      reasons.set(nodeId, missingDataText(source, view.referenceTo(nodeId), mark, hasBackup))
+      reasons.set(nodeId, missingDataText(source, view.referenceTo(nodeId), mark, hasBackup, other))
     }
   }
   for (const name of dataVolumeNames(task)) {
     const volume = view.volumes.volume(name)
-    if (volume) add(name, volume.marks, lastBackupMs(volume) > 0)
+    if (!volume?.marks.some(({ missing }) => missing)) continue
+    const nodes = Array.from(view.nodes.values(), ({ node }) => node)
+    add(name, volume.marks, lastBackupMs(volume) > 0, otherCopyAdvice(volume, nodes))
   }
   for (const { path, isOptional } of pathsOfTask(task))
     if (!isOptional) add(path, view.paths.marks(path), false)

@@ -19,6 +19,7 @@ import { writtenVolumes } from '../../../../services/model/task-shutdown.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
 import { replaceAdvice } from '../../../../services/model/missing-data.ts'
+import { otherCopyAdvice } from '../../../data/volumes/other-copies.ts'
 
 /**
  * Accepts only nodes that hold the data of the task's volumes. If no such node is available, the
@@ -190,12 +191,15 @@ function remedy(volume: Volume | undefined, nodeIds: readonly string[], view: Cl
   if (!volume || nodeIds.length > 1 || !isLostNode(home)) return ''
   if (volume.move?.restore)
     return `; it is being restored on ${hostname(view, volume.move.toNodeId)}`
+  const nodes = Array.from(view.nodes.values(), ({ node }) => node)
+  const advice = otherCopyAdvice(volume, nodes)
+  const other = advice && `; ${advice}`
   // failoverNote() already tells the user how to fix the problem.
-  if (volume.failover) return ''
+  if (volume.failover) return other
   const atMs = lastBackupMs(volume)
-  if (atMs === 0) return ''
+  if (atMs === 0) return other
   const time = `${new Date(atMs).toISOString().slice(0, 19)}Z`
-  return `; to restore the backup from ${time}, run: ${restoreCommand(volume, home)}`
+  return `${other}; to restore the backup from ${time}, run: ${restoreCommand(volume, home)}`
 }
 
 function lastResort(

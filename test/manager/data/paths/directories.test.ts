@@ -68,7 +68,10 @@ t.test('the old directory is neither removed nor mounted after a move', async t 
   await p.move('n3')
   t.same(p.mounted('db'), [`n3 ${VOLUME}`])
   const onSource = p.orders.filter(({ nodeId }) => nodeId === 'n2')
-  t.same([...new Set(onSource.map(({ offer }) => offer?.directory))], ['/app/data'])
+  t.same(
+    [...new Set(onSource.map(({ offer, remove }) => offer?.directory ?? remove?.kind))],
+    ['/app/data', v1.VolumeLeftover.Kind.WORKSPACE],
+  )
   t.match(JSON.stringify(p.world.store.events), '/app/data remains on n2 and is no longer used')
   for (const from of [{}, { on: 'n2' }]) {
     const plan = await p.deploy(DB, from)
@@ -134,7 +137,12 @@ t.test('the directory is leased, and fails over to an engine volume', async t =>
   await p.lose('n2')
   await failoverVolume(p.deps, { id: VOLUME, toNode: 'n3', force: true })
   await p.settle()
-  t.same([p.mounted('db'), p.volume().leftovers], [[`n3 ${VOLUME}`], []])
+  t.same(p.mounted('db'), [`n3 ${VOLUME}`])
+  t.same(
+    p.volume().leftovers.map(({ nodeId, kind }) => [nodeId, kind]),
+    [['n2', v1.VolumeLeftover.Kind.WORKSPACE]],
+    'n2 removes nothing when it returns',
+  )
 })
 
 t.test('rejects what would leave a task without the current data', async t => {
