@@ -9,11 +9,9 @@ import type { Host } from '../lab/lab.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 import { ManualPage } from '../support/manual-page.ts'
-import { builtPackages } from '../support/packages.ts'
+import { builtPackages, RUN_IMAGE } from '../support/packages.ts'
 
 const page = new ManualPage('docs/start/install.md')
-const START =
-  'docker run -d --name skein --restart always --privileged --network host --pid host --cgroupns host -v /run:/run -v /etc/skein:/etc/skein -v /var/lib/skein:/var/lib/skein -v /var/lib/docker/volumes:/var/lib/docker/volumes skein'
 
 /** curl must retry, because a task is reported as running before its server is listening. */
 const FETCH = 'curl -sf --retry 9 --retry-connrefused --retry-delay 1 -m 20'.split(' ')
@@ -47,7 +45,7 @@ t.test('a node that runs the image joins a cluster', async t => {
   for (const dir of ['/etc/skein', '/var/lib/skein'])
     await run(`mkdir -p ${dir} ${h2.dir}${dir}; mount --bind ${h2.dir}${dir} ${dir}`)
   t.match(await run(page.typed('docker load < skein-*-image-*.tar')), /skein:latest/)
-  await run(page.typed(START))
+  await run(page.typed(RUN_IMAGE))
   const skein = page.typed('docker exec -i skein skein')
   await until(
     () => run(`${skein} info`),
@@ -86,7 +84,7 @@ t.test("containers on the image's node share networks with those on other nodes"
   t.match(await h2.docker('exec', there, ...FETCH, 'http://near'), here)
 
   await run('docker rm -f skein')
-  await run(START)
+  await run(RUN_IMAGE)
   await isReady()
   t.match(await h1.docker('exec', here, ...FETCH, 'http://far'), there)
 })
@@ -96,7 +94,7 @@ t.test("volumes can be moved to and from the image's node, and backed up there",
   // The lab's engine stores its volumes in a non-default directory.
   const mounts = [volumes, backups].map(dir => `-v ${dir}:${dir}`).join(' ')
   await run(`docker rm -f skein; mkdir -p ${backups}`)
-  await run(START.replace(/skein$/, `${mounts} skein`))
+  await run(RUN_IMAGE.replace(/skein$/, `${mounts} skein`))
   await isReady()
   const script = 'test -e /data/from || cat /proc/sys/kernel/random/uuid > /data/from; sleep 100000'
   const create = 'service create --name db --constraint node.hostname==h1 --stop-signal SIGKILL'

@@ -9,6 +9,10 @@ import { runOk } from '../lab/run.ts'
 const ROOT = resolve(import.meta.dirname, '../..')
 const LIMIT_MS = 600_000
 
+/** The manual's command that runs the daemon as a container. */
+export const RUN_IMAGE =
+  'docker run -d --name skein --restart always --privileged --network host --pid host --cgroupns host -v /run:/run -v /etc/skein:/etc/skein -v /var/lib/skein:/var/lib/skein -v /var/lib/docker/volumes:/var/lib/docker/volumes skein'
+
 /**
  * Returns the directory that contains the packages in every format. SKEIN_TEST_PACKAGES selects an
  * existing output directory of `npm run package`.

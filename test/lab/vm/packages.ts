@@ -27,6 +27,7 @@ export const GUEST_PACKAGES = [
   'libatomic1',
   'libstdc++6',
   'adduser',
+  'haproxy',
   'rsync',
   'restic',
   'wireguard-tools',
