@@ -43,6 +43,7 @@ import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
+import { checkScaledDatabase } from '../../data/volumes/scaled-database.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
@@ -136,6 +137,7 @@ export async function updateService(
     const changed = new Map([[service.id, service]])
     checkTwinDatabase(tx, service.id, service)
     if (requested) checkNewPaths(tx, changed)
+    if (requested) checkScaledDatabase(tx, service)
     checkServiceWriters(tx, changed)
     checkBackedUpVolumes(tx, changed)
     checkServiceRoutes(tx, changed, nowMs)

@@ -6,7 +6,13 @@ import { normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isJob } from '../../../services/model/service.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
-import { type DataMount, dataMounts, mountChangeWarnings } from '../../data/mount-changes.ts'
+import {
+  type DataMount,
+  dataMounts,
+  dataName,
+  holdersOf,
+  mountChangeWarnings,
+} from '../../data/mount-changes.ts'
 import { leftVolumesText } from '../../data/left-volumes.ts'
 import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
@@ -49,7 +55,28 @@ export function checkData(
       ...renamed.map(each => `service ${nameOf(each)}: starts with new, empty anonymous volumes`),
     ]
   })
-  return [...changed, ...missed]
+  const emptied = earlier
+    .filter(({ id }) => !declared.has(id))
+    .flatMap(old => added.flatMap(service => emptySuccessorWarnings(tx, old, service)))
+  return [...changed, ...missed, ...emptied]
+}
+
+/** A service that is renamed together with its volume shares nothing with the old one. */
+function emptySuccessorWarnings(tx: Tx, old: Service, added: Service): readonly string[] {
+  if (!hasSameRepository(old, added)) return []
+  const isEmptied = ({ mount, location }: DataMount): boolean =>
+    dataMounts(added.spec).some(
+      each =>
+        normalPath(each.mount.target) === normalPath(mount.target) &&
+        each.location !== location &&
+        holdersOf(tx, each.mount).length === 0,
+    )
+  return dataMounts(old.spec)
+    .filter(data => !data.mount.readOnly && holdersOf(tx, data.mount).length > 0 && isEmptied(data))
+    .map(
+      data =>
+        `service ${nameOf(added)}: ${data.mount.target} starts empty, because ${dataName(data)} of service ${nameOf(old)} is not copied; to keep the data, mount that instead`,
+    )
 }
 
 /** A service that a profile leaves out, or another file declares, may share data on purpose. */

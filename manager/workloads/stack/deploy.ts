@@ -62,6 +62,7 @@ import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
 import { finishRemoval } from './removal.ts'
 import { deployRenames } from './renames.ts'
 import { holderWarnings } from '../../data/volumes/holders/placement.ts'
+import { checkScaledDatabase } from '../../data/volumes/scaled-database.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { withLogins, withRestoredLogin } from '../admission/logins.ts'
@@ -149,6 +150,7 @@ class Deploy {
     checkServiceWriters(this.#tx, this.#before)
     checkBackedUpVolumes(this.#tx, this.#before)
     if (!this.#declared.isRollback) for (const old of earlier) checkChangedSources(this.#tx, old)
+    if (!this.#declared.isRollback) for (const old of earlier) checkScaledDatabase(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
       ...(this.#declared.isRollback ? [] : checkLeavingMembers(this.#tx, name, earlier)),

@@ -31,7 +31,7 @@ export async function mistypePort({ team, episode, app }: StepContext): Promise<
   return (await route(containerPortOf(app), WAIT)) && !isAccepted
 }
 
-/** Adds a replica that would use the same data, and removes it. The first one must keep running. */
+/** Adds a replica and removes it. No second server may start, on the same data or on none. */
 export async function scaleDatabase({ team, app }: StepContext): Promise<boolean> {
   await team.skein(`service scale --timeout ${UNNOTICED_SECONDS}s ${serviceOf(app)}=2`)
   return (await team.skein(`service scale ${WAIT} ${serviceOf(app)}=1`)).code === 0

@@ -118,3 +118,26 @@ t.test('a group that loses its majority causes a warning', async t => {
   t.match(await warnings(1, 0, 0), 'group etcd keeps 1 of its 3 members')
   t.equal(await warnings(0, 0, 0), '')
 })
+
+t.test('a SQL server that cannot replicate by itself gets no second, empty replica', async t => {
+  const { control, store, deploy } = await deployed('pg')
+  await store.update(tx => tx.create('node', make(v1.Node, { id: 'h8' })))
+  const db = (image: string, replicas: number) =>
+    writer('db', 'pg', { image, replicas, target: '/var/lib/postgresql/data' })
+  await deploy([db('postgres:17', 1)])
+  const rejection = { code: 'FailedPrecondition', message: /separate, empty database/ }
+  const spec = db('postgres:17', 2)
+  await t.rejects(deploy([spec]), rejection)
+  await t.rejects(
+    control.updateService({ id: 'db', specVersion: 0, rollback: false, spec }, caller),
+    rejection,
+  )
+  await t.resolves(deploy([db('patroni:4', 2)]))
+})
+
+for (const prune of [true, false])
+  t.test(`renaming a service together with its volume warns (prune: ${prune})`, async t => {
+    const { deploy } = await deployed('pg')
+    const { warnings } = await deploy([writer('postgres', 'pg2')], prune)
+    t.match(warnings?.join(), /postgres: \/data starts empty.* volume pg of service db/)
+  })
