@@ -76,9 +76,9 @@ export class PortWatch {
 
     const nowMs = this.#deps.clock.monotonic()
     const ageMs = nowMs - (this.#startedMs ??= nowMs)
-    const { ports = [], limitMs = 0, required = false } = this.#task.portWait ?? {}
+    const { ports = [], limitMs = 0, required = false, retargeted = [] } = this.#task.portWait ?? {}
     const awaited = routedPorts(ports, container.exposedPorts)
-    const missing = essentialClosed(awaited, routed, listeners)
+    const missing = essentialClosed(awaited, [...routed, ...retargeted], listeners)
     if (missing.length === 0) this.#usableMs ??= nowMs
     this.#isReady ||=
       awaited.every(port => listeners.ports.includes(port)) ||

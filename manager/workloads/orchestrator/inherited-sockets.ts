@@ -59,7 +59,7 @@ export class SocketHistory {
       !isReachedOnlyByName(task) || (!writesData(task) && (isSole || this.#hasCommonPort))
     const failsIfClosed = mayFail && isPrompt && mustListen && (wait?.required ?? true)
     return {
-      ...(wait ?? { ports: [], limitMs: limitOf(service), required: false }),
+      ...(wait ?? { ports: [], limitMs: limitOf(service), required: false, retargeted: [] }),
       inherited: {
         names,
         failsAtLoopback: mayFail,

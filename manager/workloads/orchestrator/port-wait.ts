@@ -1,6 +1,13 @@
 // Decides which ports a new task must open before it is RUNNING. Many services publish ports that
 // they never open, so a published port is awaited only if earlier tasks have listened.
-import { type PortWait, type Service, type Task, TaskState } from '../../../proto/index.ts'
+import {
+  type Port,
+  PortProtocol,
+  type PortWait,
+  type Service,
+  type Task,
+  TaskState,
+} from '../../../proto/index.ts'
 import { awaitsPorts, publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
@@ -28,7 +35,9 @@ export function portWaitOf(
   const isRouted = task.routePorts.length > 0
   if (isJobTask(task) || (!isRouted && published.length === 0)) return null
   if (!precedent || !hasListened(precedent))
-    return isRouted ? { ports: task.routePorts, limitMs: FIRST_LIMIT_MS, required: false } : null
+    return isRouted
+      ? { ports: task.routePorts, limitMs: FIRST_LIMIT_MS, required: false, retargeted: [] }
+      : null
 
   const isOpen = (port: number): boolean => listensOn(precedent, port)
   const declared = declaredPorts(precedent)
@@ -36,11 +45,25 @@ export function portWaitOf(
   const routed = task.routePorts.filter(isPlausible)
   const isMoved = routed.length === 0 && !published.some(isOpen)
   const ports = [...routed, ...published.filter(isMoved ? isPlausible : isOpen)]
+  const retargeted = retargetedPorts(task, precedent)
   return {
-    ports: [...new Set(ports)],
+    ports: [...new Set([...ports, ...retargeted])],
+    retargeted,
     limitMs: limitOf(service),
     required: mayFailAfter(precedent, service),
   }
+}
+
+/** Returns the new targets of the published ports that have worked so far. */
+function retargetedPorts(task: Task, precedent: Task): number[] {
+  const tcpPorts = ({ endpoint }: Task): readonly Port[] =>
+    endpoint?.spec?.ports.filter(each => each.protocol === PortProtocol.TCP && each.published) ?? []
+  const working = new Set(
+    tcpPorts(precedent).flatMap(each => (listensOn(precedent, each.target) ? each.published : [])),
+  )
+  return tcpPorts(task)
+    .filter(({ published, target }) => working.has(published) && !listensOn(precedent, target))
+    .map(({ target }) => target)
 }
 
 export function limitOf(service: Service): number {

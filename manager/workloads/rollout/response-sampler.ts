@@ -30,6 +30,7 @@ export function hasRoutedCanary({ rollout, previousSpec }: Service): boolean {
 export class ResponseSampler {
   readonly #deps: SamplerDeps
   readonly #service: Service
+  readonly #ids: readonly string[]
   /** The latest sample from each node, by node ID. */
   readonly #latest = new Map<string, TaskResponses>()
   readonly #isNew: (task: Task) => boolean | undefined
@@ -44,13 +45,16 @@ export class ResponseSampler {
    * Continues from the counts that a previous leader stored, if any.
    * @param isNew selects the tasks that are compared with the others. Defaults to the canary's.
    * A task for which it returns undefined is in neither group.
+   * @param ids the services whose responses are counted
    */
   constructor(
     deps: SamplerDeps,
     service: Service,
     isNew = (task: Task): boolean | undefined => isCanarySlot(service.rollout, task.slot),
     isWarm: (task: Task) => boolean = () => true,
+    ids: readonly string[] = [service.id],
   ) {
+    this.#ids = ids
     this.#isWarm = isWarm
     this.#isNew = isNew
     this.#deps = deps
@@ -94,14 +98,13 @@ export class ResponseSampler {
 
   async #collect(): Promise<void> {
     const { store } = this.#deps
-    const { id } = this.#service
     const nodes = store.view(servingNodes).filter(node => node.description?.proxy?.running)
     const { samples } = await sampleCounters(
       this.#deps,
       nodes.map(node => node.id),
-      [id],
+      this.#ids,
     )
-    const tasks = store.view(tx => tx.tasksOfService(id))
+    const tasks = store.view(tx => this.#ids.flatMap(id => tx.tasksOfService(id)))
     const isCanary = new Map(tasks.map(task => [task.id, this.#isNew(task)]))
     const warm = new Map(tasks.filter(this.#isWarm).map(task => [task.id, this.#isNew(task)]))
     this.#counters = new Map([...samples].map(([nodeId, { counters }]) => [nodeId, counters]))

@@ -232,3 +232,10 @@ t.test('a sole replica that may be recovering neither fails nor runs until it li
   app.sockets.push(PORT_80)
   t.has(await after(2), { state: RUNNING, error: '' })
 })
+
+t.test('the new target of a published port is awaited beside an open route', async t => {
+  const portWait = { ports: [80, 22], retargeted: [22], limitMs: 30_000, required: true }
+  const { app, after } = rig(t, { ...ROUTED, portWait })
+  app.sockets = [PORT_80]
+  t.match(await after(32), { state: STARTING, reason: 'not-listening', error: /on port 22/ })
+})

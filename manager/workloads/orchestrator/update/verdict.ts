@@ -43,10 +43,11 @@ export function revisionFailure(
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
+  const source = service.spec?.routes.length ? 'the new tasks' : 'the services in front of it'
   if (errors > 0)
     return {
       taskId: '',
-      failure: `${errors} of ${total} responses of the new tasks were 5xx errors`,
+      failure: `${errors} of ${total} responses of ${source} were 5xx errors`,
     }
   return isWatched(draft)
     ? repeatedCrashes(

@@ -21,7 +21,12 @@ const OUTAGE_MAX_MS = 60_000
 /** The same limit, for a dependency in a crash loop. */
 const CRASHES_MAX = 5
 
-export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
+/** @param candidates the services that are examined, apart from the declared dependencies */
+export function dependenciesOf(
+  tx: ReadTx,
+  service: Service,
+  candidates = tx.list('service'),
+): readonly Service[] {
   const { task, rollout } = service.spec ?? {}
   const isImplied = (other: Service): boolean => {
     const evidence = evidenceOfUse(service, other)
@@ -37,7 +42,7 @@ export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[]
   const declared = (rollout?.dependsOn.map(each => each.service) ?? [])
     .concat(joinedService(task?.container) ?? [])
     .flatMap(name => referencedService(tx, service, name) ?? [])
-  return [...new Set([...declared, ...tx.list('service').filter(isImplied)])].filter(
+  return [...new Set([...declared, ...candidates.filter(isImplied)])].filter(
     ({ id, spec }) => id !== service.id && spec !== null && !isJob(spec),
   )
 }

@@ -21,6 +21,7 @@ import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
 import { dependenciesOf, troubleFinder } from './dependencies.ts'
+import { frontendsOf, hasLikelierCause } from './frontends.ts'
 import {
   WATCH_MS,
   workingService,
@@ -54,6 +55,8 @@ export class RevisionObserver {
   readonly #sampler: ResponseSampler
   readonly #isNew: (task: Task) => boolean
   readonly #isOld: (task: Task) => boolean
+  /** Empty if the service has routes of its own. */
+  readonly #frontends: readonly Service[]
   readonly #baseline = new ResponseBaseline()
   #samples: readonly ResponseSample[] = []
   /** Monotonic. */
@@ -72,12 +75,20 @@ export class RevisionObserver {
     const groupOf = (task: Task): boolean | undefined =>
       this.#isNew(task) || (isDirty(task, working) ? undefined : false)
     this.#isOld = task => groupOf(task) === false
-    this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, groupOf, isWarm)
+    this.#frontends = deps.store.view(tx => frontendsOf(tx, service))
+    const ids = this.#frontends.map(({ id }) => id)
+    // A frontend's responses do not show which task it has used.
+    const areAllWarm = (): boolean => this.#tasksOf([service]).filter(isServing).every(isWarm)
+    const plain = { ...service, rollout: null }
+    this.#sampler =
+      ids.length > 0
+        ? new ResponseSampler(deps, plain, () => true, areAllWarm, ids)
+        : new ResponseSampler(deps, plain, groupOf, isWarm)
   }
 
   /** Returns the fields of the watch that have to change. */
   async observe(service: Service, watch: RevisionWatch): Promise<WatchEvidence> {
-    const tasks = this.#deps.store.view(tx => tx.tasksOfService(service.id)).filter(this.#isNew)
+    const tasks = this.#tasksOf([service]).filter(this.#isNew)
     const [failures, responses] = await Promise.all([
       this.#checkFailures(service, watch, tasks),
       this.#checkResponses(service, watch, tasks),
@@ -109,7 +120,8 @@ export class RevisionObserver {
     tasks: readonly Task[],
   ): Promise<WatchEvidence> {
     const { clock } = this.#deps
-    if (!service.spec?.routes.length || watch.responses?.errors) return {}
+    const hasResponses = service.spec?.routes.length || this.#frontends.length > 0
+    if (!hasResponses || watch.responses?.errors) return {}
     const isJudged = !isRolloutHeld(service) && isInWindow(service, tasks, clock.now())
     const isWaiting = !isJudged && clock.now() - watch.startedAtMs > WATCH_MS
     if (isWaiting && clock.monotonic() - this.#sampledAtMs < WAITING_PAUSE_MS) return {}
@@ -123,16 +135,17 @@ export class RevisionObserver {
   }
 
   #updateBaseline(service: Service, watch: RevisionWatch, tasks: readonly Task[]): ResponseCounts {
-    const { store, clock } = this.#deps
+    const { clock } = this.#deps
     const stored = watch.responses
-    const old = store.view(tx => tx.tasksOfService(service.id)).filter(this.#isOld)
+    const old = this.#tasksOf([service]).filter(this.#isOld)
     const serving = old.filter(isServing)
     const hasBegun =
       serving.length === 0 ||
       tasks.some(({ status }) => (status?.runningAtMs ?? 0) >= watch.startedAtMs)
     // The update itself may break old tasks that were serving well until it began.
-    if (hasBegun && stored && isFlawless(stored)) return stored
-    const witnesses = stored || serving.length > 0 ? [...serving, ...this.#served] : old
+    if (hasBegun && stored && (isFlawless(stored) || this.#frontends.length > 0)) return stored
+    const own = stored || serving.length > 0 ? [...serving, ...this.#served] : old
+    const witnesses = [...own, ...this.#tasksOf(this.#frontends).filter(isServing)]
     this.#served = serving
     this.#baseline.record(
       this.#sampler.counters,
@@ -152,11 +165,34 @@ export class RevisionObserver {
     const sample = { atMs: clock.monotonic(), counts, warm: this.#sampler.warm }
     const hasErrors = counts.errors > (this.#samples.at(-1)?.counts.errors ?? 0)
     this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), sample]
-    if (hasErrors && clock.now() <= this.#troubledUntilMs(service)) return this.#excuse(watch)
+    if (hasErrors && this.#hasOtherCause(service)) return this.#excuse(watch)
     const responses = failingResponses(this.#samples, baseline)
     const doubtful = hasRecentErrors(this.#samples) ?? watch.doubtful
     if (!responses) return doubtful === watch.doubtful ? {} : { doubtful }
-    return (await this.#probeDependencies(service)) ? { responses } : this.#excuse(watch)
+    const probes = [service, ...this.#frontends].map(each => this.#probeDependencies(each))
+    return (await Promise.all(probes)).every(Boolean) ? { responses } : this.#excuse(watch)
+  }
+
+  #hasOtherCause(service: Service): boolean {
+    const nowMs = this.#deps.clock.now()
+    const startedAtMs = service.watch?.startedAtMs ?? 0
+    const isJudged = (other: Service): boolean =>
+      toleratedShare(other.watch?.responses ?? NO_RESPONSES) < 1 &&
+      isInWindow(
+        other,
+        this.#tasksOf([other]).filter(task => !isDirty(task, other)),
+        nowMs,
+      )
+    return this.#deps.store.view(
+      tx =>
+        [service, ...this.#frontends].some(
+          each => nowMs <= (troubleFinder(tx, each, startedAtMs)() ?? 0),
+        ) || hasLikelierCause(tx, service, isJudged),
+    )
+  }
+
+  #tasksOf(services: readonly Service[]): readonly Task[] {
+    return this.#deps.store.view(tx => services.flatMap(({ id }) => tx.tasksOfService(id)))
   }
 
   /** Discards the errors so far. The watch must not run out while an outage hides the revision. */

@@ -64,10 +64,10 @@ t.test(
   'a task waits for its routes, and for the ports on which the service has listened',
   async t => {
     const both = published(80, 81)
-    const wait = { ports: [80], limitMs: 120_000, required: true }
+    const wait = { ports: [80], limitMs: 120_000, required: true, retargeted: [] }
     t.equal(new Site().deploy('web:1', both), null)
     t.equal(listening(both).deploy('web:2', both), null)
-    t.same(new Site().deploy('web:1', ROUTED), { ports: [80], limitMs: 30_000, required: false })
+    t.same(new Site().deploy('web:1', ROUTED), { ...wait, limitMs: 30_000, required: false })
     t.same(listening(both, 80).deploy('web:2', both), wait)
     t.same(listening(both, 80).deploy('web:2', published(81, 82)), { ...wait, ports: [82] })
     t.same(listening(both, 80).deploy('web:1', { ...both, replicated: { replicas: 2 } }), {
@@ -153,4 +153,13 @@ t.test('a UDP port is required while it is published, unless it is in a large ra
   t.same(inheritedFrom([names], udp(5, 6)), { names, failsAtLoopback: true, failsIfClosed: true })
   t.equal(inheritedFrom([names], udp(6)), undefined)
   t.equal(inheritedFrom([names], udp(1, 2, 3, 4, 5, 6, 7, 8, 9)), undefined)
+})
+
+t.test('a published port that worked must work with its new target', async t => {
+  const site = (target: number) => ({
+    ...ROUTED,
+    endpoint: { ports: [{ published: 8080, target }] },
+  })
+  t.has(listening(site(80), 80).deploy('web:1', site(88)), { ports: [80, 88], retargeted: [88] })
+  t.same(listening(site(81), 80).deploy('web:1', site(88))?.ports, [80], 'it never worked')
 })

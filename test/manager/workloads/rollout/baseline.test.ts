@@ -7,11 +7,14 @@ import { parseStats } from '../../../../agent/proxy/haproxy/socket/stats.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { runProxies } from '../../../support/proxy-traffic.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster } from './cluster.ts'
 
+const inStack = (name: string) => ({ annotations: { name, labels: { [STACK_LABEL]: 'shop' } } })
 const SPEC = {
+  ...inStack('web'),
   replicated: { replicas: 1 },
   routes: [{ host: 'shop.example.com', path: '/', port: 80 }],
 }
@@ -36,7 +39,10 @@ async function aShop(t: Test) {
     for (let second = 0; second < seconds; second++) {
       for (const { id, spec } of w.running(service('web').id)) {
         const [all, bad] = counts.get(id) ?? [0, 0]
-        counts.set(id, [all + 10, bad + (spec?.container?.image.includes('bad') ? 10 : errors)])
+        counts.set(id, [
+          all + 10,
+          bad + ([spec?.container?.image, ...images('db')].join().includes('bad') ? 10 : errors),
+        ])
       }
       if (++elapsed % 15 === 0) sample()
       await w.run(SECOND)
@@ -52,7 +58,7 @@ async function aShop(t: Test) {
     w.agent('n1').outcome = task =>
       task.spec?.container?.image === image ? state : TaskState.RUNNING
   }
-  await deploy('db', 'db:1', null)
+  await deploy('db', 'db:1', null, inStack('db'))
   await release('web:1')
   await runProxies(w, () => {
     sample()
@@ -66,7 +72,7 @@ async function aShop(t: Test) {
     w.dispatcher.attachStream({ nodeId: 'n1' }, frame, duplexPair<StreamFrame, StreamFrame>()[0])
   }
   await serve(30)
-  return { w, serve, release, report, stall, images }
+  return { w, deploy, serve, release, report, stall, images }
 }
 
 type Story = (shop: Awaited<ReturnType<typeof aShop>>) => Promise<void>
@@ -146,4 +152,26 @@ t.test('the watch of a release that crashes outlasts an outage of the database',
   report('db', TaskState.RUNNING)
   await crash(12)
   t.same(images('web'), ['web:1'])
+})
+
+for (const [web, pause, db, expected] of [
+  ['web:1', 0, 'db:bad', 'web:1 db:1'],
+  ['web:2', 15, 'db:bad', 'web:2 db:1'],
+  ['web:bad', 0, 'db:2', 'web:1 db:2'],
+] as const)
+  t.test(`a service without routes is judged by its clients: ${web}, then ${db}`, async t => {
+    const { deploy, serve, release, images } = await aShop(t)
+    if (pause > 0) await release(web).then(() => serve(pause))
+    await deploy('db', db, null, inStack('db'))
+    await release(web)
+    await serve(100)
+    t.equal([...images('web'), ...images('db')].join(' '), expected)
+  })
+
+t.test('a service without routes is not blamed for errors that began earlier', async t => {
+  const { deploy, serve, images } = await aShop(t)
+  await serve(30, 10)
+  await deploy('db', 'db:2', null, inStack('db'))
+  await serve(80, 10)
+  t.same(images('db'), ['db:2'])
 })
