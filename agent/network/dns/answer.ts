@@ -170,10 +170,18 @@ function linked(name: string, { links, networks }: Scope): string {
 }
 
 /** Returns the filters to apply to a name lookup, in order. */
-function searches({ project, complete, client }: Scope): readonly NameFilter[] {
+function searches(
+  name: string,
+  { project, complete, client, networks }: Scope,
+): readonly NameFilter[] {
   const all: NameFilter = { includes: () => true, hasAliases: true, client }
   if (project === '') return [all]
   const own: NameFilter = { ...all, includes: named => named.project === project }
+  const names = [name, ...networks.flatMap(each => withoutNetwork(name, each) ?? [])]
+  const isReserved = networks
+    .flatMap(each => each.serviceEntry(client?.serviceId ?? '')?.reservedNames ?? [])
+    .some(each => names.includes(each) || names.includes(`tasks.${each}`))
+  if (isReserved) return [own]
   // The client's project may define the alias on a network for which this node has no endpoint
   // table. In that case, do not fall back to other projects' aliases.
   return [own, complete ? all : { ...all, hasAliases: false }]
@@ -184,7 +192,7 @@ function searches({ project, complete, client }: Scope): readonly NameFilter[] {
  * undefined if the name does not exist
  */
 function lookup(name: string, scope: Scope): readonly string[] | undefined {
-  for (const filter of searches(scope)) {
+  for (const filter of searches(name, scope)) {
     const networks = withoutUnserved(scope.networks, name, filter)
     const found = first(networks, network => network.addresses(name, filter))
     if (found !== undefined) return found
@@ -192,7 +200,7 @@ function lookup(name: string, scope: Scope): readonly string[] | undefined {
   for (const network of scope.networks) {
     const plain = withoutNetwork(name, network)
     if (plain === undefined) continue
-    for (const filter of searches(scope)) {
+    for (const filter of searches(name, scope)) {
       const found = network.addresses(plain, filter)
       if (found !== undefined) return found
     }
@@ -202,7 +210,7 @@ function lookup(name: string, scope: Scope): readonly string[] | undefined {
 
 /**
  * During an update, a service has a virtual IP on the networks of both revisions. Skips those on
- * which it has no task, if the name leads to its tasks on another one.
+ * which it has no task or is losing the alias, if the name leads to its tasks on another one.
  */
 function withoutUnserved(
   networks: readonly NetworkNames[],
@@ -210,11 +218,16 @@ function withoutUnserved(
   filter: NameFilter,
 ): readonly NetworkNames[] {
   if (networks.length < 2) return networks
-  const isServed = (id: string): boolean =>
-    networks.some(each => each.hasListeningTask(id) && each.serviceIds(name, filter).includes(id))
+  const rank = (network: NetworkNames, id: string): number => {
+    if (!network.hasListeningTask(id) || !network.serviceIds(name, filter).includes(id)) return 0
+    return network.serviceEntry(id)?.aliases.some(each => each.toLowerCase() === name) ? 2 : 1
+  }
   return networks.filter(network => {
     const ids = network.serviceIds(name, filter)
-    return ids.length === 0 || ids.some(id => network.hasListeningTask(id) || !isServed(id))
+    return (
+      ids.length === 0 ||
+      ids.some(id => networks.every(each => rank(each, id) <= rank(network, id)))
+    )
   })
 }
 
@@ -245,7 +258,7 @@ function srvAnswer(name: string, scope: Scope, random: Random): DnsAnswer | unde
   const question = parseSrvName(name)
   if (question === undefined) return undefined
   const { service } = question
-  for (const filter of searches(scope)) {
+  for (const filter of searches(service, scope)) {
     const records = first(scope.networks, network => {
       const plain = withoutNetwork(service, network)
       const srv =

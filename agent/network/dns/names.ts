@@ -129,6 +129,10 @@ export class NetworkNames {
     return named.filter(includes).map(({ serviceId }) => serviceId)
   }
 
+  serviceEntry(serviceId: string): ServiceEntry | undefined {
+    return this.#byId.get(serviceId)
+  }
+
   hasListeningTask(serviceId: string): boolean {
     return this.#rows.get(`s${serviceId}`)?.some(row => isReady(row) && row.weight > 0) ?? false
   }

@@ -45,6 +45,7 @@ import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
 import { checkScaledDatabase } from '../../data/volumes/scaled-database.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
+import { reserveNamesAfter } from '../../workloads/stack/reserved-names.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
@@ -144,6 +145,7 @@ export async function updateService(
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
       ...fileWarnings,
+      ...reserveNamesAfter(tx, service),
       ...autoscaleWarnings(service, next),
       ...(request.rollback
         ? pauseLink(tx, stackOf(service), reason, nowMs)
@@ -211,6 +213,7 @@ export async function removeService(
   await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
     deleteService(tx, service.id)
+    reserveNamesAfter(tx, service)
     if (!service.oneOff) renewPause(tx, stackOf(service), deps.clock.now())
   })
   return {}

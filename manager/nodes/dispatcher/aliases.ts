@@ -1,15 +1,20 @@
 // Decides which aliases lead to a service while it takes over from a pruned one.
 // @see docs/design/handover.md#names
-import type { Service } from '../../../proto/index.ts'
+import type { NetworkAttachmentSpec, Service } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
+/** A service has its aliases even before its first task, or another stack's would be found. */
+export function namedAttachments(service: Service): readonly NetworkAttachmentSpec[] {
+  const spec = effectiveService(service).spec ?? service.spec
+  return spec?.task?.networks.filter(({ aliases }) => aliases.length > 0) ?? []
+}
+
 export function aliasesOn(tx: ReadTx, service: Service, networkId: string): readonly string[] {
   const declared = (each: Service): readonly string[] =>
-    effectiveService(each).spec?.task?.networks.find(({ target }) => target === networkId)
-      ?.aliases ?? []
+    namedAttachments(each).find(({ target }) => target === networkId)?.aliases ?? []
   if (service.predecessors.length === 0) return declared(service)
   const serving = service.predecessors
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])

@@ -44,7 +44,7 @@ import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
 /**
  * Builds the network's table from the given endpoints.
- * @param services IDs of the services that have a virtual IP or members on the network
+ * @param services IDs of the services that have a virtual IP, members or aliases on the network
  */
 export function tableOf(
   tx: ReadTx,
@@ -243,6 +243,10 @@ function serviceEntry(
   const service = tx.get('service', id)
   if (!service) return containerEntry(tx, id, network)
   const { spec } = effectiveService(service)
+  const source = tx.get(
+    'service',
+    service.rollout?.hookOf || (service.oneOff?.source?.serviceId ?? ''),
+  )
   const virtualIp = service.endpoint?.virtualIps.find(vip => vip.networkId === network.id)
   return {
     serviceId: id,
@@ -255,6 +259,7 @@ function serviceEntry(
     aliases: aliasesOn(tx, service, network.id),
     project: projectOfService(service),
     group: groupEntries(service).get(network.id) ?? null,
+    reservedNames: network.spec?.ingress ? [] : (source ?? service).reservedNames,
   }
 }
 

@@ -12,6 +12,7 @@ import { publishesMeshPorts } from '../../allocator/ingress.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
 import { type AssignedNetwork, isLive } from './assignments.ts'
+import { namedAttachments } from './aliases.ts'
 import { EndpointRows } from './endpoint-rows.ts'
 import { endpointAt, hasSameFrame, tableOf } from './network-table.ts'
 import { peersOf } from './peers.ts'
@@ -26,7 +27,7 @@ export class NetworkTables {
   readonly #rows = new Map<string, EndpointRows>()
   /** Live tasks that are assigned to a node, indexed by network and address. */
   readonly #holders = new AddressHolders()
-  /** IDs of the services that have a virtual IP or members, by network ID. */
+  /** IDs of the services that have a virtual IP, members or aliases, by network ID. */
   readonly #services = new SetMap<string>()
   /**
    * For each node, the networks on which it has an address. The node needs the endpoint tables of
@@ -276,7 +277,8 @@ function networksOf(service: Service): readonly string[] {
 
 function addressedNetworks(service: Service): readonly string[] {
   const addresses = [...(service.endpoint?.virtualIps ?? []), ...memberAddresses(service)]
-  return addresses.map(({ networkId }) => networkId)
+  const named = namedAttachments(service).map(({ target }) => target)
+  return [...addresses.map(({ networkId }) => networkId), ...named]
 }
 
 function nodesOn(network: Network): readonly string[] {

@@ -33,6 +33,8 @@ import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep, newPortTexts } from './change-step.ts'
 import { groupSteps } from './group-steps.ts'
 import { checkData } from './data-checks.ts'
+import { keepNetworks } from './kept-networks.ts'
+import { reserveNames } from './reserved-names.ts'
 import { deployKeptVolumes } from './kept-volumes.ts'
 import { supersededPayloads } from './superseded.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
@@ -131,11 +133,12 @@ class Deploy {
     const stored = partsOf(this.#tx, 'service', name)
     const earlier = stored.filter(({ retiring }) => !retiring)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
+    const connected = keepNetworks(this.#tx, this.#declared, it => withVersions(it, this.#versions))
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
     const leaving = this.#takeOut(superseded)
     const errors = new ErrorCollector()
-    const kept = keepAnonymousVolumes(this.#tx, services, (stored, requested) =>
+    const kept = keepAnonymousVolumes(this.#tx, connected.services, (stored, requested) =>
       this.#updates.replaces(stored, requested),
     )
     for (const service of kept.services) errors.run(() => this.#service(service))
@@ -153,13 +156,15 @@ class Deploy {
     if (!this.#declared.isRollback) for (const old of earlier) checkScaledDatabase(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
+      ...connected.warnings,
+      ...reserveNames(this.#tx, name, stored, this.#declared.isRollback),
       ...(this.#declared.isRollback ? [] : checkLeavingMembers(this.#tx, name, earlier)),
       ...quorumWarnings(this.#tx, earlier),
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
     this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
-    const steps = restartDependents(this.#tx, this.#steps, this.#services, (service, spec) =>
+    const steps = restartDependents(this.#tx, this.#steps, this.#before, (service, spec) =>
       this.#updates.changed(service, spec, admitServiceUpdate),
     )
     const stack = this.#stack()

@@ -24,6 +24,7 @@ import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { overtakenMigrations } from './overtaken.ts'
+import { isOn } from './host-references.ts'
 import { fits } from './size.ts'
 import { volumesWithPolicy } from './volumes.ts'
 import { servicesOf, revisionsOf, portable } from '../revisions/stacks.ts'
@@ -135,7 +136,7 @@ function awaited(
   return services.map(specName).filter(name => names.has(name))
 }
 
-/** Returns the stack's contents, excluding resources that are pending removal. */
+/** Returns the stack's contents, excluding unused resources that are pending removal. */
 export function contentOf(tx: ReadTx, stack: Stack): StackContent {
   const name = nameOf(stack)
   const leaving = new Set(stack.leaving.map(({ id }) => id))
@@ -147,7 +148,9 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
   return {
     name,
     services: specs.map(spec => portable(tx, spec)),
-    networks: parts('network').flatMap(({ spec }) => spec ?? []),
+    networks: partsOf(tx, 'network', name)
+      .filter(({ id }) => !leaving.has(id) || specs.some(({ task }) => isOn(task, id)))
+      .flatMap(({ spec }) => spec ?? []),
     payloads: [...payloads('secret'), ...payloads('config')],
     volumes: volumesWithPolicy(tx, name).map(volume => ({
       spec: volume.spec,

@@ -1,11 +1,12 @@
 // Finds the services that still need a name which their stack no longer declares.
 // @see docs/design/handover.md#names
-import type { NetworkAlias, Service, ServiceSpec, TaskSpec } from '../../../proto/index.ts'
+import type { NetworkAlias, Service, TaskSpec } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { holdsResources } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { wordListOf } from '../rollout/watch/dependencies.ts'
+import { dependsOn } from './host-references.ts'
 
 export function dnsNamesOf(service: Service): readonly NetworkAlias[] {
   const own = (effectiveService(service).spec?.task?.networks ?? []).flatMap(
@@ -33,8 +34,4 @@ export function stillUses(tx: ReadTx, client: Service, aliases: readonly Network
 
 function mentions(task: TaskSpec | null | undefined, name: string): number {
   return ` ${wordListOf(task).join('  ')} `.split(` ${name.replaceAll('.', '  ')} `).length - 1
-}
-
-function dependsOn(spec: ServiceSpec | null, name: string): boolean {
-  return spec?.rollout?.dependsOn.some(({ service }) => service === name) ?? false
 }
