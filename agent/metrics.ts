@@ -187,7 +187,12 @@ export class AgentMetrics {
   taskFailed({ reason, state }: TaskStatus): void {
     const phase = state === TaskState.REJECTED ? 'create' : 'start'
     const label =
-      { 'other-platform': 'image', 'data-missing': 'mount', 'node-memory': 'oom' }[reason] ?? reason
+      {
+        'other-platform': 'image',
+        'data-missing': 'mount',
+        'data-moved': 'mount',
+        'node-memory': 'oom',
+      }[reason] ?? reason
     this.#metrics.failures.inc({ reason: TASK_FAILURES.find(known => known === label) ?? phase })
   }
 

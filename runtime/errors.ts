@@ -53,6 +53,7 @@ export const REASONS = [
   'busy',
   'clone',
   'data-missing',
+  'data-moved',
   'content-unavailable',
   'engine-down',
   'holder-unreachable',

@@ -6,6 +6,7 @@ import type { CheckData, DataMark, MovedData } from '../../proto/index.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import type { Random } from '../../runtime/random.ts'
 import { checkData, type DataMarkDeps, isMarked, missingDataError, requireData } from './marks.ts'
+import { StatusError } from '../../runtime/errors.ts'
 
 export interface MovedDataDeps extends DataMarkDeps {
   readonly fs: Pick<Fs, 'read' | 'write' | 'remove'>
@@ -14,6 +15,22 @@ export interface MovedDataDeps extends DataMarkDeps {
 
 export function recordMoved(deps: MovedDataDeps, volume: string, moved: MovedData): Promise<void> {
   return deps.fs.write(recordPath(deps, volume, moved.source), JSON.stringify(moved))
+}
+
+/** Call this before the node receives the volume's data. */
+export function clearMoved(deps: MovedDataDeps, volume: string): Promise<void> {
+  return deps.fs.remove(recordPath(deps, volume, volume))
+}
+
+/**
+ * Checks an anonymous volume, for which the managers have no mark while its slot is running.
+ * @throws StatusError FailedPrecondition with the reason `data-moved`
+ */
+export async function requireNotMoved(deps: MovedDataDeps, volume: string): Promise<void> {
+  const moved = await readMoved(deps, volume, volume)
+  if (!moved || (await isMarked(deps, volume))) return
+  const { code, message } = missingDataError(volume, causeOf(moved.nodeName))
+  throw new StatusError(code, message, { reason: 'data-moved' })
 }
 
 /** Like checkData(), but also reports what a move has left behind. */

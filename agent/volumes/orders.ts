@@ -21,7 +21,7 @@ import { type HolderDeps, Repositories } from './holder/repositories.ts'
 import { linkedOrder, type OpenLink, withTunnels } from './holder/tunnel.ts'
 import { LatestWork } from './latest-work.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
-import { checkCurrentData, recordMoved, requireCurrentData } from './moved.ts'
+import { checkCurrentData, clearMoved, recordMoved, requireCurrentData } from './moved.ts'
 import { probeStorage } from './probe.ts'
 import { restoreVolume } from './restore.ts'
 import { RollbackPriority } from './seed/priority.ts'
@@ -160,6 +160,7 @@ export class VolumeOrders {
         await offered.close()
       })
     }
+    if (order.kind === 'fetch' || order.kind === 'restore') await clearMoved(this.#deps, volume)
     if (order.kind === 'fetch') {
       const fetch = { volume, moveId, fetch: order.fetch }
       await fetchVolume(this.#deps, fetch, signal, copiedBytes => report({ copiedBytes }))

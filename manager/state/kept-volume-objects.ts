@@ -32,7 +32,10 @@ export function volumesOfSlot(
  */
 export function markVolumesIfVanished(tx: Tx, before: Task, task: Task): void {
   const { container, reason, anonymousVolumes } = task.status ?? {}
-  if (container || reason !== 'exit' || !anonymousVolumes || !before.status?.container) return
+  const hasVanished =
+    !container && reason === 'exit' && anonymousVolumes && before.status?.container
+  // After a restore of older state, only the node knows that the volumes have left it.
+  if (!hasVanished && reason !== 'data-moved') return
   const service = tx.get('service', task.serviceId)
   const kept = task.storage?.keepsVolumes ? keptVolumesOf(service, task) : undefined
   if (!service || kept?.nodeId !== task.nodeId) return

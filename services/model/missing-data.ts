@@ -9,7 +9,7 @@ export function dataName(source: string): string {
 
 /** Whether the node did not start the task because its data was missing. */
 export function lackedData({ status }: Task): boolean {
-  return status?.reason === 'data-missing'
+  return status?.reason === 'data-missing' || status?.reason === 'data-moved'
 }
 
 /** Describes what a node found in the place of its data, and the ways to continue. */

@@ -39,7 +39,7 @@ function electionRemedy(managers: readonly ManagerReport[]): string {
   const voters = managers.filter(({ learner }) => !learner)
   return voters.filter(({ facts }) => facts).length >= quorumOf(voters.length)
     ? 'a majority of the managers is reachable, so wait for the election; if it does not finish, check their disks and the network between them: skein manager status'
-    : 'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help'
+    : 'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help; if the cluster was restored on another host, rejoin it: skein swarm join --rejoin --token TOKEN ADDRESS'
 }
 
 export function clusterProblem(id: string, finding: Finding): Problem {

@@ -6,7 +6,7 @@ import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { type BundleMountDeps, withUnpackedBundles } from '../../bundles/mounts.ts'
 import type { DataMarkDeps } from '../../volumes/marks.ts'
-import { requireCurrentData } from '../../volumes/moved.ts'
+import { requireCurrentData, requireNotMoved } from '../../volumes/moved.ts'
 import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
@@ -49,6 +49,8 @@ export async function requireTaskData(deps: TaskMountDeps, { spec, storage }: Ta
   const volumes = binds.flatMap(mount => volumeOfMount(mount)?.name ?? [])
   for (const [source, mark] of Object.entries(storage?.dataMarks ?? {}))
     await requireCurrentData(markDeps(deps, deps.adapter), volumes, source, mark)
+  for (const name of Object.values(storage?.inheritedVolumes ?? {}))
+    await requireNotMoved(markDeps(deps, deps.adapter), name)
 }
 
 /** Adds access to the engine's volumes, for reading and writing marks. */

@@ -32,6 +32,7 @@ import { relocationObstacle } from '../../data/volumes/directories/limits.ts'
 import { lostDirectory, reclaimDirectory } from '../../data/volumes/directories/reclaim.ts'
 import { releaseDirectory } from '../../data/volumes/directories/release.ts'
 import { otherCopyNodeIds } from '../../data/volumes/other-copies.ts'
+import { settleKeptSlot } from '../../data/volumes/anonymous.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -136,6 +137,7 @@ export async function settleVolume(
     const marks = leavesDirectory ? [] : volume.marks
     tx.update('volume', { ...withCopies(deps, tx, volume, copies), marks })
     if (leavesDirectory) releaseDirectory(tx, volume.id)
+    settleKeptSlot(tx, volume, node.id)
     return volume.id
   })
   return { volume: readCommitted(deps.store, 'volume', id, request.id) }

@@ -1,10 +1,11 @@
 // Finds the slots that keep anonymous volumes, and maintains their records.
-import type { Volume } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { v1, type Volume, type VolumeMove } from '../../../proto/index.ts'
 import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { serviceVolumes } from './mounted.ts'
-import { isKeptVolume, type KeptSlot } from '../../state/kept-volume-objects.ts'
+import { isKeptVolume, type KeptSlot, volumesOfSlot } from '../../state/kept-volume-objects.ts'
 
 /** Returns the slots of replicated services that keep anonymous volumes. */
 export function keptSlots(tx: ReadTx): readonly KeptSlot[] {
@@ -22,8 +23,11 @@ export function allKeptSlots(tx: ReadTx): readonly KeptSlot[] {
 }
 
 /** Records the new node of the slot that keeps the volume, when the volume's move is committed. */
-export function rehomeKeptSlot(tx: Tx, volume: Volume): void {
-  const { move } = volume
+export function rehomeKeptSlot(
+  tx: Tx,
+  volume: Volume,
+  move: Pick<VolumeMove, 'fromNodeId' | 'toNodeId'> | null = volume.move,
+): void {
   if (!move) return
   for (const { service, slot, nodeId, volumes } of keptSlots(tx)) {
     if (nodeId !== move.fromNodeId || !Object.values(volumes).includes(nameOf(volume))) continue
@@ -33,6 +37,16 @@ export function rehomeKeptSlot(tx: Tx, volume: Volume): void {
     )
     tx.update('service', { ...service, keptVolumes: { renewal, slots: moved } })
   }
+}
+
+/** Assigns the slot that keeps the volume, and all of its volumes, to the node that has them. */
+export function settleKeptSlot(tx: Tx, volume: Volume, toNodeId: string): void {
+  const kept = keptSlots(tx).find(({ volumes }) => Object.values(volumes).includes(nameOf(volume)))
+  if (!kept || kept.nodeId === toNodeId) return
+  const copies = [make(v1.VolumeCopy, { nodeId: toNodeId })]
+  for (const other of volumesOfSlot(tx, kept))
+    if (other.meta && other.id !== volume.id) tx.update('volume', { ...other, copies, marks: [] })
+  rehomeKeptSlot(tx, volume, { fromNodeId: kept.nodeId, toNodeId })
 }
 
 /** Returns the objects of volumes that no slot keeps any more, and that have no other use. */

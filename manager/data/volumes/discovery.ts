@@ -151,8 +151,9 @@ export function isUnrecorded(
   tx: Pick<Tx, 'byName'>,
   { nodeId, volume, isForService }: FoundVolume,
 ): boolean {
-  if ((ANONYMOUS.test(volume.Name) && !isForService) || isWorkspace(volume.Name)) return false
   const [known] = tx.byName('volume', volume.Name)
+  const isWanted = isForService || known?.marks.some(({ missing }) => missing)
+  if ((ANONYMOUS.test(volume.Name) && !isWanted) || isWorkspace(volume.Name)) return false
   if (!known) return true
   if (known.directory?.backupOnly) return false
   const { copies, leftovers, move, spec } = known

@@ -199,3 +199,13 @@ t.test('the move is reported as the cause of an emptied volume', async t => {
   const check = { source: 'db', mark: 'older', volume: 'db', volumeId: 'v1' }
   t.match(await checkCurrentData(node, check), { missing: 'moved to a volume on h3', moved: true })
 })
+
+t.test('an anonymous volume that has moved is not replaced, until that is accepted', async t => {
+  const { node } = rig(t)
+  const deps = { ...node, adapter: { inspectVolume: (name: string) => node.volumes.inspect(name) } }
+  const task = make(v1.Task, { storage: { inheritedVolumes: { '/data': 'db' } } })
+  await recordMoved(node, 'db', { volumeId: 'db', source: 'db', nodeName: 'h3' })
+  await t.rejects(requireTaskData(deps as never, task), { ...MISSING, reason: 'data-moved' })
+  await checkCurrentData(node, { source: 'db', mark: '', volume: 'db', volumeId: 'db' })
+  await t.resolves(requireTaskData(deps as never, task))
+})

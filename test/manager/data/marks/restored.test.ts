@@ -7,11 +7,15 @@ import { acceptData } from '../../../../manager/api/volume/accept.ts'
 import { settleVolume } from '../../../../manager/api/volume/volume.ts'
 import { addFound } from '../../../../manager/data/volumes/discovery.ts'
 import { make } from '../../../../proto/codec.ts'
-import { type StreamFrame, v1 } from '../../../../proto/index.ts'
+import { type DataMark, type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { aDirectoryWorld, DB, type DirectoryWorld, VOLUME } from '../paths/directory-world.ts'
 import { NODES, service } from '../paths/path-world.ts'
 import { copyConflictFinding } from '../../../../services/status/backups.ts'
+import { aSpec } from '../../api/fixture.ts'
+import { aDescription, type FakeAgent, SECOND } from '../../world.ts'
+import { volumeCluster } from '../anonymous/volume-cluster.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 
 /** n3 is the host n2 under a new ID, if both have the directory. n1 can have a fresh checkout. */
 function equip(p: DirectoryWorld, nodeId: string): void {
@@ -45,12 +49,14 @@ function equip(p: DirectoryWorld, nodeId: string): void {
     const { volume: order, id: streamId } = request
     if (order?.moved) void recordMoved(deps, order.volume, order.moved)
     if (order?.kind !== 'check') return onStream(request)
-    const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
-    p.world.dispatcher.attachStream({ nodeId }, make(v1.StreamFrame, { streamId }), theirs)
-    void checkCurrentData(deps, order.check).then(checked =>
-      ours.send(make(v1.StreamFrame, { streamId, volume: { checked }, end: true })),
-    )
+    void checkCurrentData(deps, order.check).then(checked => respond(agent, streamId, checked))
   }
+}
+
+function respond({ world, nodeId }: FakeAgent, streamId: string, checked: DataMark): void {
+  const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
+  world.dispatcher.attachStream({ nodeId }, make(v1.StreamFrame, { streamId }), theirs)
+  ours.send(make(v1.StreamFrame, { streamId, volume: { checked }, end: true }))
 }
 
 async function rig(t: Test, text: string = DB) {
@@ -160,4 +166,39 @@ t.test('status reports a copy that neither the managers nor the old node expecte
   await t.rejects(choose('n3'), /is using the copy/)
   await choose('n2')
   t.same([finding(), p.mounted('db')], [false, ['n2 /app/data']])
+})
+
+t.test('a slot waits for anonymous volumes that have moved, and follows them', async t => {
+  const { w, deploy, task } = await volumeCluster(t)
+  const names = { '/data': 'a'.repeat(64), '/more': 'b'.repeat(64) }
+  for (const agent of w.agents.values())
+    agent.details = (_, state) =>
+      state === TaskState.RUNNING ? { anonymousVolumes: { names } } : {}
+  await deploy(aSpec('shop_db', { replicated: { replicas: 1 } }))
+  const home = w.agent(task().nodeId)
+  const nodeId = home.nodeId === 'n1' ? 'n2' : 'n1'
+  home.onStream = ({ id, volume }) => {
+    const mark = volume?.check?.mark
+    if (mark) respond(home, id, { nodeId: '', mark, missing: 'it moved', moved: true })
+  }
+  home.send({ description: { ...aDescription(home.nodeId), logFormat: LOG_FORMAT } })
+  home.outcome = next => {
+    home.report(next, TaskState.FAILED, 'data-moved')
+    return TaskState.STARTING
+  }
+  home.report(task(), TaskState.FAILED)
+  await w.run(20 * SECOND)
+  const id = names['/data']
+  t.match(
+    w.store.view(tx => tx.list('task').find(each => !each.nodeId)?.status?.error),
+    `skein volume settle ${id}`,
+  )
+  await w.store.update(tx => addFound(tx, { nodeId, volume: { Name: id } }, w.deps.random))
+  await settleVolume({ ...w.deps, nodeId: () => 'n1' }, { id, nodeId })
+  await w.run(10 * SECOND)
+  t.same([task().nodeId, task().storage?.inheritedVolumes], [nodeId, names])
+  t.same(
+    w.store.view(tx => tx.list('volume').flatMap(({ copies }) => copies.map(it => it.nodeId))),
+    [nodeId, nodeId],
+  )
 })
