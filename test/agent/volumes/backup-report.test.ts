@@ -19,7 +19,10 @@ t.test('reports come between marking and pruning', async t => {
   const deps = {
     clock: new SimClock(),
     caches: { use: (work: (acquire: () => void) => unknown) => work(() => undefined) },
-    volumes: { inspect: async () => ({ driver: 'local', options: {}, isHostPath: true }) },
+    volumes: {
+      running: async () => [],
+      inspect: async () => ({ driver: 'local', options: {}, isHostPath: true }),
+    },
   } as unknown as BackupDeps
   const order = make(v1.BackupOrder, { backup: { repository: '/backups' } })
   const set = { id: 'set', members: ['data', 'wal'].map(volume => ({ volume, order })) }
