@@ -6,10 +6,22 @@ import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { hasSameImage } from '../../../services/model/same-tasks.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
+/** How common database drivers report wrong credentials or addresses, which no schema explains. */
+const CONNECTION_ERROR = new RegExp(
+  [
+    'access denied|(authentication|login) failed|no password supplied',
+    'unknown database|(database|role) \\S+ does not exist',
+    "connection (refused|timed out)|(could not|can't|cannot|unable to) (connect|reach)",
+    'translate host name|name or service not known|no such host|unknown ?(\\w+ )?(server )?host|getaddrinfo|ECONNREFUSED',
+  ].join('|'),
+  'i',
+)
+
 /** The task counts as complete, and keeps its exit code and output. */
 export function withOvertakenExit(tx: ReadTx, task: Task, status: TaskStatus): TaskStatus {
   const hasExited = status.state === TaskState.FAILED && status.container?.exitCode
   if (!hasExited || !task.spec?.restart?.condition || !isOvertaken(tx, task)) return status
+  if (status.container?.lastLogLines.some(line => CONNECTION_ERROR.test(line))) return status
   return { ...status, state: TaskState.COMPLETE, reason: OVERTAKEN }
 }
 

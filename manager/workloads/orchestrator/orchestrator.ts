@@ -50,6 +50,7 @@ import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 import { failedPeer } from '../rollout/peers.ts'
 import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
+import { generatesFiles } from '../../data/generated-files.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
 import { restoreFilesOf } from '../rollout/returning-files.ts'
@@ -250,6 +251,7 @@ export function orchestrator(
             ),
           dependentWait: task => dependentWait(tx, [task], clock.now()),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
+          generatesFiles: () => generatesFiles(tx, service),
           isDataHome: task => isDataHome(tx, task),
           isUnfencedWriter: task => isUnfencedWriter(tx, task),
           hasStaleSender: task => findStaleSender?.(task) !== undefined,

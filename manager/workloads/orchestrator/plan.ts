@@ -53,6 +53,7 @@ export interface ReconcileInput {
   /** Whether another service waits for this one to complete. */
   isMigration?(): boolean
   hasUnmetDependencies?(): boolean
+  generatesFiles?(): boolean
   /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */
   troubledUntilMs?(): number | undefined
   /** Whether another service mounts the volume or host path for writing. */

@@ -83,10 +83,10 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     task => !others.includes(task) && (!isStopped(task) || isFailure(task) || others.length === 0),
   )
   const last = live.length === 0 ? lastHolder(slot.tasks) : undefined
-  // An update restarts slots that have stopped permanently, but a rollback does not.
+  // An update restarts slots that have stopped permanently, but a rollback only regenerates files.
   const ended =
     live.length === 0 &&
-    !isRollback(draft.service) &&
+    (!isRollback(draft.service) || draft.situation.generatesFiles?.() === true) &&
     last !== undefined &&
     !mayRestart(last, slot.tasks)
   const dirty = live.length > 0 ? !current : ended && last !== undefined && draft.isDirty(last)

@@ -11,14 +11,12 @@ import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
 const dependsOn = [{ service: 'migrate', condition: DependencyCondition.DEPENDENCY_COMPLETED }]
 const restart = { condition: RestartCondition.ON_FAILURE }
 
-async function aShop(t: Test, migration: string) {
+async function aShop(t: Test, migration: string, output = 'unknown revision') {
   const s = await aStack(t)
   const agent = s.w.agent('n1')
   const rejected = new Set<string | undefined>()
   agent.details = (_task, state) =>
-    state === TaskState.FAILED
-      ? { container: { exitCode: 255, lastLogLines: ['unknown revision'] } }
-      : {}
+    state === TaskState.FAILED ? { container: { exitCode: 255, lastLogLines: [output] } } : {}
   agent.outcome = task => {
     const image = task.spec?.container?.image
     if (task.serviceName !== migration)
@@ -76,3 +74,17 @@ for (const migration of ['migrate', 'web-before']) {
     t.equal(await s.release('v1', 'typo'), 'v1 PASSWORD=first')
   })
 }
+
+for (const output of [
+  `OperationalError: (1045, "Access denied for user 'shop'@'10.0.1.4' (using password: YES)")`,
+  'FATAL:  password authentication failed for user "shop"',
+  'could not translate host name "bd" to address: Name or service not known',
+  'FATAL:  database "shpo" does not exist',
+  'Error: connect ECONNREFUSED 10.0.1.2:5433',
+])
+  t.test(`an overtaken migration must still reach its database: ${output}`, async t => {
+    const s = await aShop(t, 'migrate', output)
+    for (const image of ['v2', 'v1']) await s.release(image)
+    s.rejected.add('v1')
+    t.equal(await s.release('v1', 'typo'), 'v1 PASSWORD=first')
+  })

@@ -1,0 +1,47 @@
+// Goal: a rollback regenerates files that other services only read, and reruns nothing else.
+// Method: run the leader's loops in virtual time, and list the runs of a service that completes.
+import t from 'tap'
+import {
+  DependencyCondition,
+  MountType,
+  RestartCondition,
+  TaskState,
+} from '../../../../proto/index.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { byAge } from '../../../../services/model/task.ts'
+import { SECOND } from '../../world.ts'
+import { aStack, spec } from './fixture.ts'
+
+const dependsOn = [{ service: 'assets', condition: DependencyCondition.DEPENDENCY_COMPLETED }]
+const restart = { condition: RestartCondition.ON_FAILURE }
+const mount = {
+  type: MountType.VOLUME,
+  source: 'static',
+  target: '/static',
+  volumeLabels: { [STACK_LABEL]: 'shop' },
+}
+
+for (const [readOnly, runs] of [
+  [true, ['v1', 'v2', 'v1', 'v2']],
+  [false, ['v1', 'v2']],
+] as const)
+  t.test(`the other service ${readOnly ? 'only reads' : 'writes to'} the volume`, async t => {
+    const s = await aStack(t)
+    s.w.agent('n1').outcome = task =>
+      task.serviceName === 'assets' ? TaskState.COMPLETE : TaskState.RUNNING
+    for (const image of ['v1', 'v2'])
+      await s.deploy([
+        spec('assets', image, { task: { restart, container: { mounts: [mount] } } }),
+        spec('web', image, {
+          rollout: { dependsOn },
+          task: { container: { mounts: [{ ...mount, readOnly }] } },
+        }),
+      ])
+    for (const revision of [1, 2]) await s.back(revision).then(() => s.run(20 * SECOND))
+    const tasks = s.w.tasks(s.service('assets').id).toSorted(byAge)
+    t.same(
+      tasks.map(task => task.spec?.container?.image),
+      runs,
+    )
+    t.same(s.results(), Array(4).fill('succeeded'))
+  })
