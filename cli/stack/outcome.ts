@@ -38,7 +38,18 @@ export async function atomicFailures(
   const awaitsWatch =
     flags.waitWatch === true ||
     all.some(each => each instanceof RevisionWaitFailure && each.exit === Exit.PAUSED)
-  const outcome = await outcomeWithin(context, api, { name, number: revision, awaitsWatch }, waitMs)
+  const awaited = { name, number: revision, awaitsWatch }
+  let outcome = await outcomeWithin(context, api, awaited, waitMs)
+  if (outcome?.awaitedMigration && !all.some(({ exit }) => exit === Exit.TIMEOUT))
+    outcome = (await outcomeWithin(context, api, awaited, limitMs - waitMs)) ?? outcome
+  if (outcome?.awaitedMigration) {
+    const exit = context.interrupt.aborted ? Exit.INTERRUPTED : Exit.TIMEOUT
+    const [summary, ...why] = outcomeLines(outcome)
+    return [
+      ...all,
+      new Failure(`deploy of ${name} has failed and is still ${summary}`, { exit, why, next }),
+    ]
+  }
   if (!outcome) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : (all.at(-1)?.exit ?? Exit.TIMEOUT)
     const message = `${name} is still being deployed, and will be rolled back if a service fails`
@@ -75,7 +86,7 @@ interface AwaitedRevision {
   readonly awaitsWatch?: boolean
 }
 
-/** Polls for the deploy's outcome. Returns undefined on timeout or Ctrl-C. */
+/** Polls for the outcome. On timeout or Ctrl-C, returns it only if its rollback is waiting. */
 async function outcomeWithin(
   { clock, interrupt, scope }: CommandContext,
   api: Api,
@@ -83,16 +94,18 @@ async function outcomeWithin(
   limitMs: number,
 ): Promise<DeployOutcome | undefined> {
   const endMs = clock.monotonic() + limitMs
+  let waiting: DeployOutcome | undefined
   while (!interrupt.aborted && clock.monotonic() < endMs) {
     try {
       const { revisions } = await api.control.listStackRevisions({ name })
       const outcome = revisions.find(each => each.number === number)?.outcome ?? undefined
       const isWatched = awaitsWatch && isProvisional(outcome)
       if (outcome?.state !== DeployState.DEPLOY_IN_PROGRESS && !isWatched) return outcome
+      waiting = outcome?.awaitedMigration ? outcome : undefined
     } catch (error) {
       if (!interrupt.aborted && !isTransient(error)) throw error
     }
     await scope.run(signal => sleep(clock, POLL_MS, signal)).catch(() => undefined)
   }
-  return undefined
+  return waiting
 }

@@ -1,7 +1,13 @@
 // The only code that tells a service's task to stop. It begins the shutdown sequence: the task
 // leaves every endpoint table, its connections drain, and its agent then sends the stop signal.
 // test/tidy/gate.test.ts lists who may call it, and with which cause.
-import { type Leaving, type ServiceSpec, type Task, TaskState } from '../../proto/index.ts'
+import {
+  type Leaving,
+  RestartCondition,
+  type ServiceSpec,
+  type Task,
+  TaskState,
+} from '../../proto/index.ts'
 import { drainEndsWhenIdle } from '../../services/model/idle-drain.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { drainWaitMs } from '../../services/model/task-shutdown.ts'
@@ -47,7 +53,8 @@ function leavingOf(
   const isListed = serves && task.networks.length > 0
   // Nothing takes over while a volume is copied, so a drain wait would only prolong the downtime.
   const waitMs = serves && cause !== 'volume' && cause !== 'backup' ? drainWaitMs(task, spec) : 0
-  if (!isListed && waitMs === 0 && stopFirst === undefined) return null
+  const endedByDrain = cause === 'drain' && task.spec?.restart?.condition === RestartCondition.NONE
+  if (!isListed && waitMs === 0 && stopFirst === undefined && !endedByDrain) return null
   const hasPeers = task.routePorts.length > 0 && (spec?.replicated?.replicas ?? 0) > 1
   return {
     sinceMs: nowMs,
@@ -57,6 +64,7 @@ function leavingOf(
     stopFirst: stopFirst ?? '',
     ...(stopFirst !== undefined && { stopFirstCause: cause }),
     ...(stopFirst !== undefined && hasPeers && { hasPeers: true }),
+    ...(endedByDrain && { endedByDrain }),
     ...(waitMs > 0 && drainEndsWhenIdle(task, spec) && { endsWhenIdle: true }),
     ...(isListed && isFallback && !isJobTask(task) && { fallback: true }),
   }

@@ -18,7 +18,7 @@ import { hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../model/crash.ts'
 import { awaitsEligibleNode } from '../model/global.ts'
 import { joinedService } from '../model/joined.ts'
 import { acceptsTasks } from '../model/node.ts'
-import { displayName } from '../model/object-names.ts'
+import { displayName, nodeName } from '../model/object-names.ts'
 import { abandonedTask } from '../model/restart.ts'
 import { effectiveService, WAIT_LIMIT_MS } from '../model/rollout.ts'
 import { isJob, desiredReplicas } from '../model/service.ts'
@@ -129,7 +129,7 @@ function specificFinding(
       remedy,
       ...counts,
     }
-  if (isJob(spec)) return jobFinding(service, tasks, name)
+  if (isJob(spec)) return jobFinding(service, tasks, name, drainText(slots, nodes))
   const unhealthy = tasks.filter(task => isUnhealthy(task, nodes, nowMs))
   if (unhealthy[0]) {
     const spared = sparedText(state, unhealthy[0])
@@ -158,8 +158,15 @@ function specificFinding(
       reservationFinding(state, tasks, name)
     return delay && { ...delay, ...counts }
   }
-  const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}`
+  const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}${drainText(slots, nodes)}`
   return { code: 'replicas-missing', severity, message, remedy, tasks: missing, ...counts }
+}
+
+function drainText(slots: readonly Slot[], nodes: NodesById): string {
+  const task = slots.map(slot => slot.at(-1)).find(last => last?.leaving?.endedByDrain)
+  if (!task) return ''
+  const node = nodes.get(task.nodeId)
+  return `: a drain of node ${node ? nodeName(node) : task.nodeId} stopped ${taskName(task)}, whose restart policy allows no replacement`
 }
 
 /** A failed update explains the crashes of its own tasks, but not those of the working revision. */
@@ -298,6 +305,7 @@ function jobFinding(
   { runs, spec }: Service,
   tasks: readonly Task[],
   name: string,
+  cause: string,
 ): Finding | undefined {
   const last = runs?.ended.findLast(({ result }) => result !== JobResult.RUN_REPLACED)
   if (last?.tasks === 0 && spec?.mode === 'globalJob' && !tasks.some(isDesired)) {
@@ -308,7 +316,7 @@ function jobFinding(
   const isExpired = last.result === JobResult.RUN_EXPIRED
   return {
     code: 'job-failed',
-    message: `had a ${isExpired ? 'run that missed its deadline' : `failed run${exitText(last.exitCode || undefined)}`}`,
+    message: `had a ${isExpired ? 'run that missed its deadline' : `failed run${exitText(last.exitCode || undefined)}${cause}`}`,
     remedy: `fix the cause, then run: skein job run ${name}`,
     output: [last.error, ...errorExcerpt(last.lastLines, 3)],
     sinceMs: last.endedAtMs,

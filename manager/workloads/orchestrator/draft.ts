@@ -336,12 +336,20 @@ export class PlanDraft {
       created: this.#pick(this.#created),
       updated: this.#pick(this.#updated),
       replacedBy: this.#replacedBy,
-      service: this.isHeld || this.service === this.situation.service ? undefined : this.service,
+      service: this.#changedService(),
       rolledBack: this.rolledBack,
       dueAtMs: this.#dueAtMs,
       awaitsTables: this.#awaitsTables,
       causes: this.causes,
     }
+  }
+
+  /** While a rollout is held, the draft has an earlier spec, and only a job's runs are written. */
+  #changedService(): Service | undefined {
+    const stored = this.situation.service
+    if (!this.isHeld) return this.service === stored ? undefined : this.service
+    const { runs } = this.service
+    return runs === stored.runs ? undefined : { ...stored, runs }
   }
 
   /**

@@ -33,15 +33,14 @@ export function isComplete(slot: TaskSlot): boolean {
  * @param slots the slots of the current run
  */
 export function endRun(draft: PlanDraft, slots: readonly TaskSlot[]): void {
-  // Changes to the service are not written while its newest revision is waiting to be rolled out.
-  if (!draft.service.runs?.current || draft.isHeld) return
+  if (!draft.service.runs?.current) return
   const deadlineMs = runDeadlineMs(draft.service)
   if (isOver(draft, slots)) recordResult(draft, slots, verdictOf(slots))
   else if (deadlineMs < Infinity) draft.due(deadlineMs)
 }
 
 export function isOverdue(draft: PlanDraft): boolean {
-  return !draft.isHeld && draft.nowMs >= runDeadlineMs(draft.service)
+  return draft.nowMs >= runDeadlineMs(draft.service)
 }
 
 /**

@@ -54,6 +54,7 @@ import { generatesFiles } from '../../data/generated-files.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
 import { restoreFilesOf } from '../rollout/returning-files.ts'
+import { hasOlderImage } from '../rollout/working.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 
@@ -249,6 +250,7 @@ export function orchestrator(
             migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? [])).has(
               nameOf(service),
             ),
+          hasOlderImage: () => hasOlderImage(tx, service),
           dependentWait: task => dependentWait(tx, [task], clock.now()),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           generatesFiles: () => generatesFiles(tx, service),

@@ -52,6 +52,8 @@ export interface ReconcileInput {
   dependentWait?(task: Task): GroupWait | undefined
   /** Whether another service waits for this one to complete. */
   isMigration?(): boolean
+  /** Whether the service's image is older than that of its working revision. */
+  hasOlderImage?(): boolean
   hasUnmetDependencies?(): boolean
   generatesFiles?(): boolean
   /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */

@@ -15,11 +15,13 @@ import { isMonitored } from '../../../services/model/monitor.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isFailure } from '../../../services/model/restart.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { behavesAlike } from '../../../services/model/same-tasks.ts'
+import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { appliedAtMs, isDesired, isTerminal, observedState } from '../../../services/model/task.ts'
+import { isRollback } from '../../../services/model/update.ts'
 import {
   hasFailedRevision,
+  isMigrated,
   NO_WATCH,
   restartedWatch,
   retainedSpecs,
@@ -45,17 +47,26 @@ export function withWorkingRevision(
   const sinceMs = watch ? Math.max(watch.startedAtMs, watch.excusedAtMs) : Infinity
   const crashes = tasks.filter(task => isFailure(task) && appliedAtMs(task) > sinceMs).length
   const hasCrashed = crashes > 0 && crashes >= tasks.filter(isDesired).length / 2
+  const isSound = !hasFailedRevision(before) && !hasCrashed && !watch?.doubtful
+  // However briefly it has run, no other revision is known to work on the data that it has changed.
+  const ownsData =
+    isSound &&
+    isRollback(next) &&
+    tasks.some(
+      task =>
+        isDesired(task) && observedState(task) === TaskState.RUNNING && isMigrated(before, task),
+    )
   const works =
-    !hasFailedRevision(before) &&
-    !hasCrashed &&
-    !watch?.doubtful &&
-    tasks.some(task => hasWorked(task, nowMs) || (!watch && isRecovering(before, task)))
+    isSound && tasks.some(task => hasWorked(task, nowMs) || (!watch && isRecovering(before, task)))
   const keepsPrevious = next.previousSpecVersion !== meta?.specVersion
   const skipsTo = works ? 0 : watch?.workingVersion
   const result = {
     ...next,
     rollbackVersion: (keepsPrevious ? before.rollbackVersion : skipsTo) ?? 0,
-    ...workingFields(tx, before, next, { works, nowMs }),
+    ...workingFields(tx, before, next, {
+      isProven: ownsData || (works && watch?.completedAtMs !== 0),
+      nowMs,
+    }),
   }
   return isWorthKeeping(result) ? result : { ...result, ...NO_WATCH }
 }
@@ -67,11 +78,20 @@ export function isWorthKeeping(service: Service): boolean {
   return bytes <= 2 * LIMITS.specBytes.most
 }
 
+/** Whether the service's image was first deployed before that of its working revision. */
+export function hasOlderImage(tx: ReadTx, service: Service): boolean {
+  const history = historyOf(tx, service)
+  const firstUse = (spec: ServiceSpec | null): number =>
+    history.findIndex(each => hasSameImage(each.spec?.task, spec?.task))
+  const own = firstUse(service.spec)
+  return own >= 0 && own < firstUse(service.workingSpec)
+}
+
 function workingFields(
   tx: ReadTx,
   before: Service,
   next: Service,
-  { works, nowMs }: { readonly works: boolean; readonly nowMs: number },
+  { isProven, nowMs }: { readonly isProven: boolean; readonly nowMs: number },
 ): Pick<Service, 'workingSpec' | 'watch'> {
   const { spec, workingSpec, watch, meta } = before
   if (behavesAlike(spec, next.spec)) {
@@ -81,7 +101,7 @@ function workingFields(
       watch: next.watch,
     }
   }
-  if (!works || isRolloutHeld(before) || watch?.completedAtMs === 0)
+  if (!isProven || isRolloutHeld(before))
     return { workingSpec, watch: watch && restartedWatch(watch, nowMs) }
   const working = {
     workingVersion: meta?.specVersion ?? 0,

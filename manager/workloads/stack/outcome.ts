@@ -106,14 +106,14 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
 }
 
-/** Returns a service of the deploy whose run a rollback would cut short. */
+/** Returns a service of the deploy whose run a rollback would cut short or overtake. */
 function runningMigration({ outcome, services }: DeployOutcomeInput): string | undefined {
   const names = migrationNames([...services.values()].flatMap(each => each.deployedSpec ?? []))
   return outcome.services.find(({ name }) => {
     const { service, tasks = [], hookTasks = [] } = services.get(name) ?? {}
     if (!service?.spec || service.spec.schedule) return false
-    // A hook outlives a rollback, unless that removes its service.
-    if (!service.previousSpec && !isRollback(service) && hookTasks.some(isExecuting)) return true
+    // Only an open rollout enforces its hook's time limit.
+    if (rolloutOf(service).open && hookTasks.some(isExecuting)) return true
     return (names.has(name) || isJob(service.spec)) && tasks.some(isExecuting)
   })?.name
 }

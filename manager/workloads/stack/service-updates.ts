@@ -1,5 +1,8 @@
 // Computes what a stored service becomes when a deploy or rollback declares it.
-import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { type Service, type ServiceSpec, TaskState } from '../../../proto/index.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
+import { isDesired, observedState } from '../../../services/model/task.ts'
+import { isRollback } from '../../../services/model/update.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { restoredImages } from '../../nodes/engines/image-id.ts'
@@ -52,7 +55,29 @@ export class StackServiceUpdates {
           ? nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
           : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
     }
-    return this.changed(stored, { ...requested, task }, updatedWithoutRestart)
+    const next = this.changed(stored, { ...requested, task }, updatedWithoutRestart)
+    if (!next || !task || !this.#repeatsUndoneRun(stored, next)) return next
+    const forceUpdate = nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
+    return this.changed(
+      stored,
+      { ...requested, task: { ...task, forceUpdate } },
+      updatedWithoutRestart,
+    )
+  }
+
+  /** A task that completed before its revision was rolled back must not count for a new deploy. */
+  #repeatsUndoneRun(stored: Service, next: Service): boolean {
+    if (this.#declared.isRollback || !isRollback(stored)) return false
+    const tasks = this.#tx.tasksOfService(stored.id)
+    return (
+      !tasks.some(isDesired) &&
+      tasks.some(
+        task =>
+          observedState(task) === TaskState.COMPLETE &&
+          isDirty(task, stored) &&
+          !isDirty(task, next),
+      )
+    )
   }
 
   /** A rollback is validated like any other update, but skips the rollout phases. */
@@ -68,7 +93,7 @@ export class StackServiceUpdates {
   }
 
   origin(spec: ServiceSpec): Required<SpecOrigin> {
-    const { nowMs, message, images = new Map(), isRollback } = this.#declared
-    return { nowMs, message, images: isRollback ? restoredImages(spec) : images }
+    const { nowMs, message, images = new Map() } = this.#declared
+    return { nowMs, message, images: this.#declared.isRollback ? restoredImages(spec) : images }
   }
 }

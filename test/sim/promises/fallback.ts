@@ -2,6 +2,7 @@
 // used, and never once the new revision's watch is over.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
 import { type Service, type Task, UpdateState } from '../../../proto/index.ts'
+import { isRollback } from '../../../services/model/update.ts'
 import { taskName } from '../../../services/model/task.ts'
 import { slotOf } from '../slots.ts'
 import type { ReportViolation } from './observer.ts'
@@ -20,6 +21,8 @@ export class Fallbacks {
   readonly #revisionsRun = new Set<string>()
   /** The newest spec version whose update and watch have ended, by service. */
   readonly #proven = new Map<string, number>()
+  /** The revisions that rollbacks have restored, from which a slot may return. */
+  readonly #restored = new Set<string>()
 
   constructor(deps: FallbackDeps) {
     this.#deps = deps
@@ -29,6 +32,7 @@ export class Fallbacks {
     if (change.kind === 'task' && change.after && !change.before) this.#created(change.after)
     if (change.kind !== 'service' || !change.after) return
     const { id, meta, watch, updateStatus } = change.after
+    if (isRollback(change.after)) this.#restored.add(`${id} ${meta?.specVersion}`)
     if (!watch && updateStatus?.state === UpdateState.UPDATE_COMPLETED)
       this.#proven.set(id, meta?.specVersion ?? 0)
   }
@@ -40,6 +44,7 @@ export class Fallbacks {
       const key = `${slotOf(task)} ${source}`
       const last = this.#writers.get(key) ?? task
       this.#writers.set(key, task)
+      if (this.#restored.has(`${last.serviceId} ${last.specVersion}`)) continue
       // A rollback that a user has requested or configured gets a new spec version.
       if (task.specVersion < last.specVersion && tagOf(task) !== tagOf(last))
         this.#deps.reportData(

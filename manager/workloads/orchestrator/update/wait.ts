@@ -4,7 +4,9 @@ import { RolloutCode, type Service, type Task } from '../../../../proto/index.ts
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { taskLabel } from '../../../../services/model/task.ts'
+import { isExecuting } from '../../../../services/model/migrations.ts'
+import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
+import { appliedAtMs, taskLabel } from '../../../../services/model/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from '../draft.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
@@ -24,6 +26,8 @@ export const WAITING = {
   placement: 'waiting for a node that satisfies the new constraints; correct them, or roll back',
   elsewhere:
     'waiting for a task on a node that satisfies the new constraints; if those have ended, run: skein service update --force SERVICE',
+  migration:
+    'waiting up to ten minutes for the running migration to end; to interrupt it, run: skein service update --force SERVICE',
   report:
     "waiting for a node to report a task's anonymous volumes; drain the node to continue without them",
 }
@@ -35,7 +39,22 @@ export function turnObstacle(draft: PlanDraft, slot: TaskSlot): string {
   if (live.some(task => onLostNode(draft, task) && awaitsReturn(draft, slot, task)))
     return WAITING.unavailable
   if (live.some(task => awaitsDaemon(draft, task))) return WAITING.daemon
+  if (live.some(task => isMigrating(draft, task))) return WAITING.migration
   return live.some(task => couldFillDisk(draft, slot, task)) ? WAITING.disk : ''
+}
+
+/** A migration gets as much time as a hook, unless a rollback or a forced update ends it. */
+function isMigrating(draft: PlanDraft, task: Task): boolean {
+  const { service, situation, nowMs } = draft
+  if (!task.spec?.restart?.condition || !isExecuting(task) || onLostNode(draft, task)) return false
+  // A deploy with changed files also raises the counter, so it only ends a wait that has begun.
+  const { spec, previousSpec, previousSpecVersion } = service
+  const isForced =
+    task.specVersion < previousSpecVersion &&
+    spec?.task?.forceUpdate !== previousSpec?.task?.forceUpdate
+  if (isRollback(service) || rolloutOf(service).restart || isForced) return false
+  const sinceMs = task.status?.runningAtMs || appliedAtMs(task)
+  return nowMs < sinceMs + HOOK_LIMIT_MS && situation.isMigration?.() === true
 }
 
 /** Returns why an update whose new tasks all run cannot stop the last old ones, or '' if it can. */

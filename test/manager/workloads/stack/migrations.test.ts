@@ -106,7 +106,7 @@ t.test('a corrected migration that ends quickly succeeds after one that hung', a
   const s = await deployed(t)
   const [, ...others] = release('v1')
   await s.start([...release('hangs').slice(0, 1), ...others])
-  await s.run(90 * SECOND)
+  await s.run(600 * SECOND)
   await s.start([...release('fixed').slice(0, 1), ...others], ATOMIC)
   for (let ms = 0; ms < 30 * SECOND && s.running()['migrate'] !== 'fixed'; ms += 50) await s.run(50)
   s.end('migrate', TaskState.COMPLETE)
