@@ -53,10 +53,7 @@ export class PlanDraft {
   readonly nowMs: number
   /** The service with the newest revision that may replace tasks. See releasedService(). */
   service: Service
-  /**
-   * Whether the service's newest revision is not yet allowed to replace tasks. Canary slots already
-   * run that revision.
-   */
+  /** Whether the newest revision may not replace tasks yet. Canary slots already run it. */
   readonly isHeld: boolean
   /** The slots that run the working revision. See update/slot-revision.ts. */
   readonly #working = new Map<SlotKey, Service>()
@@ -332,24 +329,20 @@ export class PlanDraft {
   }
 
   plan(): ReconcilePlan {
+    // While a rollout is held, the draft has an earlier spec, and only a job's runs are written.
+    const [stored, { runs }] = [this.situation.service, this.service]
+    const withRuns = runs === stored.runs ? stored : { ...stored, runs }
+    const service = this.isHeld ? withRuns : this.service
     return {
       created: this.#pick(this.#created),
       updated: this.#pick(this.#updated),
       replacedBy: this.#replacedBy,
-      service: this.#changedService(),
+      service: service === stored ? undefined : service,
       rolledBack: this.rolledBack,
       dueAtMs: this.#dueAtMs,
       awaitsTables: this.#awaitsTables,
       causes: this.causes,
     }
-  }
-
-  /** While a rollout is held, the draft has an earlier spec, and only a job's runs are written. */
-  #changedService(): Service | undefined {
-    const stored = this.situation.service
-    if (!this.isHeld) return this.service === stored ? undefined : this.service
-    const { runs } = this.service
-    return runs === stored.runs ? undefined : { ...stored, runs }
   }
 
   /**
