@@ -2,6 +2,7 @@
 // @see docs/design/replacement.md#the-gate
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import type { GroupWait } from '../../services/model/group-members.ts'
+import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { exclusiveReason } from '../../services/model/overlap.ts'
 import { isDesired, isSameSlot, observedState, taskName } from '../../services/model/task.ts'
@@ -35,7 +36,7 @@ export function dependentWait(
       if (isDesired(task) && !isAboutToLeave(service, task, tasks)) continue
       const sinceMs = task.leaving?.sinceMs ?? beganMs ?? 0
       const graceMs = isDesired(task) ? 0 : (task.spec?.container?.stopGraceMs ?? 0)
-      if (nowMs < sinceMs + graceMs + LIMIT_MS)
+      if (nowMs < sinceMs + graceMs + LIMIT_MS || isMigrating(tx, task, nowMs))
         return { text: `waiting for ${taskName(task)}, which depends on it, to stop`, sinceMs }
     }
   }
@@ -64,4 +65,9 @@ function isAboutToLeave({ spec }: Service, task: Task, tasks: readonly Task[]): 
     each => isSameSlot(each, task) && isDesired(each) && each.nodeId === '' && each.status?.error,
   )
   return !isUnplaced || exclusiveReason(spec, task.spec) !== ''
+}
+
+function isMigrating(tx: ReadTx, task: Task, nowMs: number): boolean {
+  if (nowMs >= migrationDeadlineMs(task)) return false
+  return migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? [])).has(task.serviceName)
 }

@@ -1,6 +1,7 @@
 // Recognizes a stack's migrations, which nothing automatic may interrupt.
 import { DependencyCondition, type ServiceSpec, type Task, TaskState } from '../../proto/index.ts'
-import { isRunnable, observedState } from './task.ts'
+import { HOOK_LIMIT_MS } from './rollout.ts'
+import { appliedAtMs, isRunnable, observedState } from './task.ts'
 
 /** The reason of a migration that counts as complete despite its exit code. */
 export const OVERTAKEN = 'overtaken'
@@ -19,4 +20,9 @@ export function migrationNames(specs: readonly ServiceSpec[]): ReadonlySet<strin
 export function isExecuting(task: Task): boolean {
   const isStarted = task.desiredState > TaskState.READY
   return isStarted && isRunnable(task) && observedState(task) >= TaskState.READY
+}
+
+/** Returns until when updates and drains wait for a migration, which gets as long as a hook. */
+export function migrationDeadlineMs(task: Task): number {
+  return (task.status?.runningAtMs || appliedAtMs(task)) + HOOK_LIMIT_MS
 }

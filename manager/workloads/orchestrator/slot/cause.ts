@@ -10,6 +10,7 @@ import { onDrainedNode, onLostNode, onUnableNode, type PlanDraft } from '../draf
 import { isRunning, isStopped, type TaskSlot, wanted } from '../slots.ts'
 import { isOutdated } from '../update/progress.ts'
 import { missedSlotData } from '../kept-volumes.ts'
+import { isRunningMigration } from './migration.ts'
 
 /** Returns the first cause that applies to a desired task, or undefined if the task can stay. */
 export function causeOf(
@@ -22,10 +23,15 @@ export function causeOf(
   // A global task cannot run elsewhere, so it waits for its node.
   if (slot.nodeId === '' && (onLostNode(draft, task) || isStuck(draft, slot, task))) return 'lost'
   if (isMoving(task) && task.move?.volumeMove) return 'move'
+  const move = moveCauseOf(draft, task)
+  if (move && !isRunningMigration(draft, task)) return move
+  return isOutdated(draft, task) ? 'update' : undefined
+}
+
+function moveCauseOf(draft: PlanDraft, task: Task): ReplacementCause | undefined {
   if (onDrainedNode(draft, task)) return 'drain'
   if (violatesConstraints(draft, task) || !draft.situation.mayStay(task)) return 'unfit'
-  if (isMoving(task) || missedSlotData(draft, task)) return 'move'
-  return isOutdated(draft, task) ? 'update' : undefined
+  return isMoving(task) || missedSlotData(draft, task) ? 'move' : undefined
 }
 
 /** Whether the task's node fails the constraints of its own revision. */

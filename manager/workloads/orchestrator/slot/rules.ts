@@ -15,6 +15,7 @@ import { awaitsDaemon, WAITING } from '../update/wait.ts'
 import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
 import { isUnconfirmed, awaitsUnfencedWriter } from './lost-node.ts'
+import { drainedMigration } from './migration.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
@@ -40,6 +41,7 @@ const ROWS: readonly Row[] = [
   ended,
   overtaken,
   followsVolume,
+  drainedMigration,
   notNeeded,
   noRoom,
   noData,

@@ -4,9 +4,9 @@ import { RolloutCode, type Service, type Task } from '../../../../proto/index.ts
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { isExecuting } from '../../../../services/model/migrations.ts'
-import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
-import { appliedAtMs, taskLabel } from '../../../../services/model/task.ts'
+import { migrationDeadlineMs } from '../../../../services/model/migrations.ts'
+import { isRunningMigration } from '../slot/migration.ts'
+import { taskLabel } from '../../../../services/model/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from '../draft.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
@@ -45,16 +45,14 @@ export function turnObstacle(draft: PlanDraft, slot: TaskSlot): string {
 
 /** A migration gets as much time as a hook, unless a rollback or a forced update ends it. */
 function isMigrating(draft: PlanDraft, task: Task): boolean {
-  const { service, situation, nowMs } = draft
-  if (!task.spec?.restart?.condition || !isExecuting(task) || onLostNode(draft, task)) return false
+  const { service, nowMs } = draft
   // A deploy with changed files also raises the counter, so it only ends a wait that has begun.
   const { spec, previousSpec, previousSpecVersion } = service
   const isForced =
     task.specVersion < previousSpecVersion &&
     spec?.task?.forceUpdate !== previousSpec?.task?.forceUpdate
   if (isRollback(service) || rolloutOf(service).restart || isForced) return false
-  const sinceMs = task.status?.runningAtMs || appliedAtMs(task)
-  return nowMs < sinceMs + HOOK_LIMIT_MS && situation.isMigration?.() === true
+  return nowMs < migrationDeadlineMs(task) && isRunningMigration(draft, task)
 }
 
 /** Returns why an update whose new tasks all run cannot stop the last old ones, or '' if it can. */
