@@ -11,7 +11,7 @@ export function bundleHelper(entry: string, outfile: string): void {
     ...(!outfile.endsWith('.cjs') && {
       format: 'esm',
       banner: {
-        js: "const require = (await import('node:module')).createRequire(import.meta.url)",
+        js: "const require = (await import('node:module')).createRequire(process.execPath)",
       },
     }),
   })
