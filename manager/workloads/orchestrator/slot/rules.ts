@@ -15,7 +15,8 @@ import { awaitsDaemon, WAITING } from '../update/wait.ts'
 import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
 import { isUnconfirmed, awaitsUnfencedWriter } from './lost-node.ts'
-import { drainedMigration } from './migration.ts'
+import { migrationDeadlineMs } from '../../../../services/model/migrations.ts'
+import { isRunningMigration } from './migration.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
@@ -105,6 +106,26 @@ function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | und
 function followsVolume({ task, cause }: SlotMember, { draft }: SlotState): Verdict | undefined {
   const isFollower = cause === 'move' ? task.move?.volumeMove : !cause && task.awaitsMove
   return isFollower ? (awaitGroup(draft, task) ?? KEEP) : undefined
+}
+
+/** A drain waits for a migration, and then stops it before another copy can start. */
+function drainedMigration(
+  { task, cause }: SlotMember,
+  { draft, hasTurn }: SlotState,
+): Verdict | undefined {
+  if (
+    hasTurn ||
+    cause === 'lost' ||
+    !onDrainedNode(draft, task) ||
+    !isRunningMigration(draft, task)
+  )
+    return undefined
+  if (draft.nowMs >= migrationDeadlineMs(task)) {
+    const isFinal = task.spec?.restart?.condition === RestartCondition.NONE
+    return { cause: 'drain', ...(!isFinal && { stopFirst: 'a migration must run only once' }) }
+  }
+  draft.due(migrationDeadlineMs(task))
+  return { waitsFor: 'waiting up to ten minutes for this migration to end', isForGroup: true }
 }
 
 /** The predecessor's node has returned, its drain or move was cancelled, or its work is done. */
