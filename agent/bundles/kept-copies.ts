@@ -168,7 +168,11 @@ export class KeptCopies {
       if (!targets.includes(target) || !isWithin(source, stateDir)) return []
       const key = JSON.stringify([stacksOfLabels(serviceLabels), target])
       const hash = createHash('sha256').update(key).digest('hex').slice(0, 24)
-      return { source, home: `${stateDir}/kept-files/${encodeURIComponent(serviceName)}-${hash}` }
+      // The agent's own directory is removed when the node leaves.
+      return {
+        source,
+        home: posix.join(stateDir, `../kept-files/${encodeURIComponent(serviceName)}-${hash}`),
+      }
     })
   }
 }

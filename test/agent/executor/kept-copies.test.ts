@@ -16,7 +16,7 @@ type Files = Readonly<Record<string, string>>
 const CREATED_S = 10_000
 
 function rig(t: Test) {
-  const stateDir = t.testdir({ outside: {} })
+  const stateDir = `${t.testdir({ agent: { outside: {} } })}/agent`
   const source = `${stateDir}/files/task/0`
   const write = (files: Files): void => {
     for (const [path, text] of Object.entries(files)) {
@@ -109,4 +109,13 @@ t.test('the writes of a task from 0.4 and of a command stay with their service',
   t.same(read(), { '/conf': '2' })
   await run({ '/conf': '2' }, { serviceName: 'a' })
   t.same(read(), { '/conf': '2', '/own': '1', '/command': '1' })
+})
+
+t.test('writes survive when the node leaves and joins again', async t => {
+  const { stateDir, write, read, run } = rig(t)
+  await run({ '/state': '0' })
+  write({ '/state': '7' })
+  await systemFs.remove(stateDir)
+  await run({ '/state': '0' })
+  t.same(read(), { '/state': '7' })
 })
