@@ -8,7 +8,7 @@ import { RealAgent } from '../../support/real-agent.ts'
 t.setTimeout(180_000)
 
 export const IMAGE = 'skein/tools:1'
-export const agent = new RealAgent(t.testdir())
+export const agent = new RealAgent(`${t.testdir({ agent: {} })}/agent`)
 export const { docker } = agent
 
 type TaskInit = NonNullable<Parameters<typeof aTask>[0]>
