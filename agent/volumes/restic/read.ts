@@ -64,7 +64,7 @@ const FIRST_UNREADABLE = String.raw`cd "$1" && xargs -0 sh -c 'for path; do
     else error=$(dd if="$path" iflag=nofollow,nonblock of=/dev/null bs=1M status=none 2>&1); fi
     [ -z "$error" ] && awk "BEGIN { exit !($born >= $0) }" && continue
   else error=$born; fi
-  case $error in *"No such file or directory" | *"Not a directory") continue; esac
+  case $error in *"No such file or directory" | *"Not a directory" | *"Is a directory") continue; esac
   printf "%s\0%s\0" "$path" "$error"; exit
 done' "$2"`
 
