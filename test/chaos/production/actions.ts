@@ -3,6 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { autoscale, evict } from './capacity-actions.ts'
 import { deployGroup } from './group-actions.ts'
+import { deployDuringMigration } from './migration-actions.ts'
+import { renameNetworks } from './network-actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
 import {
@@ -163,6 +165,10 @@ const HANDLERS: {
     if (!prune) await team.deploy(episode, apps, 'laptop')
     return team.deploy(episode, apps, 'laptop', '--prune')
   },
+
+  'rename-networks': renameNetworks,
+
+  'deploy-during-migration': deployDuringMigration,
 
   async scale({ team, episode, app }) {
     const scale = async (replicas: number): Promise<boolean> => {

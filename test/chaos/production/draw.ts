@@ -68,6 +68,8 @@ const PARAMETERS: {
   'restart-stack': () => ({}),
   'stop-and-start': (_, choose) => ({ by: choose('start', 'start', 'deploy') }),
   rename: (_, choose) => ({ prune: choose(true, false) }),
+  'rename-networks': () => ({}),
+  'deploy-during-migration': (_, choose) => ({ isJob: choose(true, false) }),
   scale: () => ({}),
   'mistype-constraint': () => ({}),
   'mistype-image': app => hasVolume(app) && app.replicas === 1 && {},

@@ -9,26 +9,27 @@ type Rules<T> = Readonly<Record<keyof T, Rule>>
 const from = ['laptop', 'teammate', 'node']
 const part = ['code', 'settings', 'environment']
 
-const APP: Rules<Omit<App, 'flaw' | 'buildHangs' | 'autoscaleTo' | 'priority'>> = {
-  id: 'string',
-  stack: STACKS,
-  name: 'string',
-  program: ['postgres', 'web'],
-  storage: ['none', 'volume', 'relative', 'absolute', 'image'],
-  config: ['none', 'read-only', 'writable', 'site'],
-  image: ['built', 'pulled'],
-  isRoot: 'boolean',
-  replicas: 'number',
-  startSeconds: 'number',
-  hasHealthCheck: 'boolean',
-  hasRoute: 'boolean',
-  port: 'number',
-  protection: ['none', 'backups', 'failover'],
-  network: ['default', 'backend', 'both'],
-  code: [1],
-  settings: [1],
-  environment: [1],
-}
+const APP: Rules<Omit<App, 'flaw' | 'buildHangs' | 'autoscaleTo' | 'priority' | 'networkSuffix'>> =
+  {
+    id: 'string',
+    stack: STACKS,
+    name: 'string',
+    program: ['postgres', 'web'],
+    storage: ['none', 'volume', 'relative', 'absolute', 'image'],
+    config: ['none', 'read-only', 'writable', 'site'],
+    image: ['built', 'pulled'],
+    isRoot: 'boolean',
+    replicas: 'number',
+    startSeconds: 'number',
+    hasHealthCheck: 'boolean',
+    hasRoute: 'boolean',
+    port: 'number',
+    protection: ['none', 'backups', 'failover'],
+    network: ['default', 'backend', 'both'],
+    code: [1],
+    settings: [1],
+    environment: [1],
+  }
 
 const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>> } = {
   deploy: { from },
@@ -49,6 +50,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'restart-stack': {},
   'stop-and-start': { by: ['start', 'deploy'] },
   rename: { prune: 'boolean' },
+  'rename-networks': {},
+  'deploy-during-migration': { isJob: 'boolean' },
   scale: {},
   'mistype-constraint': {},
   'mistype-image': {},

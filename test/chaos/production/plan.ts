@@ -34,6 +34,8 @@ export interface App {
   readonly protection: 'none' | 'backups' | 'failover'
   /** The networks of its stack that the application joins. @default 'default' */
   readonly network?: 'default' | 'backend' | 'both'
+  /** Appended to the networks' names once the team has renamed them. */
+  readonly networkSuffix?: string
   /** The versions of the image, the configuration file and the environment. */
   readonly code: number
   readonly settings: number
@@ -72,6 +74,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'restart-stack' }
   | { readonly do: 'stop-and-start'; readonly by: 'start' | 'deploy' }
   | { readonly do: 'rename'; readonly prune: boolean }
+  | { readonly do: 'rename-networks' }
+  | { readonly do: 'deploy-during-migration'; readonly isJob: boolean }
   | { readonly do: 'scale' }
   | { readonly do: 'mistype-constraint' }
   | { readonly do: 'mistype-image' }
@@ -141,8 +145,8 @@ export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.te
 export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)
 export const dataDirOf = ({ program }: App): string =>
   program === 'web' ? '/data' : '/var/lib/postgresql/data'
-export const networksOf = ({ network = 'default' }: App): readonly string[] =>
-  network === 'both' ? ['default', 'backend'] : [network]
+export const networksOf = ({ network = 'default', networkSuffix = '' }: App): readonly string[] =>
+  (network === 'both' ? ['default', 'backend'] : [network]).map(name => name + networkSuffix)
 export const hasData = ({ storage, config }: App): boolean =>
   storage !== 'none' || config === 'writable'
 export const hasProjectFiles = ({ config }: App): boolean =>

@@ -23,7 +23,8 @@ export const passwordOf = ({ id }: App): string => `PASSWORD_${id.replaceAll('-'
 
 export const absolutePathOf = ({ id }: App): string => `/opt/${id}`
 
-const usesBackend = (app: App): boolean => networksOf(app).includes('backend')
+const declaredNetworksOf = (app: App): readonly string[] =>
+  networksOf(app).filter(name => name !== 'default')
 
 /** @returns the content of each file by its relative path */
 export function projectFiles(apps: readonly App[], registry: string): Map<string, string> {
@@ -31,9 +32,10 @@ export function projectFiles(apps: readonly App[], registry: string): Map<string
   const volumes = apps
     .filter(app => app.storage === 'volume')
     .map(app => [app.id, POLICIES[app.protection]])
+  const networks = apps.flatMap(declaredNetworksOf).map(name => [name, null])
   const compose = {
     services,
-    ...(apps.some(usesBackend) && { networks: { backend: null } }),
+    ...unlessEmpty('networks', Object.fromEntries(networks)),
     ...(volumes.length > 0 && { volumes: Object.fromEntries(volumes) }),
   }
   return new Map([
@@ -97,7 +99,7 @@ function serviceSection(app: App, registry: string): object {
     },
     ...(app.port > 0 && { ports: [`${app.port}:${containerPortOf(app)}`] }),
     ...(volumes.length > 0 && { volumes }),
-    ...(usesBackend(app) && { networks: networksOf(app) }),
+    ...(declaredNetworksOf(app).length > 0 && { networks: networksOf(app) }),
     ...(app.hasHealthCheck && { healthcheck: { test, interval: '3s', retries: 8 } }),
     ...unlessEmpty('deploy', {
       ...(app.replicas !== 1 && { replicas: app.replicas }),

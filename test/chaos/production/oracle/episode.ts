@@ -88,6 +88,7 @@ export const CHECKS = {
   'logs-lost': 'data is kept',
   'command-without-data': 'data is kept',
   'container-stopped': 'healthy work is left alone',
+  'migration-disturbed': 'healthy work is left alone',
   'members-stopped': 'healthy work is left alone',
   'wrong-eviction': 'healthy work is left alone',
   'not-scaled': 'requests are served',

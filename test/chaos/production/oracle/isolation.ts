@@ -54,7 +54,7 @@ export async function checkIsolation(
   return { violations: [...violations.values()], allowed }
 }
 
-function shareNetwork(a: App, b: App): boolean {
+export function shareNetwork(a: App, b: App): boolean {
   return a.stack === b.stack && networksOf(a).some(name => networksOf(b).includes(name))
 }
 
