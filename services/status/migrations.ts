@@ -1,5 +1,6 @@
 // The problems of migrations.
 import type { Task } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
 import { OVERTAKEN } from '../model/migrations.ts'
 import { appliedAtMs, byAge } from '../model/task.ts'
@@ -20,4 +21,26 @@ export function overtakenFinding(tasks: readonly Task[]): Finding | undefined {
     output: errorExcerpt(lastLogLines, 3),
     sinceMs: appliedAtMs(task),
   }
+}
+
+/** A stack whose failed deploy was rolled back, but may have changed its data. */
+export interface NewerData {
+  readonly stack: string
+  /** The service under which it is reported, unless the stack's Git link reports the rollback. */
+  readonly serviceId: string
+  readonly writers: readonly string[]
+  readonly sinceMs: number
+}
+
+export function newerDataFinding(data: NewerData): Finding {
+  return {
+    code: 'update-rolled-back',
+    message: `was rolled back with its stack; ${newerDataText(data)}`,
+    remedy: `if the older code cannot use the data, deploy a fix; for the cause, run: skein stack history --no-trunc ${shellQuote(data.stack)}`,
+    sinceMs: data.sinceMs,
+  }
+}
+
+export function newerDataText({ writers }: NewerData): string {
+  return `changes that ${writers.join(', ')} may have made to data were not undone`
 }

@@ -14,6 +14,7 @@ import { backupFindings, copyConflictFinding, volumeFindings } from './backups.t
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { linkFinding, retryFinding } from './git.ts'
+import { type NewerData, newerDataFinding, newerDataText } from './migrations.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
 import { spreadCheck } from './spread.ts'
@@ -31,6 +32,8 @@ export interface StatusFacts {
   readonly certificates: readonly CertificateListing[]
   /** Returns why a group cannot spare the tasks that use the volume, or ''. */
   readonly groupWaitOf: (volume: Volume) => string
+  readonly newerData: readonly NewerData[]
+  readonly newerFilesOf: (service: StoreTables['service']) => Finding | undefined
   readonly migrationWaitOf: (link: StoreTables['link']) => Finding | undefined
 }
 
@@ -75,10 +78,14 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     const finding = serviceFinding(state, service, nodes, nowMs)
     if (finding) failing.add(service.id)
     const { contentProblem = '' } = service
-    const rollback = rolledBackFinding(service, nowMs)
+    const data = facts.newerData.find(({ serviceId }) => serviceId === service.id)
+    const rollback = data ? newerDataFinding(data) : rolledBackFinding(service, nowMs)
     const isReportedByLink = rollback && state.byName('link', service.owner).some(linkFinding)
     return [
       finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
+      // The data may be why the service is failing.
+      finding && data && !isReportedByLink && rollback,
+      facts.newerFilesOf(service),
       sharedDatabaseFinding(service, state.tasksOfService(service.id), nodes),
       outdatedFinding(state.tasksOfService(service.id), nodes),
       retirementFinding(service, nowMs),
@@ -118,7 +125,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   }
   for (const link of state.list('link'))
     yield problemsFrom('link', link.id, displayName(link), displayName(link), [
-      linkFinding(link),
+      linkFindingWithData(link, facts),
       facts.migrationWaitOf(link) ?? retryFinding(link, nowMs),
     ])
   for (const channel of state.list('channel'))
@@ -131,6 +138,13 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
         sinceMs: channel.failingSinceMs,
       },
     ])
+}
+
+function linkFindingWithData(link: StoreTables['link'], facts: StatusFacts): Finding | undefined {
+  const finding = linkFinding(link)
+  const data = facts.newerData.find(({ stack }) => stack === displayName(link))
+  if (!finding || !data) return finding
+  return { ...finding, message: `${finding.message}; ${newerDataText(data)}` }
 }
 
 function* problemsOfKind<K extends 'network' | 'volume' | 'service' | 'container'>(

@@ -21,7 +21,7 @@ import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
 
 /** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
-const ROLLED_BACK_MS = 3_600_000
+export const ROLLED_BACK_MS = 3_600_000
 
 const PHASE_WAITS: Partial<Readonly<Record<RolloutCode, string>>> = {
   [RolloutCode.DEPENDENCIES_UNMET]: 'its dependencies',

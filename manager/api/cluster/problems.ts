@@ -8,6 +8,7 @@ import {
   type Node,
   NodeState,
   type RaftPeerStatus,
+  type Service,
   type Volume,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
@@ -29,6 +30,8 @@ import type { CurrentProblems } from '../../alerts/loop.ts'
 import { groupWaitText } from '../../data/volumes/backup/groups.ts'
 import { migrationWait } from '../../git/migration.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
+import { newerFilesFinding } from '../../workloads/rollout/returning-files.ts'
+import { stacksWithNewerData } from '../../workloads/stack/newer-data.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
 import { listRoutes } from '../route/list.ts'
@@ -89,6 +92,9 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
     oneSuffices: deps.raft?.status().oneSuffices ?? false,
     routes,
     certificates: certificateListings(tx),
+    newerData: stacksWithNewerData(tx, deps.clock.now()),
+    newerFilesOf: (service: Service): Finding | undefined =>
+      deps.store.view(latest => newerFilesFinding(latest, service)),
     migrationWaitOf: (link: GitLink): Finding | undefined =>
       deps.store.view(latest => migrationWait(latest, link, deps.clock.now())),
     groupWaitOf: (volume: Volume): string =>

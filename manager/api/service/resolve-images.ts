@@ -303,6 +303,12 @@ class ImageResolver {
     const [builder] = newestImage(name, found).holders
     if (builder && pin?.digest === '') this.builds.set(builder.id, builder)
     if (!pin && !current) this.missing.set(name, tag.error)
+    // No task would show the mistake until the first run.
+    if (!pin && !current && spec.schedule)
+      this.warnings.set(
+        specName(spec),
+        `could not find image ${name}, so scheduled runs may fail${tag.error && `: ${tag.error}`}`,
+      )
     if (!pin || !service || !current || isBuilt) return pin
     const candidate = { pin, taggedAtMs: local?.namedAtMs ?? 0, isNamed: this.#isNamed }
     const objection = store.view(tx => objectionTo(tx, service, candidate))

@@ -4,6 +4,7 @@ import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { migrationNames, OVERTAKEN } from '../../../services/model/migrations.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { hasSameImage } from '../../../services/model/same-tasks.ts'
+import { isJobTask } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /** How common database drivers report wrong credentials or addresses, which no schema explains. */
@@ -20,7 +21,8 @@ const CONNECTION_ERROR = new RegExp(
 /** The task counts as complete, and keeps its exit code and output. */
 export function withOvertakenExit(tx: ReadTx, task: Task, status: TaskStatus): TaskStatus {
   const hasExited = status.state === TaskState.FAILED && status.container?.exitCode
-  if (!hasExited || !task.spec?.restart?.condition || !isOvertaken(tx, task)) return status
+  const runsOnce = isJobTask(task) || task.spec?.restart?.condition
+  if (!hasExited || !runsOnce || !isOvertaken(tx, task)) return status
   if (status.container?.lastLogLines.some(line => CONNECTION_ERROR.test(line))) return status
   return { ...status, state: TaskState.COMPLETE, reason: OVERTAKEN }
 }

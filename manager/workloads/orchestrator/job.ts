@@ -1,4 +1,5 @@
 import { TaskState } from '../../../proto/index.ts'
+import { migrationDeadlineMs } from '../../../services/model/migrations.ts'
 import { isBetweenRuns } from '../../../services/model/service.ts'
 import { isRunnable, isVacating, observedState } from '../../../services/model/task.ts'
 import { type PlanDraft, onLostNode } from './draft.ts'
@@ -6,6 +7,7 @@ import { coverNodes } from './global.ts'
 import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
 import { decideSlots } from './slot/decide.ts'
 import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
+import { isMigrating, WAITING } from './update/wait.ts'
 
 /**
  * Plans the changes to the tasks of a job. Only tasks of the current iteration are considered, and
@@ -19,9 +21,7 @@ import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
  * A scheduled job has no running tasks between runs (docs/design/jobs.md).
  */
 export function runJob(draft: PlanDraft, global: boolean): void {
-  const iteration = draft.service.jobStatus?.iteration ?? 0
-  for (const task of draft.tasks)
-    if (task.jobIteration !== iteration) draft.stop(task, { cause: 'request', removes: true })
+  if (!endEarlierRuns(draft)) return
   if (isBetweenRuns(draft.service)) {
     for (const task of draft.tasks) if (!isStopped(task)) draft.stop(task, { cause: 'request' })
     return
@@ -36,6 +36,20 @@ export function runJob(draft: PlanDraft, global: boolean): void {
   )
   if (!global) startSlots(draft)
   endRun(draft, slotsOf(draft, global))
+}
+
+/** Returns false while the current run has to wait, because an earlier one is migrating data. */
+function endEarlierRuns(draft: PlanDraft): boolean {
+  const iteration = draft.service.jobStatus?.iteration ?? 0
+  const earlier = draft.tasks.filter(task => task.jobIteration !== iteration)
+  const migrating = earlier.filter(task => isMigrating(draft, task))
+  for (const task of earlier)
+    if (!migrating.includes(task)) draft.stop(task, { cause: 'request', removes: true })
+  for (const task of migrating) {
+    draft.setGroupWait(task, WAITING.migration)
+    draft.due(migrationDeadlineMs(task))
+  }
+  return migrating.length === 0
 }
 
 /** Starts additional slots as long as fewer than `max_concurrent` slots are active. */

@@ -249,13 +249,16 @@ function rollingBack(updateReason: RolloutReason | null, nowMs: number): Partial
  * function.
  */
 function returnedTo(spec: ServiceSpec, message: string, rollout: Rollout): Next {
+  const { updateReason } = rollout
   return {
     spec,
     previousSpec: null,
     previousSpecVersion: 0,
     rollbackVersion: 0,
     message,
-    // Jobs do not use rolling updates.
-    rollout: isJob(spec) ? { ...rollout, ...NO_UPDATE, stage: Stage.STAGE_IDLE } : rollout,
+    // Jobs do not use rolling updates, so only the reason shows that one was rolled back.
+    rollout: isJob(spec)
+      ? { ...rollout, ...NO_UPDATE, updateReason, stage: Stage.STAGE_IDLE }
+      : rollout,
   }
 }

@@ -21,6 +21,7 @@ import { saveService } from '../revisions/history.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { writesData } from '../../../services/model/written-data.ts'
 import { migrationNames, isExecuting } from '../../../services/model/migrations.ts'
+import type { Finding } from '../../../services/status/problem.ts'
 import { restored } from './restore.ts'
 
 /** The stack revision whose files a service needs, and the newest one. */
@@ -79,6 +80,31 @@ export function requireResumableFiles(tx: ReadTx, service: Service): void {
       `service ${nameOf(service)}`,
       `it shares files with ${nameOf(returned)}, which was rolled back; deploy the stack again`,
     )
+}
+
+/** Reports a service that has returned without its files, for as long as another one keeps them. */
+export function newerFilesFinding(tx: ReadTx, service: Service): Finding | undefined {
+  if (service.stopped || !(hasFallenBack(service) || isRollback(service))) return undefined
+  const [to, history] = [targetSpec(service), fileHistory(tx, service)]
+  const newest = history.at(-1)
+  if (!to || !newest) return undefined
+  // An automatic rollback discards the spec that it replaces.
+  const from = to === service.spec ? (service.previousSpec ?? specIn(newest, to)) : service.spec
+  const wanted =
+    history.findLast(each => has(tx, each, to)) ??
+    (from && history.findLast(each => !has(tx, each, from)))
+  if (!wanted) return undefined
+  const revisions = { wanted, newest }
+  for (const volume of outdatedVolumes(tx, service, revisions)) {
+    const keeper = sharersOf(tx, service, volume).find(each => hasMovedOn(tx, each, revisions))
+    if (keeper)
+      return {
+        code: 'update-rolled-back',
+        message: `has returned to an earlier revision, but volume ${nameOf(volume)} keeps its newer files, because ${nameOf(keeper)} may need them`,
+        remedy: `deploy a fix or, to restore both, run: skein stack rollback ${shellQuote(stackName(service))}`,
+      }
+  }
+  return undefined
 }
 
 /** Services that were released with the newer files may need them, so those have to return too. */

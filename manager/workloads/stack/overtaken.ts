@@ -39,7 +39,7 @@ function specOf(name: string, { stack }: Release): ServiceSpec | undefined {
 }
 
 /** Ignores variables and secrets. Building one commit twice can give two different images. */
-function hasSameCode(name: string, a: Release, b: Release): boolean {
+export function hasSameCode(name: string, a: Release, b: Release): boolean {
   const [one, other] = [specOf(name, a), specOf(name, b)]
   if (!one || !other) return false
   const [x, y] = [one.task?.container, other.task?.container]

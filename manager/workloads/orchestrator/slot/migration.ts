@@ -4,6 +4,7 @@ import { isExecuting } from '../../../../services/model/migrations.ts'
 import { onLostNode, type PlanDraft } from '../draft.ts'
 
 export function isRunningMigration(draft: PlanDraft, task: Task): boolean {
-  if (!task.spec?.restart?.condition || draft.service.spec?.schedule) return false
+  const runsOnce = draft.isJob || task.spec?.restart?.condition
+  if (!runsOnce || draft.service.spec?.schedule) return false
   return isExecuting(task) && !onLostNode(draft, task) && draft.situation.isMigration?.() === true
 }

@@ -44,14 +44,16 @@ export function turnObstacle(draft: PlanDraft, slot: TaskSlot): string {
 }
 
 /** A migration gets as much time as a hook, unless a rollback or a forced update ends it. */
-function isMigrating(draft: PlanDraft, task: Task): boolean {
+export function isMigrating(draft: PlanDraft, task: Task): boolean {
   const { service, nowMs } = draft
   // A deploy with changed files also raises the counter, so it only ends a wait that has begun.
   const { spec, previousSpec, previousSpecVersion } = service
   const isForced =
     task.specVersion < previousSpecVersion &&
     spec?.task?.forceUpdate !== previousSpec?.task?.forceUpdate
-  if (isRollback(service) || rolloutOf(service).restart || isForced) return false
+  const { restart, updateReason } = rolloutOf(service)
+  const isUndone = isRollback(service) || updateReason?.code === RolloutCode.ROLLBACK_REQUESTED
+  if (isUndone || restart || isForced) return false
   return nowMs < migrationDeadlineMs(task) && isRunningMigration(draft, task)
 }
 

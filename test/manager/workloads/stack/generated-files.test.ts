@@ -9,6 +9,7 @@ import {
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { byAge } from '../../../../services/model/task.ts'
+import { problemsIn } from '../../../services/status/support.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, spec } from './fixture.ts'
 
@@ -45,3 +46,28 @@ for (const [readOnly, runs] of [
     )
     t.same(s.results(), Array(4).fill('succeeded'))
   })
+
+t.test(
+  'a rerun that also migrates, and rejects the schema, does not block the rollback',
+  async t => {
+    const s = await aStack(t)
+    const agent = s.w.agent('n1')
+    let result: TaskState = TaskState.COMPLETE
+    agent.outcome = task => (task.serviceName === 'assets' ? result : TaskState.RUNNING)
+    agent.details = (_, state) => (state === TaskState.FAILED ? { container: { exitCode: 1 } } : {})
+    for (const image of ['v1', 'v2'])
+      await s.deploy([
+        spec('assets', image, { task: { restart, container: { mounts: [mount] } } }),
+        spec('web', image, {
+          rollout: { dependsOn },
+          task: { container: { mounts: [{ ...mount, readOnly: true }] } },
+        }),
+      ])
+    result = TaskState.FAILED
+    await s.back(1)
+    await s.run(30 * SECOND)
+    t.same([s.results()[2], s.running()['web']], ['succeeded', 'v1'])
+    t.equal(s.w.tasks(s.service('assets').id).length, 3)
+    t.match(await problemsIn(s.w), [{ name: 'assets', message: /code 1.*changed the schema/ }])
+  },
+)

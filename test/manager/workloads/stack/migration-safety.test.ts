@@ -10,6 +10,7 @@ import {
 } from '../../../../proto/index.ts'
 import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
 import { caller } from '../../api/fixture.ts'
+import { problemsIn } from '../../../services/status/support.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
 
@@ -128,3 +129,26 @@ t.test('a scheduled job keeps running while its new revision waits for a migrati
   t.ok((s.service('report').runs?.ended.length ?? 0) >= 2)
   t.equal(s.service('report').spec?.task?.container?.image, 'v2')
 })
+
+for (const [what, services, changer] of [
+  ['a migration', release, 'migrate'],
+  ['a hook', (image: string) => [spec('web', image, HOOK)], 'web'],
+  ['a writer', (image: string) => [spec('web', image, { task: { container: { mounts } } })], 'web'],
+  ['unchanged code', () => release('v1'), undefined],
+] as const)
+  t.test(`status says whether an atomic rollback of ${what} may have left newer data`, async t => {
+    const s = await aShop(t)
+    const usual = s.agent.outcome
+    s.agent.outcome = task => (task.serviceName === 'migrate' ? TaskState.COMPLETE : usual(task))
+    await s.deploy([...services('v1'), spec('worker', 'v1')])
+    await s.deploy([...services('v2'), spec('worker', 'v2')], ATOMIC)
+    s.failing.add('worker v2')
+    s.end('worker', TaskState.FAILED)
+    await s.run(40 * SECOND)
+    t.match(s.results()[1], /^rolled back/)
+    const named = async () =>
+      (await problemsIn(s.w)).map(({ message }) => /changes that (\w+) may/.exec(message)?.[1])
+    t.same(await named(), changer ? [changer] : [])
+    await s.deploy([...services('v3'), spec('worker', 'v3')])
+    t.same(await named(), [])
+  })

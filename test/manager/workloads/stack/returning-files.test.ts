@@ -13,6 +13,7 @@ import {
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
 import { defaultUpdate } from '../../../../services/spec/defaults.ts'
+import { problemsIn } from '../../../services/status/support.ts'
 import { caller } from '../../api/fixture.ts'
 import { aStack, spec, HOOK } from './fixture.ts'
 
@@ -41,7 +42,9 @@ async function released(t: Test, web: string, api: string, more = {}) {
   await s.run(15_000)
   const imageOf = (name: string) =>
     s.w.store.view(tx => tx.resolve('service', name).spec?.task?.container?.image)
-  return { ...s, upload, imageOf, settings, reverts: () => [...reverts.values()] }
+  const mismatched = async () =>
+    (await problemsIn(s.w)).filter(each => /newer files/.test(each.message)).map(each => each.name)
+  return { ...s, mismatched, upload, imageOf, settings, reverts: () => [...reverts.values()] }
 }
 
 t.test('a fallback restores the old files, and a resume the new ones', async t => {
@@ -60,7 +63,9 @@ t.test('shared files return with the last service that has changed', async t => 
   const { warnings } = await s.control.updateService(ROLL_BACK, caller)
   t.match(warnings?.join(), /api may need.*skein stack rollback shop/)
   t.same(s.reverts(), [])
+  t.same(await s.mismatched(), ['web'])
   await s.control.updateService({ ...ROLL_BACK, id: 'api' }, caller)
+  t.same(await s.mismatched(), [])
   t.same(s.reverts(), [1])
 })
 
@@ -76,6 +81,7 @@ for (const action of ['FAILURE_PAUSE', 'FAILURE_ROLLBACK'] as const)
     const update = { ...defaultUpdate(), failureAction: UpdateFailureAction[action] }
     const s = await released(t, 'bad', 'v2', { update })
     t.same([s.reverts(), s.imageOf('api')], [[1], 'v1'])
+    t.same(await s.mismatched(), [])
   })
 
 t.test('a resume does not put the new files under a service that has returned', async t => {
@@ -88,12 +94,16 @@ t.test('the files stay with a new image that has run on data', async t => {
   const s = await released(t, 'v1', 'v1')
   const writable = mounts.map(each => ({ ...each, readOnly: false }))
   const rollout = { dependsOn: [{ service: 'api' }] }
+  // These nodes answer no probes, so the dependency would excuse any other exit code.
+  s.w.agent('n1').details = (_, state) =>
+    state === TaskState.FAILED ? { container: { exitCode: 127 } } : {}
   await s.upload()
   await s.deploy([
     spec('web', 'bad', { ...s.settings, rollout }),
     spec('api', 'v2', { task: { container: { mounts: writable } } }),
   ])
   t.same([s.reverts(), s.imageOf('api')], [[], 'v2'])
+  t.same(await s.mismatched(), ['web'])
 })
 
 t.test('a service that the failed release has added does not keep the files', async t => {
