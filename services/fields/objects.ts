@@ -126,6 +126,7 @@ export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
+  ...status('formerAliases'),
   // They are derived from the environment.
   reservedNames: secret<readonly string[]>([]),
   // The digest covers the environment, and the victims may belong to other stacks.

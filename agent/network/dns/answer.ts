@@ -60,7 +60,7 @@ export function nameTables(
     const names = known.get(table.networkId)
     const cidrs = tryCidrs([table.subnet, ...table.addedSubnets])
     if (names?.follow(table) === true) networks.push(names)
-    else if (cidrs !== undefined) networks.push(new NetworkNames(table, cidrs))
+    else if (cidrs !== undefined) networks.push(new NetworkNames(table, cidrs, names))
   }
   return { nodeId, networks: networks.sort((a, b) => (a.precedes(b) ? -1 : 1)) }
 }
@@ -179,7 +179,7 @@ function searches(
   const own: NameFilter = { ...all, includes: named => named.project === project }
   const names = [name, ...networks.flatMap(each => withoutNetwork(name, each) ?? [])]
   const isReserved = networks
-    .flatMap(each => each.serviceEntry(client?.serviceId ?? '')?.reservedNames ?? [])
+    .flatMap(each => (client ? each.reservedNames(client) : []))
     .some(each => names.includes(each) || names.includes(`tasks.${each}`))
   if (isReserved) return [own]
   // The client's project may define the alias on a network for which this node has no endpoint

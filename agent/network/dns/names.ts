@@ -9,6 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import type { Cidr } from '../../../services/net/ip.ts'
 import { hasSameFrame, rowChanges } from '../../tables/changes.ts'
+import { type LostAliases, lostAliases } from './lost-aliases.ts'
 import {
   addressesOf,
   isPeer,
@@ -41,6 +42,7 @@ export class NetworkNames {
   /** Subnets of the network. */
   readonly cidrs: readonly Cidr[]
   #table: NetworkTable
+  #lost: LostAliases = new Map()
   #ranges: BlockList | undefined
   /** Services indexed by name (keys prefixed with `n`) and by alias (keys prefixed with `l`). */
   readonly #services = new Map<string, ServiceEntry[]>()
@@ -53,7 +55,7 @@ export class NetworkNames {
    */
   readonly #rows = new Map<string, EndpointEntry[]>()
 
-  constructor(table: NetworkTable, cidrs: readonly Cidr[]) {
+  constructor(table: NetworkTable, cidrs: readonly Cidr[], before?: NetworkNames) {
     this.id = table.networkId
     this.name = table.name.toLowerCase()
     this.cidrs = cidrs
@@ -68,6 +70,7 @@ export class NetworkNames {
           addTo(this.#members, key, { ...member, project: service.project })
     }
     for (const row of table.endpoints) this.#add(row)
+    if (before) this.#recordLosses(before, table)
   }
 
   /** Whether the network's subnets contain an address, in any IPv4 or IPv6 notation. */
@@ -93,8 +96,22 @@ export class NetworkNames {
     const { removed, added } = rowChanges(this.#table.endpoints, table.endpoints)
     for (const row of removed) this.#remove(row)
     for (const row of added) this.#add(row)
+    this.#recordLosses(this, table)
     this.#table = table
     return true
+  }
+
+  #recordLosses(before: NetworkNames, table: NetworkTable): void {
+    this.#lost = lostAliases(before.#lost, [before.#table, table], (project, alias) =>
+      [this.#services, this.#rows].some(index =>
+        index.get(`l${alias}`)?.some(each => each.project === project),
+      ),
+    )
+  }
+
+  /** Returns the names that the client resolves only within its project. */
+  reservedNames({ serviceId, taskId }: EndpointEntry): readonly string[] {
+    return this.#byId.get(serviceId)?.reservedNames ?? this.#lost.get(taskId) ?? []
   }
 
   /**

@@ -15,6 +15,7 @@ import {
   admitNewService,
   withHiddenValues,
   admitServiceUpdate,
+  type SpecOrigin,
 } from '../../workloads/admission/service.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
@@ -45,6 +46,7 @@ import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
 import { checkScaledDatabase } from '../../data/volumes/scaled-database.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
+import { keepNetworksOf, withFormerAliases } from '../../workloads/stack/kept-networks.ts'
 import { reserveNamesAfter } from '../../workloads/stack/reserved-names.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
@@ -126,9 +128,9 @@ export async function updateService(
     if (service.stopped) requireNoRemoval(tx, stackOf(service) ?? '')
     const nowMs = deps.clock.now()
     const peers = mayBeInGroup(service) ? groupOf(tx.list('service'), service.id)?.services : []
-    const next = requested
-      ? admitServiceUpdate(tx, service, requested, { nowMs, images, message })
-      : rolledBack(tx, service, request, { nowMs, message })
+    const { next, kept } = requested
+      ? admitConnected(tx, service, requested, { nowMs, images, message })
+      : { next: rolledBack(tx, service, request, { nowMs, message }), kept: [] }
     if (next) saveService(tx, next, authorOf(caller), { spec: true })
     if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
       checkJoined(tx, next.spec)
@@ -145,6 +147,7 @@ export async function updateService(
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
       ...fileWarnings,
+      ...kept,
       ...reserveNamesAfter(tx, service),
       ...autoscaleWarnings(service, next),
       ...(request.rollback
@@ -161,6 +164,24 @@ export async function updateService(
     ...notices,
   ])
   return { ...response, dataWarnings }
+}
+
+/** Admits an update with the networks that its stack still needs, and warns about each. */
+function admitConnected(
+  tx: Tx,
+  service: Service,
+  requested: ServiceSpec,
+  origin: SpecOrigin,
+): { readonly next: Service | undefined; readonly kept: readonly string[] } {
+  const admit = (spec: ServiceSpec): Service | undefined => {
+    const admitted = admitServiceUpdate(tx, service, spec, origin)
+    return admitted && withFormerAliases(service, admitted)
+  }
+  const next = admit(requested)
+  const kept = next?.spec && keepNetworksOf(tx, service, next.spec)
+  if (!kept || !requested.task) return { next, kept: [] }
+  const spec = { ...requested, task: { ...requested.task, networks: kept.networks } }
+  return { next: admit(spec), kept: kept.warnings }
 }
 
 /** Applies requireBundles() to the spec that an update or rollback leads to. */

@@ -1,4 +1,4 @@
-// Decides which aliases lead to a service while it takes over from a pruned one.
+// Decides which aliases lead to a service after it or one of its aliases was renamed.
 // @see docs/design/handover.md#names
 import type { NetworkAttachmentSpec, Service } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -15,7 +15,7 @@ export function namedAttachments(service: Service): readonly NetworkAttachmentSp
 export function aliasesOn(tx: ReadTx, service: Service, networkId: string): readonly string[] {
   const declared = (each: Service): readonly string[] =>
     namedAttachments(each).find(({ target }) => target === networkId)?.aliases ?? []
-  if (service.predecessors.length === 0) return declared(service)
+  if (service.predecessors.length + service.formerAliases.length === 0) return declared(service)
   const serving = service.predecessors
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
     .flatMap(declared)
@@ -26,6 +26,7 @@ export function aliasesOn(tx: ReadTx, service: Service, networkId: string): read
   const inherited = service.predecessors
     .filter(({ serviceId }) => !tx.get('service', serviceId))
     .flatMap(({ aliases }) => aliases)
+    .concat(service.formerAliases)
     .flatMap(each => (each.networkId === networkId && !taken.includes(each.name) ? each.name : []))
   return [...declared(service).filter(name => !serving.includes(name)), ...inherited]
 }

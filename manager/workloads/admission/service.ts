@@ -148,6 +148,7 @@ export function admitServiceUpdate(
     previousSpecVersion: hasCapacity ? (service.meta?.specVersion ?? 0) : 0,
     ...runsWith(service, before, spec, nowMs),
     scaling: carriedScaling(withoutUnplaced(service, tx.tasksOfService(service.id)).service, spec),
+    formerAliases: equal(spec.task, before?.task) ? service.formerAliases : [],
     blockedBy: '',
     message,
   }

@@ -133,7 +133,10 @@ class Deploy {
     const stored = partsOf(this.#tx, 'service', name)
     const earlier = stored.filter(({ retiring }) => !retiring)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
-    const connected = keepNetworks(this.#tx, this.#declared, it => withVersions(it, this.#versions))
+    const connected = keepNetworks(this.#tx, this.#declared, {
+      resolved: spec => withVersions(spec, this.#versions),
+      admitted: (old, spec) => this.#updates.preview(old, spec),
+    })
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
     const leaving = this.#takeOut(superseded)

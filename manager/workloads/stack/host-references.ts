@@ -2,6 +2,9 @@
 // that are evidently a URL scheme, a user, a path or a program do not count.
 import type { ServiceSpec, TaskSpec } from '../../../proto/index.ts'
 import { memoized } from '../../../runtime/collections.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { withoutBindVolumes } from '../../../services/model/bound-volume.ts'
+import { withoutLiveFiles } from '../../../services/model/live-files.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackOf } from './labels.ts'
@@ -40,6 +43,18 @@ export function mayReferTo(tx: ReadTx, stack: string, task: TaskSpec, name: stri
     })
   )
 }
+
+/** Whether the image or a file differs, so that one may use any name that the other does not. */
+export function hasOtherFiles(task: TaskSpec, newest: TaskSpec | null | undefined): boolean {
+  return !newest || !equal(filesOf(task), filesOf(newest))
+}
+
+const filesOf = memoized((task: TaskSpec): readonly unknown[] => {
+  const { image, imageId, secrets, configs, mounts } =
+    withoutBindVolumes(withoutLiveFiles(task)).container ?? {}
+  // A deploy that changes a seeded file forces an update.
+  return [image, imageId, secrets, configs, mounts, task.forceUpdate]
+})
 
 export function dependsOn(spec: ServiceSpec | null, name: string): boolean {
   return spec?.rollout?.dependsOn.some(({ service }) => service === name) ?? false

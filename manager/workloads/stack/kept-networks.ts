@@ -2,20 +2,42 @@
 // aliases, but leaves those in the spec that another service of the stack still needs.
 // @see docs/design/handover.md#networks-and-aliases
 import type { NetworkAttachmentSpec, Service, ServiceSpec, TaskSpec } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { isOverlay } from '../../allocator/allocated.ts'
+import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isRenamed } from './data-checks.ts'
 import type { DeclaredService, DeclaredStack } from './declared.ts'
-import { aliasesOf, dependsOn, hostNamesOf, isOn, mayReferTo, refersTo } from './host-references.ts'
+import {
+  aliasesOf,
+  dependsOn,
+  hasOtherFiles,
+  hostNamesOf,
+  isOn,
+  mayReferTo,
+  refersTo,
+} from './host-references.ts'
 import { partsOf, stackOf } from './labels.ts'
 
 export interface KeptNetworks {
   readonly services: readonly DeclaredService[]
   readonly warnings: readonly string[]
+}
+
+interface NetworkEdit extends Pick<DeclaredStack, 'name' | 'services' | 'prune' | 'isRollback'> {
+  /** Set if one service is updated on its own, so that the others' next specs are unknown. */
+  readonly single?: { readonly addsNetwork: boolean }
+}
+
+interface SpecResolver {
+  /** Returns a declared spec with the stored names of its configs. */
+  resolved(spec: ServiceSpec): ServiceSpec
+  /** Returns a declared spec as it will be stored, if that is known. */
+  admitted(old: Service, spec: ServiceSpec): ServiceSpec | null
 }
 
 /** A service of the stack. All networks are identified by ID. */
@@ -24,6 +46,8 @@ interface StackMember {
   readonly before: ServiceSpec | null
   /** Null if the deploy removes the service. */
   readonly after: ServiceSpec | null
+  /** Returns `after` as it will be stored, with its image resolved. */
+  readonly admitted: () => ServiceSpec | null
   /** The revisions that it runs or may fall back to. */
   readonly running: readonly TaskSpec[]
   /** The networks of `after`, followed by the kept ones. */
@@ -31,15 +55,49 @@ interface StackMember {
 }
 
 /**
- * Call this once the declared networks and configs have been written to `tx`.
- * @param resolved returns a declared spec with the stored names of its configs
+ * `docker stack deploy` updates services one by one. An update that exchanges a network
+ * is therefore treated as a rename that the others will follow.
+ * @param spec the admitted spec of the update
+ * @returns undefined if nothing has to be kept
  */
-export function keepNetworks(
+export function keepNetworksOf(
   tx: ReadTx,
-  declared: DeclaredStack,
-  resolved: (spec: ServiceSpec) => ServiceSpec,
-): KeptNetworks {
-  const members = membersOf(tx, declared, resolved)
+  old: Service,
+  spec: ServiceSpec,
+): (Attached & Pick<KeptNetworks, 'warnings'>) | undefined {
+  const [name, task] = [stackOf(old), old.spec?.task]
+  if (name !== storedOwner(old) || !spec.task || equal(spec.task.networks, task?.networks))
+    return undefined
+  const single = {
+    addsNetwork: spec.task.networks.some(({ target }) => !isOn(task, target)),
+  }
+  const { services, warnings } = keepNetworks(
+    tx,
+    { name, services: [{ spec, newId: old.id }], prune: false, isRollback: false, single },
+    { resolved: () => spec, admitted: () => spec },
+  )
+  const networks = services[0]?.spec.task?.networks
+  return networks && warnings.length > 0 ? { networks, warnings } : undefined
+}
+
+/**
+ * Records the short names that an update of one service exchanges for others. They cannot stay in
+ * the spec, because the next update may give them to another service.
+ */
+export function withFormerAliases(old: Service, next: Service): Service {
+  const [had, has] = [aliasesOf(old.spec), aliasesOf(next.spec)]
+  if (stackOf(old) !== storedOwner(old) || has.every(name => had.includes(name))) return next
+  const formerAliases = (old.spec?.task?.networks ?? []).flatMap(({ target, aliases }) =>
+    aliases
+      .filter(name => !name.includes('.') && !has.includes(name))
+      .map(name => ({ networkId: target, name })),
+  )
+  return { ...next, formerAliases }
+}
+
+/** Call this once the declared networks and configs have been written to `tx`. */
+export function keepNetworks(tx: ReadTx, declared: NetworkEdit, specs: SpecResolver): KeptNetworks {
+  const members = membersOf(tx, declared, specs)
   const keeper = new NetworkKeeper(tx, declared, members)
   const changing = members.slice(0, declared.services.length).filter(dropsSomething)
   const pairs = changing.flatMap(own =>
@@ -47,7 +105,7 @@ export function keepNetworks(
   )
   for (const [own, peer] of pairs) keeper.connect(own, peer, peer.running)
   for (const [own, peer] of pairs) keeper.connect(own, peer, peer.after ? [peer] : [])
-  for (const [own, peer] of pairs) keeper.keepAliases(own, peer)
+  if (!declared.single) for (const [own, peer] of pairs) keeper.keepAliases(own, peer)
   const services = declared.services.map((service, index) => {
     const [member, { task }] = [members[index], service.spec]
     if (!member || !task || !changing.includes(member)) return service
@@ -64,15 +122,20 @@ export function keepNetworks(
 /** Returns the declared services in their order, followed by the other stored ones. */
 function membersOf(
   tx: ReadTx,
-  { name, services, prune }: DeclaredStack,
-  resolved: (spec: ServiceSpec) => ServiceSpec,
+  { name, services, prune }: NetworkEdit,
+  specs: SpecResolver,
 ): readonly StackMember[] {
   const stored = partsOf(tx, 'service', name).filter(each => !each.rollout?.hookOf && !each.oneOff)
   const found = services.map(({ spec }) => stored.find(each => nameOf(each) === specName(spec)))
   const others = stored.filter(each => !found.includes(each))
-  const member = (old: Service | undefined, after: ServiceSpec | null): StackMember => ({
+  const member = (
+    old: Service | undefined,
+    after: ServiceSpec | null,
+    declared?: ServiceSpec,
+  ): StackMember => ({
     before: old ? effectiveService(old).spec : null,
     after,
+    admitted: () => (old && declared ? specs.admitted(old, declared) : after),
     running: old ? runningSpecs(tx, old) : [],
     networks: after?.task?.networks ?? [],
   })
@@ -80,7 +143,8 @@ function membersOf(
     ...services.map(({ spec }, index) =>
       member(
         found[index] ?? others.find(old => prune && isRenamed(old, { ...old, spec })),
-        withNetworkIds(tx, resolved(spec)),
+        withNetworkIds(tx, specs.resolved(spec)),
+        spec,
       ),
     ),
     ...others.map(old => member(old, prune || old.retiring ? null : old.spec)),
@@ -118,10 +182,10 @@ type Attached = Pick<TaskSpec, 'networks'>
 class NetworkKeeper {
   readonly warnings = new Set<string>()
   readonly #tx: ReadTx
-  readonly #declared: DeclaredStack
+  readonly #declared: NetworkEdit
   readonly #members: readonly StackMember[]
 
-  constructor(tx: ReadTx, declared: DeclaredStack, members: readonly StackMember[]) {
+  constructor(tx: ReadTx, declared: NetworkEdit, members: readonly StackMember[]) {
     this.#tx = tx
     this.#declared = declared
     this.#members = members
@@ -129,13 +193,14 @@ class NetworkKeeper {
 
   /** Keeps one network for each revision of the peer that would have none in common with `own`. */
   connect(own: StackMember, peer: StackMember, revisions: readonly Attached[]): void {
-    const isDeclared = shared(own.after?.task, peer.after?.task).length > 0
+    const { single } = this.#declared
+    const isDeclared = single?.addsNetwork || shared(own.after?.task, peer.after?.task).length > 0
     const isMistake = !isDeclared && (this.#insists(own, peer) || this.#insists(peer, own))
     const names = hostNamesOf(own.before)
     for (const revision of revisions) {
       if (shared(own, revision).length > 0) continue
       const task = peer.running.find(each => each === revision)
-      const isUsed = task && names.some(name => this.#isLastToUse(peer, task, name))
+      const isUsed = !single && task && names.some(name => this.#isLastToUse(peer, task, name))
       const kept = (isDeclared || isMistake || isUsed) && this.#preferred(own, revision)
       if (!kept) continue
       const aliases = kept.aliases.filter(alias => aliasesOf(own.after).includes(alias))
@@ -146,7 +211,7 @@ class NetworkKeeper {
         own,
         isMistake
           ? `stays on network ${network}, because it and ${memberName(peer)} would have no network in common, although one refers to the other. Give them one or, to separate them, run: skein service update --network-rm ${network} ${memberName(own)}`
-          : `stays on network ${network}, which connects it to the current revision of ${memberName(peer)}; ${AGAIN}`,
+          : `stays on network ${network}, which connects it to the current revision of ${memberName(peer)}; ${this.#removal(peer)}`,
       )
     }
   }
@@ -154,11 +219,15 @@ class NetworkKeeper {
   keepAliases(own: StackMember, peer: StackMember): void {
     // Service.predecessors serves the old revisions of a renamed service's clients.
     const running = specName(own.before) === specName(own.after) ? peer.running : []
+    const newest = running.length > 0 ? peer.admitted()?.task : null
+    const isOutgoing = (task: TaskSpec): boolean => !!peer.after && hasOtherFiles(task, newest)
     for (const alias of new Set(aliasesOf(own.before))) {
       // A domain name still resolves without the alias, which may be the purpose of the change.
-      const isMistake =
-        !this.#declared.isRollback && !alias.includes('.') && refersTo(peer.after?.task, alias)
-      const users = running.filter(task => isMistake || this.#isLastToUse(peer, task, alias))
+      const isShort = !alias.includes('.')
+      const isMistake = !this.#declared.isRollback && isShort && refersTo(peer.after?.task, alias)
+      const mayUse = (task: TaskSpec): boolean =>
+        this.#isLastToUse(peer, task, alias) || (isShort && isOutgoing(task))
+      const users = running.filter(task => isMistake || mayUse(task))
       const finds = (server: Attached | null | undefined, user: Attached): boolean =>
         shared(server, user).some(({ aliases }) => aliases.includes(alias))
       if (!peer.running.some(task => finds(own.before?.task, task))) continue
@@ -172,7 +241,7 @@ class NetworkKeeper {
           own,
           isMistake
             ? `keeps the alias ${alias}, because the environment or command of ${memberName(peer)} still refers to it; change that reference, or declare the alias`
-            : `keeps the alias ${alias}, which the current revision of ${memberName(peer)} uses; ${AGAIN}`,
+            : `keeps the alias ${alias}, which the current revision of ${memberName(peer)} may use; ${AGAIN}`,
         )
       }
     }
@@ -181,7 +250,7 @@ class NetworkKeeper {
   /** Whether the file separates a client from a server that it still uses. */
   #insists(client: StackMember, server: StackMember): boolean {
     const task = client.after?.task
-    if (this.#declared.isRollback || !task || !server.after) return false
+    if (this.#declared.isRollback || this.#declared.single || !task || !server.after) return false
     if (shared(client.before?.task, server.before?.task).length === 0) return false
     const isTaken = (name: string): boolean =>
       this.#members.some(({ after }) =>
@@ -214,6 +283,12 @@ class NetworkKeeper {
       .filter(isOverlay)
     const best = networks.find(each => stackOf(each) === this.#declared.name) ?? networks[0]
     return attachments.find(({ target }) => target === best?.id)
+  }
+
+  #removal(peer: StackMember): string {
+    return this.#declared.single
+      ? `remove it again at least a minute after any update of ${memberName(peer)} has finished`
+      : AGAIN
   }
 
   #warn(member: StackMember, text: string): void {

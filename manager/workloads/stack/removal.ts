@@ -7,6 +7,8 @@ import { holdsResources, isRunnable } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deleteService } from '../revisions/history.ts'
 import { dependsOn } from '../../gate/dependents.ts'
+import { stackOf } from './labels.ts'
+import { reserveNames } from './reserved-names.ts'
 
 /** Deletes or stops each service. Returns the stopped ones, for `Stack.leaving`. */
 export function beginRemoval(tx: Tx, services: readonly Service[]): readonly StackPart[] {
@@ -17,6 +19,7 @@ export function beginRemoval(tx: Tx, services: readonly Service[]): readonly Sta
   for (const service of services)
     if (!kept.includes(service)) deleteService(tx, service.id)
     else if (!service.stopped) tx.update('service', { ...service, stopped: true })
+  if (kept[0]) reserveNames(tx, stackOf(kept[0]) ?? '', services)
   return kept.map(({ id }) => ({ kind: 'service', id }))
 }
 

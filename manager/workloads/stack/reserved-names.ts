@@ -72,6 +72,7 @@ export function reserveNames(
       tx.update('service', { ...client, reservedNames })
     return reservedNames
       .filter(name => !client.retiring && !has.has(name) && refersTo(task, name))
+      .filter(name => !current.some(each => each.formerAliases.some(it => it.name === name)))
       .map(
         name =>
           `service ${nameOf(client)}: refers to ${name}, but no service of this stack has that name on its networks, so it does not resolve; for a service of another stack, use its full name (STACK_${name})`,

@@ -20,6 +20,7 @@ import { isDesired } from '../../../services/model/task.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import { takesRequests } from '../../nodes/routes/in-force.ts'
 import { type TrafficHandover, trafficHandovers } from '../../nodes/routes/retiring.ts'
+import { SPEC_CHANGED } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deleteService } from '../revisions/history.ts'
 import { hasWorked, isWorthKeeping } from '../rollout/working.ts'
@@ -30,6 +31,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
 import { awaitedGroup } from '../../gate/predecessors.ts'
 import { storedOwner } from '../../state/owner.ts'
+import { isServer } from './data-checks.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
 import { canTakeOver, closestSuccessor, hasServingTask, successorsOf } from './takeover.ts'
 
@@ -75,8 +77,10 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
   // The list grows, because a service that is kept needs its own dependencies.
   for (const client of clients)
     for (const old of unclaimed) {
-      if (kept.has(old.id) || !stillUses(tx, client, exclusiveNamesOf(old, clients))) continue
-      const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that refers to it`
+      if (kept.has(old.id)) continue
+      const isRename = mayBeRenamed(tx, old, client, clients)
+      if (!stillUses(tx, client, exclusiveNamesOf(old, clients), isRename)) continue
+      const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that may use it`
       kept.set(old.id, { waitsFor, handedOver: true })
       clients.push(old)
     }
@@ -86,6 +90,25 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
     else if (!equal(retirement, old.retirement)) tx.update('service', { ...old, retirement })
   }
 }
+
+/**
+ * Whether a service that accepts connections may have a successor which the client does not know
+ * yet. A worker has no clients, and must not keep running beside its successor.
+ */
+function mayBeRenamed(tx: ReadTx, old: Service, client: Service, all: readonly Service[]): boolean {
+  const isAdded = (each: Service): boolean =>
+    !each.retiring && !each.previousSpec && isServer(each) && versionOf(each) >= versionOf(client)
+  return (
+    client.previousSpec !== null &&
+    (old.retirement?.handedOver || all.some(isAdded)) &&
+    tx
+      .tasksOfService(old.id)
+      .some(task => isDesired(task) && task.status?.container?.listeners?.ports.length !== 0)
+  )
+}
+
+const versionOf = ({ meta }: Service): number =>
+  meta?.specVersion === SPEC_CHANGED ? Infinity : (meta?.specVersion ?? 0)
 
 /** Returns no names if a declared service has adopted one, because both would get its clients. */
 function exclusiveNamesOf(old: Service, others: readonly Service[]): readonly NetworkAlias[] {

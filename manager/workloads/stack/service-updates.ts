@@ -1,5 +1,6 @@
 // Computes what a stored service becomes when a deploy or rollback declares it.
 import { type Service, type ServiceSpec, TaskState } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
@@ -41,7 +42,17 @@ export class StackServiceUpdates {
     return !!next?.spec && !!stored.spec && replacesTasks(stored.spec, next.spec)
   }
 
-  updated(stored: Service, { spec }: DeclaredService): Service | undefined {
+  /** Returns the spec that would be stored, or null if it is invalid at this step. */
+  preview(stored: Service, spec: ServiceSpec): ServiceSpec | null {
+    try {
+      return (this.updated(stored, { spec }) ?? stored).spec
+    } catch (error) {
+      if (error instanceof StatusError) return null
+      throw error
+    }
+  }
+
+  updated(stored: Service, { spec }: Pick<DeclaredService, 'spec'>): Service | undefined {
     const created = withCreatedSources(withVersions(spec, this.#versions), stored.spec)
     const requested = withStoredOrder(withStoredIds(this.#tx, created, stored.spec), stored.spec)
     // Preserve the force-update counter, which the Compose file does not contain. A rollback

@@ -127,7 +127,7 @@ export function releasePredecessors(tx: Tx, id: string): void {
     if (old) return old.retiring
     return (
       tx.tasksOfService(serviceId).some(holdsResources) ||
-      clients.some(client => stillUses(tx, client, aliases))
+      clients.some(client => stillUses(tx, client, aliases, client.id !== id))
     )
   })
   if (predecessors.length < service.predecessors.length)

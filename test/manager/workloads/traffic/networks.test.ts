@@ -64,7 +64,16 @@ async function aShop(t: Test, ...first: ServiceSpecInit[]) {
         .spec?.task?.networks.map(it => nameOf(tx.get('network', it.target)))
         .join(' '),
     )
-  return { ...site, deploy, resolve, networksOf }
+  /** Updates one service, as `docker stack deploy` does. */
+  const update = async (next: ServiceSpecInit): Promise<string> => {
+    const { id, spec: stored } = service(next.annotations?.name ?? '')
+    const whole = { ...next, annotations: stored?.annotations ?? null }
+    const request = make(v1.UpdateServiceRequest, { id, spec: whole })
+    const { warnings } = await control.updateService(request, caller)
+    await run(25 * SECOND)
+    return (warnings ?? []).join('\n')
+  }
+  return { ...site, deploy, update, resolve, networksOf }
 }
 
 t.test('a network is renamed in two deploys, so either service may fail to follow', async t => {
@@ -182,4 +191,54 @@ t.test("a rollback returns to another stack's service that its revision used", a
   await control.rollBackStack(make(v1.RollBackStackRequest, { name: 's', revision: 1 }), caller)
   await run(25 * SECOND)
   t.equal(resolve(), 'other_db.shared')
+})
+
+t.test('a name that only the old image has works until that image is gone', async t => {
+  const client = (image: string) => ({ ...app('a', image, ''), ...START_FIRST })
+  for (const name of ['s_db', 's_sql']) {
+    const { deploy, resolve, run } = await aShop(t, client('v1'), db('a'))
+    const server = { ...db('a', 'v1', 'sql'), ...named(name) }
+    for (const _ of [1, 2]) await deploy(client('slow'), server)
+    t.equal(resolve(), 's_db.a')
+    await deploy(client('v2'), server)
+    await run(70 * SECOND)
+    t.same([await deploy(client('v2'), server), resolve()], ['', ''])
+  }
+})
+
+t.test('a service that is pruned without a successor does not wait for a new image', async t => {
+  const { deploy, service } = await aShop(t, app('a', 'v1', ''), db('a'), spec('s_cron', 'v1'))
+  await deploy(app('a', 'slow', ''), spec('s_cron', 'v1'))
+  t.equal(service('s_db'), undefined)
+})
+
+t.test('services that change networks one by one stay connected', async t => {
+  const next = [app('shared', 'v1', ''), db('shared')]
+  for (const order of [next, next.toReversed()]) {
+    const { update, resolve, networksOf, run } = await aShop(t, app('a', 'v1', ''), db('a'))
+    for (const each of [...order, ...order]) {
+      await update(each)
+      t.match(resolve(), /^s_db/)
+      await run(70 * SECOND)
+    }
+    t.same(['s_app', 's_db'].map(networksOf), ['shared', 'shared'])
+  }
+})
+
+t.test('an update keeps an alias that it exchanges, but not what it only removes', async t => {
+  const { update, resolve, networksOf } = await aShop(t, app('a'), db('a b'))
+  await update(db('a b', 'v1', 'sql'))
+  t.equal(resolve(), 's_db.a')
+  await update(spec('s_app', 'v1', { task: { networks: on('a', 'db') } }))
+  t.equal(resolve(), 's_app.a', 'the alias yields to a service that declares it')
+  await update(db('b', 'v1', 'sql'))
+  t.equal(networksOf('s_db'), 'b')
+})
+
+t.test('a service that waits for its turn in a stack removal keeps its names', async t => {
+  const rollout = { dependsOn: [{ service: 's_app', condition: HEALTHY }] }
+  const front = spec('s_front', 'v1', { rollout })
+  const { control, service } = await aShop(t, app('a shared'), db('a'), front)
+  await control.removeStack(make(v1.RemoveStackRequest, { name: 's' }), caller)
+  t.ok(service('s_app').reservedNames.includes('db'))
 })
