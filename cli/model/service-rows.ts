@@ -23,7 +23,7 @@ export interface ServiceListRow {
   readonly replicas: string
   /** Describes the autoscaling range, the tasks that are not running, and a job's next run. */
   readonly detail: string
-  /** The spec's image or, after a failed update, the images that serve. */
+  /** The images that serve, or else the spec's image. */
   readonly images: string
 }
 
@@ -65,9 +65,12 @@ export function serviceRows(
 }
 
 function imagesOf(service: Service, tasks: readonly Task[]): string {
-  const serving = hasFailedRevision(service) ? tasks.filter(isDesired).filter(isServing) : []
+  const serving = tasks.filter(isDesired).filter(isServing)
   const images = new Set(serving.map(({ spec }) => imageOf(spec)))
-  return [...images].toSorted().join(', ') || imageOf(service.spec?.task)
+  const wanted = imageOf(service.spec?.task)
+  if (images.size === 0) return wanted
+  const isPending = !images.has(wanted) && !hasFailedRevision(service)
+  return [...images].toSorted().join(', ') + (isPending ? ` (${wanted} pending)` : '')
 }
 
 function imageOf(spec: Task['spec'] | undefined): string {

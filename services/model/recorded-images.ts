@@ -45,3 +45,9 @@ export function withRecordedImages(service: Service, added: readonly RecordedIma
     .slice(0, Math.max(0, images.length - RECORDED_IMAGES_MAX))
   return { ...service, images: images.filter(each => !dropped.includes(each)) }
 }
+
+/** Returns the exact fingerprints that a copy of the build can have, if they were recorded. */
+export function recordedContents(service: Service | undefined, id: string): readonly string[] {
+  const record = service?.images.find(each => each.version?.id === id && each.exactContent)
+  return [record?.exactContent, record?.oldEngineContent].flatMap(each => each ?? [])
+}

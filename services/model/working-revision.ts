@@ -73,9 +73,14 @@ export function isMigrated({ watch }: Service, slot: Pick<Task, 'slot' | 'nodeId
 
 const setOf = memoized((names: readonly string[]): ReadonlySet<string> => new Set(names))
 
-/** Whether the newest revision's responses have failed it, so that none of its tasks works. */
+/** Whether responses have failed the newest revision, so that all of its slots return. */
 export function hasBadResponses({ watch }: Service): boolean {
   return Boolean(watch?.responses?.errors)
+}
+
+/** Whether the failing responses were its own. A frontend's errors do not make a task unhealthy. */
+export function servesErrors(service: Service): boolean {
+  return hasBadResponses(service) && Boolean(service.spec?.routes.length)
 }
 
 export function slotName({ slot, nodeId }: Pick<Task, 'slot' | 'nodeId'>): string {

@@ -115,3 +115,14 @@ t.test('after a fallback, `why`, `ls` and `ps` show the revision that serves', a
   t.equal((await skein('service', 'ls', '--format', '{{.Image}}')).stdout, 'img:2\n')
   t.match((await skein('service', 'ps', 'web')).stderr, 'web: revision 1 is serving')
 })
+
+t.test('while an update waits, `ls` shows the image that serves', async t => {
+  const { daemon, skein } = await started(t)
+  const service = aService({ image: 'img:2' })
+  daemon.putService(service, false)
+  daemon.putTask(aTask(aService({ image: 'img:1', specVersion: 2 }), { id: 'old' }))
+  t.match((await skein('service', 'ls')).stdout, / img:1 \(img:2 pending\)/)
+  t.equal((await skein('service', 'ls', '--format', '{{.Image}}')).stdout, 'img:2\n')
+  daemon.putTask(aTask(service, { id: 'new', slot: 2 }))
+  t.match((await skein('service', 'ls')).stdout, / img:1, img:2\s*$/)
+})

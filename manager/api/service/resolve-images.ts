@@ -51,6 +51,7 @@ import {
   type RegistryResult,
   queryRegistry,
 } from '../../nodes/engines/registry.ts'
+import { recordBuild } from '../../nodes/engines/record-build.ts'
 import { retainBuilds } from '../../nodes/engines/retain-image.ts'
 import { runningImages } from '../../nodes/engines/running-images.ts'
 import { storedOwner } from '../../state/owner.ts'
@@ -117,8 +118,12 @@ export async function resolveImages(
   const images = await Promise.all(
     specs.map(async spec => [specName(spec), await resolver.resolve(spec)] as const),
   )
-  const { warnings, missing, builds } = resolver
-  const retain = (): Promise<void> => retainBuilds({ ...deps, openStream }, [...builds.values()])
+  const { warnings, missing, builds, looseBuilds } = resolver
+  const retain = async (): Promise<void> => {
+    await retainBuilds({ ...deps, openStream }, [...builds.values()])
+    // After a failure, the `content-copies` loop tries again.
+    await Promise.allSettled([...looseBuilds].map(([id, found]) => recordBuild(store, id, found)))
+  }
   return { images: new Map(images), warnings, missing, retain }
 }
 
@@ -143,6 +148,7 @@ class ImageResolver {
   readonly warnings = new Map<string, string>()
   readonly missing = new Map<string, string>()
   readonly builds = new Map<string, ImageHolder>()
+  readonly looseBuilds = new Map<string, readonly FoundImage[]>()
   readonly #deps: ControlDeps & AgentStreamDeps
   readonly #scope: ImageScope
   readonly #isNamed: boolean
@@ -302,6 +308,7 @@ class ImageResolver {
     })
     const [builder] = newestImage(name, found).holders
     if (builder && pin?.digest === '') this.builds.set(builder.id, builder)
+    if (pin?.digest === '' && pin.content === pin.buildContent) this.looseBuilds.set(pin.id, found)
     if (!pin && !current) this.missing.set(name, tag.error)
     // No task would show the mistake until the first run.
     if (!pin && !current && spec.schedule)

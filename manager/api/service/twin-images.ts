@@ -11,6 +11,7 @@ import {
 } from '../../../services/docker/images/content.ts'
 import type { FoundImage } from '../../../services/docker/images/holders.ts'
 import { referenceOf, versionOf } from '../../../services/docker/images/version.ts'
+import { recordedContents } from '../../../services/model/recorded-images.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import type { NodeImage } from '../../nodes/engines/choose-image.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
@@ -83,6 +84,8 @@ export async function distinguished(
   const originals = imagesIn(await inspect(current.id))
   if (originals.length > 0) return originals.every(isTwin) ? exact : local
   if (current.content !== pin.buildContent || current.digest !== '') return local
+  const recorded = recordedContents(service, current.id)
+  if (recorded.length > 0 && !recorded.includes(content)) return exact
   // An image that has not been tagged since is a copy from another kind of image store.
   if (local.namedAtMs <= deps.store.view(tx => pinnedAtMs(tx, service))) return local
   const { copies, isComplete } = await findCopies(deps, '', current, isTwin)

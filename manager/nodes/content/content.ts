@@ -32,6 +32,8 @@ export interface StoredContent {
   locate(deps: ContentDeps, nodeId: string): Promise<string | undefined>
   /** Keeps the containerd store from discarding the node's copy. */
   retain?(deps: ContentDeps, nodeId: string): Promise<void>
+  /** Records what tells the content from similar builds, if locate() has shown the need. */
+  record?(deps: ContentDeps & { readonly store: Store }): Promise<void>
   /** Stores an export on a node. */
   load(deps: ContentDeps, nodeId: string, body: TransferBody, signal: AbortSignal): Promise<void>
 }

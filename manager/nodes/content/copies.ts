@@ -3,6 +3,7 @@ import type { Node } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { hasContainerdStore } from '../../../services/docker/images/content.ts'
 import { nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
+import type { Store } from '../../state/store/types.ts'
 import {
   type ContentDeps,
   type ContentHolder,
@@ -21,7 +22,7 @@ const RETRY_MS = 10_000
 const REPORT_AFTER_MS = 30_000
 
 export class ContentCopies {
-  readonly #deps: ContentDeps
+  readonly #deps: ContentDeps & { readonly store: Store }
   readonly #content: StoredContent
   /** Undefined until the first check. */
   #holders: readonly ContentHolder[] | undefined
@@ -33,7 +34,7 @@ export class ContentCopies {
   #shortSinceMs = Infinity
   #dueMs: number
 
-  constructor(deps: ContentDeps, content: StoredContent) {
+  constructor(deps: ContentDeps & { readonly store: Store }, content: StoredContent) {
     this.#deps = deps
     this.#content = content
     this.#dueMs = deps.clock.monotonic() + FIRST_CHECK_MS
@@ -112,6 +113,7 @@ export class ContentCopies {
     const dueMs = this.#dueMs
     const holders = await findHolders(this.#deps, content, isEnough, idsOf(this.#holders ?? []))
     await this.#retainOn(holders)
+    await content.record?.(this.#deps).catch(() => undefined)
     const nowMs = clock.monotonic()
     const wanted = Math.min(
       CONTENT_COPIES,

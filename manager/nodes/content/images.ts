@@ -1,11 +1,14 @@
 import type { ImageVersion } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { readBody } from '../../../runtime/read-body.ts'
+import { contentOf } from '../../../services/docker/images/content.ts'
 import { errorIn } from '../../../services/docker/images/progress.ts'
 import { findVersion } from '../../../services/docker/images/version.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
+import { inspectImageOnAllNodes } from '../engines/engine-query.ts'
 import { exportPath } from '../engines/images.ts'
 import { readerOf } from '../engines/locate-image.ts'
+import { recordBuild } from '../engines/record-build.ts'
 import { retainImage } from '../engines/retain-image.ts'
 import { CONTENT_QUERY_MS, type StoredContent, callNode } from './content.ts'
 
@@ -13,6 +16,8 @@ const MAX_RESPONSE_BYTES = 64 * 1024
 
 /** The image is exported by ID, because a deploy would mistake a tagged copy for a new build. */
 export function imageContent(name: string, version: ImageVersion): StoredContent {
+  let isLoose = false
+  let isRecorded = false
   return {
     kind: 'image',
     key: version.id,
@@ -23,7 +28,13 @@ export function imageContent(name: string, version: ImageVersion): StoredContent
       // A lookup by name would stop the node from collecting whichever image has that name.
       const { image } =
         (await findVersion(readerOf(deps, nodeId, CONTENT_QUERY_MS), '', version)) ?? {}
+      if (image) isLoose ||= contentOf(image) === version.content
       return image && deps.store.view(tx => exportPath(tx, { nodeId, as: image.Id ?? '', image }))
+    },
+    async record(deps) {
+      if (!isLoose || isRecorded) return
+      const found = await inspectImageOnAllNodes(deps, version.id, { limitMs: CONTENT_QUERY_MS })
+      isRecorded = await recordBuild(deps.store, version.id, found)
     },
     retain: (deps, nodeId) => retainImage(deps, nodeId, version),
     async load(deps, nodeId, body, signal) {

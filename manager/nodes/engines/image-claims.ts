@@ -19,7 +19,11 @@ import {
   referenceOf,
   versionOf,
 } from '../../../services/docker/images/version.ts'
-import { recordedVersion, withRecordedImages } from '../../../services/model/recorded-images.ts'
+import {
+  recordedContents,
+  recordedVersion,
+  withRecordedImages,
+} from '../../../services/model/recorded-images.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { type ImageReceiver, locateVersion, otherBuilds, receiverOf } from './locate-image.ts'
 import { retainBuilds } from './retain-image.ts'
@@ -95,6 +99,9 @@ async function exactVersion(
   const own = usable.find(({ nodeId }) => nodeId === receiver.nodeId)
   const copy = own ?? original ?? usable[0]
   if (copy) return { ...version, content: exactContentOf(copy.image) }
+  const service = deps.store.view(tx => tx.get('service', receiver.serviceId))
+  const [exact] = recordedContents(service, version.id)
+  if (exact) return { ...version, content: exact }
   // The node's own match could not be inspected. Twins have the same creation time.
   const mayBeTwin = deps.store
     .view(tx => otherBuilds(tx, receiver.serviceId, version))

@@ -2,10 +2,11 @@ import type { ImageVersion, Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import {
   type InspectedImage,
+  exactContentOf,
   inspectedPlatform,
-  isCopyOf,
   isImage,
   isLooseMatch,
+  oldEngineContentOf,
 } from '../../../services/docker/images/content.ts'
 import {
   type ImageReader,
@@ -20,6 +21,7 @@ import {
   platformText,
   runsNatively,
 } from '../../../services/model/platform.ts'
+import { recordedContents } from '../../../services/model/recorded-images.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryEngine, nodesWithEngine } from './engine-query.ts'
@@ -65,7 +67,7 @@ export function receiverOf(tx: ReadTx, task: Task): ImageReceiver {
 
 /**
  * Searches all ready nodes for an image version. Unresponsive nodes are treated as not having it.
- * @throws StatusError Unavailable if every match may be the build of another revision
+ * @throws StatusError Unavailable if every match may be another build
  */
 export async function locateVersion(
   deps: AgentStreamDeps & { readonly store: Store },
@@ -75,15 +77,18 @@ export async function locateVersion(
 ): Promise<LocatedImage> {
   const { id, content, digest } = version
   let { copies } = await findCopies(deps, name, version)
-  const originals = copies.filter(({ image }) => image.Id === id)
-  const isDoubtful = originals.length === 0 && digest === ''
+  const exact = copies
+    .filter(({ image }) => image.Id === id)
+    .flatMap(({ image }) => [exactContentOf(image), oldEngineContentOf(image)])
+    .concat(deps.store.view(tx => recordedContents(tx.get('service', receiver.serviceId), id)))
+  const isDoubtful = exact.length === 0 && digest === ''
   const others = isDoubtful
     ? deps.store.view(tx => otherBuilds(tx, receiver.serviceId, version))
     : []
   const isTwin = (image: InspectedImage): boolean =>
     isLooseMatch(image, id, content) &&
-    (originals.length > 0
-      ? !originals.some(original => isCopyOf(image, original.image))
+    (exact.length > 0
+      ? !exact.includes(exactContentOf(image))
       : others.some(other => isImage(image, other.id, other.content)))
   if (copies.some(({ image }) => isTwin(image))) {
     // A node can have a true copy as well.
@@ -91,7 +96,7 @@ export async function locateVersion(
     if (copies.length === 0)
       throw new StatusError(
         'Unavailable',
-        `no ready node has version ${id.slice(0, 'sha256:'.length + 12)} of image ${name}, and the build of another revision may have a different health check; restore the node that built it, or deploy again with --build`,
+        `no ready node has version ${id.slice(0, 'sha256:'.length + 12)} of image ${name}, and a similar build may have a different health check; restore the node that built it, or deploy again with --build`,
       )
   }
   const isUsable = ({ image }: ImageCopy): boolean => receiver.canRun(image)

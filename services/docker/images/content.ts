@@ -109,9 +109,13 @@ export function isLooseMatch(image: InspectedImage, id: string, content: string)
 
 /** Whether an image is the original, as this or an engine before 25 reports it. */
 export function isCopyOf(image: InspectedImage, original: InspectedImage): boolean {
-  const { StartInterval: _omitted, ...Healthcheck } = asObject(original.Config?.['Healthcheck'])
-  const onOldEngine = { ...original, Config: { ...original.Config, Healthcheck } }
-  return [original, onOldEngine].some(each => exactContentOf(each) === exactContentOf(image))
+  return [exactContentOf(original), oldEngineContentOf(original)].includes(exactContentOf(image))
+}
+
+/** Returns the exact fingerprint that the image has on an engine before 25. */
+export function oldEngineContentOf(image: InspectedImage): string {
+  const { StartInterval: _omitted, ...Healthcheck } = asObject(image.Config?.['Healthcheck'])
+  return exactContentOf({ ...image, Config: { ...image.Config, Healthcheck } })
 }
 
 /**

@@ -2,6 +2,8 @@
 // Method: run the control API and the agent code with in-memory engines. A start interval gives a
 // build the fingerprint that 0.4 stored for every build.
 import t from 'tap'
+import { ContentCopies } from '../../../manager/nodes/content/copies.ts'
+import { contentNeeds } from '../../../manager/nodes/content/needs.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, v1 } from '../../../proto/index.ts'
 import { aSpec, caller } from '../../manager/api/fixture.ts'
@@ -75,3 +77,26 @@ for (const kind of ['classic', 'containerd']) {
     for (const node of ['m1', 'n2', 'n3'] as const) t.equal(await s.start(node), 'curl')
   })
 }
+
+for (const builder of ['classic', 'containerd'])
+  for (const isUpgraded of [false, true])
+    t.test(`${builder}: a build that was never deployed does not run (${isUpgraded})`, async t => {
+      const s = await deployed(builder, builder === 'classic' ? 'containerd' : 'classic')
+      if (isUpgraded) {
+        await s.store.update(tx => tx.update('service', { ...s.service(), images: [] }))
+        for (const { content } of s.store.view(contentNeeds).values())
+          await new ContentCopies(s.deps, content).check()
+      }
+      await s.store.update(tx => tx.delete('node', 'n1'))
+      const image = { label: 'v1', architecture: 'amd64', isPulled: false }
+      s.engines.n2.add({ ...image, check: 'wget' }, false)
+      for (const node of ['n2', 'n3'] as const) await t.rejects(s.start(node), WAITS)
+      await s.set('n2', DOWN)
+      await t.rejects(s.start('n2'), /requires version/, 'the leader cannot inspect the match')
+      await s.set('n2', NODE_READY)
+      s.engines.m1.add({ ...image, check: 'curl' }, false)
+      t.equal(await s.start('m1'), 'curl', 'an old engine omits the start interval of a true copy')
+      s.engines.m1.images.length = 0
+      await s.release('n2', 'wget')
+      t.equal(await s.start('n2'), 'wget', 'a deploy ends the wait')
+    })

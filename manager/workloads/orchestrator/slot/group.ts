@@ -2,7 +2,7 @@
 import type { Task } from '../../../../proto/index.ts'
 import { isWorkingMember, lastingText } from '../../../../services/model/group-members.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
-import { hasBadResponses } from '../../../../services/model/working-revision.ts'
+import { servesErrors } from '../../../../services/model/working-revision.ts'
 import type { GroupCheckOptions } from '../../../gate/group.ts'
 import type { GateWait } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
@@ -38,7 +38,7 @@ function awaitDependents(draft: PlanDraft, task: Task): GateWait | undefined {
 export function awaitJoiners(draft: PlanDraft, task: Task): GateWait | undefined {
   if (!draft.situation.sidecars?.length) return undefined
   const wait = awaitGroup(draft, task, { overlaps: true })
-  return wait?.waitsFor && hasBadResponses(draft.service) ? undefined : wait
+  return wait?.waitsFor && servesErrors(draft.service) ? undefined : wait
 }
 
 /**

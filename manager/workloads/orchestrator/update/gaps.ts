@@ -4,7 +4,7 @@ import { UpdateOrder } from '../../../../proto/index.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, isDesired } from '../../../../services/model/task.ts'
-import { hasBadResponses } from '../../../../services/model/working-revision.ts'
+import { servesErrors } from '../../../../services/model/working-revision.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
@@ -34,7 +34,7 @@ export function gapKeeper(
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
     const wait = awaitGroup(draft, predecessor, { parallelism: limit })
     // A task that returns mostly errors is kept only for a member that is about to return.
-    if (hasBadResponses(draft.service)) return wait?.waitsFor === '' ? wait : undefined
+    if (servesErrors(draft.service)) return wait?.waitsFor === '' ? wait : undefined
     if (wait) return wait
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
     return free-- > 0 ? undefined : { waitsFor: '' }

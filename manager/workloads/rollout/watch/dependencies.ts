@@ -52,7 +52,9 @@ const wordsOf = memoized(({ spec }: Service) => new Set(wordListOf(spec?.task)))
 /** Returns 2 if the client names the server, 1 if the server has its stack's data, or else 0. */
 function evidenceOfUse(client: Service, server: Service): number {
   const spec = server.spec?.task ?? null
-  const shared = (spec?.networks ?? []).filter(({ target }) =>
+  // A server's release may have dropped the network or the alias that its client uses.
+  const networks = [spec, server.workingSpec?.task].flatMap(each => each?.networks ?? [])
+  const shared = networks.filter(({ target }) =>
     client.spec?.task?.networks.some(each => each.target === target),
   )
   if (shared.length === 0) return 0

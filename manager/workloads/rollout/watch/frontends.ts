@@ -2,6 +2,7 @@
 // @see docs/design/fallback.md#when-a-revision-fails
 import type { Service } from '../../../../proto/index.ts'
 import { isPaused } from '../../../../services/model/update.ts'
+import { workingService } from '../../../../services/model/working-revision.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { dependenciesOf } from './dependencies.ts'
 
@@ -10,13 +11,29 @@ const isRouted = ({ spec }: Service): boolean => Boolean(spec?.routes.length)
 /** Returns the routed services of its stack whose responses judge a service without routes. */
 export function frontendsOf(tx: ReadTx, service: Service): readonly Service[] {
   if (isRouted(service)) return []
-  const routed = peersOf(tx, service).filter(isRouted)
+  const peers = peersOf(tx, service)
+  const routed = peers.filter(isRouted)
   if (routed.length === 0) return []
+  // A revision that leaves a client's network also answers for that client's errors.
+  const separated = peers.filter(each => !shareNetwork(each, service))
+  const working = workingService(service) ?? service
+  const cutOff = clientsOf(
+    tx,
+    working,
+    separated.filter(each => shareNetwork(each, working)),
+  )
+  const witnesses = [service, ...cutOff].flatMap(each =>
+    isRouted(each) ? each : clientsOf(tx, each, routed),
+  )
+  return [...new Set(witnesses)]
+}
+
+function clientsOf(tx: ReadTx, service: Service, peers: readonly Service[]): readonly Service[] {
   // A proxy often names its upstream only in a configuration file.
   const listens = tx
     .tasksOfService(service.id)
     .some(({ status }) => status?.container?.sockets?.names.length)
-  return routed.filter(each => (listens && shareNetwork(each, service)) || uses(tx, each, service))
+  return peers.filter(each => (listens && shareNetwork(each, service)) || uses(tx, each, service))
 }
 
 /**

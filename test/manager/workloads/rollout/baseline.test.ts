@@ -72,7 +72,7 @@ async function aShop(t: Test) {
     w.dispatcher.attachStream({ nodeId: 'n1' }, frame, duplexPair<StreamFrame, StreamFrame>()[0])
   }
   await serve(30)
-  return { w, deploy, serve, release, report, stall, images }
+  return { w, service, deploy, serve, release, report, stall, images }
 }
 
 type Story = (shop: Awaited<ReturnType<typeof aShop>>) => Promise<void>
@@ -175,3 +175,44 @@ t.test('a service without routes is not blamed for errors that began earlier', a
   await serve(80, 10)
   t.same(images('db'), ['db:2'])
 })
+
+for (const isPrepared of [false, true])
+  t.test(`an outside outage stops one backend at a time (prepared: ${isPrepared})`, async t => {
+    const { w, service, deploy, serve, stall } = await aShop(t)
+    const spec = { ...inStack('db'), replicated: { replicas: 3 } }
+    await deploy('db', 'db:1', null, spec)
+    await serve(10)
+    await deploy('db', 'db:2', null, spec)
+    await serve(25)
+    stall('db:1', TaskState.STARTING)
+    w.agent('n1').hangs = !isPrepared
+    await serve(60, 10)
+    t.match(service('db').updateStatus?.message, /responses of the services in front of it were/)
+    const kept = w.running(service('db').id).filter(task => task.desiredState === TaskState.RUNNING)
+    t.equal(kept.length, isPrepared ? 2 : 3)
+  })
+
+for (const client of ['web', 'app'])
+  t.test(`a server that leaves the network of ${client} is undone, not its client`, async t => {
+    const { w, service, deploy, serve, images } = await aShop(t)
+    for (const id of ['front', 'back']) {
+      const spec = { ...inStack(id), driver: 'overlay' }
+      await w.store.update(tx => tx.create('network', make(v1.Network, { id, spec })))
+    }
+    const attach = (name: string, tag: number, targets: readonly string[], host = '') => {
+      const container = { image: `${name}:${tag}`, env: [`HOST=${host}`] }
+      const task = { container, networks: targets.map(target => ({ target })) }
+      return deploy(name, '', null, { ...(name === 'web' ? SPEC : inStack(name)), task })
+    }
+    const isAttached = (): boolean =>
+      w.running(service('db').id).some(({ spec }) => spec?.networks.length)
+    await attach('db', 1, ['back'])
+    await attach('web', 1, ['front'], 'app')
+    await attach(client, 1, ['front', 'back'], 'db')
+    await serve(80)
+    await attach(client, 2, ['front', 'back'], 'db')
+    await serve(15)
+    await attach('db', 1, [])
+    for (let second = 0; second < 90; second++) await serve(1, isAttached() ? 0 : 10)
+    t.same([images(client), isAttached()], [[`${client}:2`], true])
+  })
