@@ -57,6 +57,13 @@ export function hasRoutedRequest(files: KernelFiles, pid: number, task: Task): b
   )
 }
 
+/** Whether the TCP tables list a client, or are too long to read. */
+export function mayHaveTcpClient(files: KernelFiles, pid: number): boolean {
+  const path = `/proc/${pid}/net/tcp`
+  const sockets = readSockets(files, path)
+  return sockets ? hasClient(sockets) : files.read(path) !== undefined
+}
+
 function hasClient(sockets: readonly SocketRow[]): boolean {
   const listening = new Set(sockets.filter(({ state }) => state === LISTEN).map(({ port }) => port))
   return sockets

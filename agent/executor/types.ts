@@ -117,8 +117,8 @@ export interface Controller {
    * it certainly has no client now.
    */
   acceptedIfIdle?(): number | undefined
-  /** Whether the container certainly has a connection from a proxy. */
-  hasRoutedRequest?(): boolean
+  /** Whether the container seems to be serving a request. Polled after the drain wait. */
+  hasRequest?(): boolean
   /** No other task may start with these locations until this one has exited. */
   heldLocations?(): HeldLocations
   /** Deletes the secrets and configs of a container that will not run again. */

@@ -75,7 +75,7 @@ export class TaskPeriods {
   #awaitsRequest({ waitMs, stopFirst, hasPeers }: Leaving, untilMs: number): boolean {
     if (waitMs !== DRAIN_WAIT_MS || (stopFirst !== '' && !hasPeers)) return false
     if (this.#clock.monotonic() >= untilMs + SLOW_REQUEST_MS) return false
-    return this.#deps.controller.hasRoutedRequest?.() === true
+    return this.#deps.controller.hasRequest?.() === true
   }
 
   /**

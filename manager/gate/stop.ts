@@ -10,7 +10,7 @@ import {
 } from '../../proto/index.ts'
 import { drainEndsWhenIdle } from '../../services/model/idle-drain.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
-import { drainWaitMs } from '../../services/model/task-shutdown.ts'
+import { drainWaitMs, writtenVolumes } from '../../services/model/task-shutdown.ts'
 import { isJobTask, observedState } from '../../services/model/task.ts'
 import { statusIn } from '../state/task-status.ts'
 
@@ -55,7 +55,12 @@ function leavingOf(
   const waitMs = serves && cause !== 'volume' && cause !== 'backup' ? drainWaitMs(task, spec) : 0
   const endedByDrain = cause === 'drain' && task.spec?.restart?.condition === RestartCondition.NONE
   if (!isListed && waitMs === 0 && stopFirst === undefined && !endedByDrain) return null
-  const hasPeers = task.routePorts.length > 0 && (spec?.replicated?.replicas ?? 0) > 1
+  // The members of a database may not take over from each other until one has exited.
+  const isBalanced =
+    task.routePorts.length > 0 ||
+    Boolean(task.endpoint?.ports.length) ||
+    (isListed && writtenVolumes(task).length === 0)
+  const hasPeers = isBalanced && (spec?.replicated?.replicas ?? 0) > 1
   return {
     sinceMs: nowMs,
     waitMs,

@@ -5,6 +5,7 @@ import type { Log } from '../../../runtime/log.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { SharedNetworks } from '../../network/containers/shared-networks.ts'
 import type { NodeNetworks } from '../../network/types.ts'
+import type { Commands } from '../../tools/commands.ts'
 import type { TaskFiles } from '../files.ts'
 import type { ContainerCreateDeps } from './create.ts'
 import type { DatabaseGuard } from './database-guard.ts'
@@ -38,6 +39,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   /** Used to read the kernel's TCP connection tables. */
   readonly fs: Fs
   readonly kernelFiles: KernelFiles
+  readonly commands: Commands
   readonly pinDirectory: PinDirectory
   readonly log: Log
   /**

@@ -8,6 +8,7 @@ import { reportedHostname } from '../../../services/model/identity.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
 import { acceptedIfIdle, hasRoutedRequest } from '../idle-sockets.ts'
+import { OpenRequests } from '../open-requests.ts'
 import {
   ABSENT,
   type Controller,
@@ -87,6 +88,7 @@ export class DockerController implements Controller {
   readonly #ports: PortWatch
   readonly #sockets: SocketSurvey
   #hasVisibleSockets = false
+  #requests: OpenRequests | undefined
   #probe: StartupProbe
   readonly #preparer: ContainerPreparer
   /**
@@ -304,7 +306,9 @@ export class DockerController implements Controller {
     return acceptedIfIdle(this.#deps.kernelFiles, this.#servingPid)
   }
 
-  hasRoutedRequest(): boolean {
+  hasRequest(): boolean {
+    this.#requests ??= new OpenRequests(this.#deps)
+    if (this.#hasVisibleSockets && this.#requests.poll(this.#servingPid)) return true
     return hasRoutedRequest(this.#deps.kernelFiles, this.#servingPid, this.#task)
   }
 

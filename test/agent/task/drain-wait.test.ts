@@ -26,7 +26,7 @@ async function stopsAfterMs(
     controller: {
       observe: async () => ({ ...ABSENT, phase: stoppedMs === undefined ? 'running' : 'exited' }),
       acceptedIfIdle: () => acceptedAt(clock.now()),
-      hasRoutedRequest: () => clock.now() < respondsAtMs,
+      hasRequest: () => clock.now() < respondsAtMs,
       stop: async () => void (stoppedMs = clock.now()),
       missing: () => [],
       prepare: async () => {},
@@ -57,7 +57,7 @@ t.test('the agent stops a task once it has no clients', async t => {
   t.equal(await stopsAfterMs(() => 3, { withdrawnAtMs: 0 }), undefined, 'not withdrawn yet')
 })
 
-t.test('the default wait lets a slow request of a route finish', async t => {
+t.test('the default wait lets a slow request finish', async t => {
   const busy = (): undefined => undefined
   t.equal(await stopsAfterMs(busy, {}, 5_000), 5_000)
   t.equal(await stopsAfterMs(busy, {}, Infinity), 10_000, 'a WebSocket')

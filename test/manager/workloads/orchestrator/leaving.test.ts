@@ -210,3 +210,17 @@ t.test('the drain wait applies in full until every node is upgraded', async t =>
       ?.endsWhenIdle
   t.strictSame([endsEarly('0.4.0'), endsEarly('0.5.0')], [false, true])
 })
+
+t.test('a task that stops first may finish slow requests if other replicas serve', async t => {
+  const hasPeers = (replicas: number, parts: Parameters<typeof aTask>[1] = {}) => {
+    const service = aService('web', { replicated: { replicas } })
+    const task = aTask(service, { ...ON_BACK, status: { state: TaskState.RUNNING }, ...parts })
+    const context = { nowMs: NOW, spec: service.spec }
+    return stopTask(task, { ...UPDATE, stopFirst: 'x' }, context).leaving?.hasPeers
+  }
+  const spec = { container: { mounts: [{ type: MountType.VOLUME, source: 'data' }] } }
+  t.ok(hasPeers(2), 'behind a virtual IP')
+  t.ok(hasPeers(2, { spec, endpoint: { ports: [{ target: 80 }] } }), 'behind a published port')
+  t.notOk(hasPeers(2, { spec }), 'a member of a database')
+  t.notOk(hasPeers(1))
+})
