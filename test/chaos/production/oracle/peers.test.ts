@@ -1,13 +1,22 @@
 // Goal: the oracle reports a failed or misdirected call between two serving containers only.
 // Method: evaluate written-out calls.
 import t from 'tap'
+import type { App } from '../plan.ts'
+import type { Container } from './episode.ts'
 import { checkCalls } from './peers.ts'
 
-const container = (app, toMs) => ({ name: app, hostname: app, app, healthy: [{ fromMs: 0, toMs }] })
+const container = (app: string, toMs: number) =>
+  ({ name: app, hostname: app, app, healthy: [{ fromMs: 0, toMs }] }) as Container
 
-function violations(response, serverStopsMs = Infinity) {
+function violations(response: string, serverStopsMs = Infinity) {
   const source = container('web', Infinity)
-  const call = { source, peer: { id: 'db', name: 'db' }, response, fromMs: 20_000, toMs: 20_100 }
+  const call = {
+    source,
+    peer: { id: 'db', name: 'db' } as App,
+    response,
+    fromMs: 20_000,
+    toMs: 20_100,
+  }
   return checkCalls([call], [source, container('db', serverStopsMs)]).map(({ check }) => check)
 }
 
