@@ -122,7 +122,11 @@ export async function resolveImages(
   const retain = async (): Promise<void> => {
     await retainBuilds({ ...deps, openStream }, [...builds.values()])
     // After a failure, the `content-copies` loop tries again.
-    await Promise.allSettled([...looseBuilds].map(([id, found]) => recordBuild(store, id, found)))
+    await Promise.allSettled(
+      [...looseBuilds].map(([id, found]) =>
+        recordBuild(store, each => store.update(each), id, found),
+      ),
+    )
   }
   return { images: new Map(images), warnings, missing, retain }
 }

@@ -6,6 +6,7 @@ import { make } from '../../../proto/codec.ts'
 import { type TransferBody, transferFrames } from '../../../proto/frame-transfer.ts'
 import { type Node, v1 } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
+import type { OperationContext } from '../../loops/operations.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
 import { nodesWithEngine } from '../engines/engine-query.ts'
@@ -33,7 +34,7 @@ export interface StoredContent {
   /** Keeps the containerd store from discarding the node's copy. */
   retain?(deps: ContentDeps, nodeId: string): Promise<void>
   /** Records what tells the content from similar builds, if locate() has shown the need. */
-  record?(deps: ContentDeps & { readonly store: Store }): Promise<void>
+  record?(deps: ContentDeps, write: OperationContext['write']): Promise<void>
   /** Stores an export on a node. */
   load(deps: ContentDeps, nodeId: string, body: TransferBody, signal: AbortSignal): Promise<void>
 }

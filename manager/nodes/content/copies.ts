@@ -3,7 +3,7 @@ import type { Node } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { hasContainerdStore } from '../../../services/docker/images/content.ts'
 import { nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
-import type { Store } from '../../state/store/types.ts'
+import type { OperationContext } from '../../loops/operations.ts'
 import {
   type ContentDeps,
   type ContentHolder,
@@ -22,7 +22,7 @@ const RETRY_MS = 10_000
 const REPORT_AFTER_MS = 30_000
 
 export class ContentCopies {
-  readonly #deps: ContentDeps & { readonly store: Store }
+  readonly #deps: ContentDeps
   readonly #content: StoredContent
   /** Undefined until the first check. */
   #holders: readonly ContentHolder[] | undefined
@@ -34,7 +34,7 @@ export class ContentCopies {
   #shortSinceMs = Infinity
   #dueMs: number
 
-  constructor(deps: ContentDeps & { readonly store: Store }, content: StoredContent) {
+  constructor(deps: ContentDeps, content: StoredContent) {
     this.#deps = deps
     this.#content = content
     this.#dueMs = deps.clock.monotonic() + FIRST_CHECK_MS
@@ -105,7 +105,7 @@ export class ContentCopies {
         await this.#content.retain?.(this.#deps, nodeId).catch(() => undefined)
   }
 
-  async check(): Promise<void> {
+  async check(write: OperationContext['write']): Promise<void> {
     const { store, clock } = this.#deps
     const content = this.#content
     const isEnough = (found: readonly ContentHolder[]): boolean =>
@@ -113,7 +113,7 @@ export class ContentCopies {
     const dueMs = this.#dueMs
     const holders = await findHolders(this.#deps, content, isEnough, idsOf(this.#holders ?? []))
     await this.#retainOn(holders)
-    await content.record?.(this.#deps).catch(() => undefined)
+    await content.record?.(this.#deps, write).catch(() => undefined)
     const nowMs = clock.monotonic()
     const wanted = Math.min(
       CONTENT_COPIES,

@@ -31,10 +31,10 @@ export function imageContent(name: string, version: ImageVersion): StoredContent
       if (image) isLoose ||= contentOf(image) === version.content
       return image && deps.store.view(tx => exportPath(tx, { nodeId, as: image.Id ?? '', image }))
     },
-    async record(deps) {
+    async record(deps, write) {
       if (!isLoose || isRecorded) return
       const found = await inspectImageOnAllNodes(deps, version.id, { limitMs: CONTENT_QUERY_MS })
-      isRecorded = await recordBuild(deps.store, version.id, found)
+      isRecorded = await recordBuild(deps.store, write, version.id, found)
     },
     retain: (deps, nodeId) => retainImage(deps, nodeId, version),
     async load(deps, nodeId, body, signal) {

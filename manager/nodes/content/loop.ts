@@ -93,7 +93,8 @@ export class ContentKeeper implements LeaderLoop {
     if (nowMs >= this.#startedAtMs + FIRST_CHECK_MS) this.#checkRolledOut()
     await this.#report(writer)
     const operations = [...this.#steps('check'), ...this.#steps('copy')]
-    if (nowMs >= this.#sweepAtMs) operations.push(operation('sweep', signal => this.#sweep(signal)))
+    if (nowMs >= this.#sweepAtMs)
+      operations.push(operation('sweep', ({ signal }) => this.#sweep(signal)))
     const nextMs = [...this.#needs.values()]
       .flatMap(({ copies }) => [copies.dueMs, copies.reportAtMs])
       .filter(ms => ms > nowMs)
@@ -125,7 +126,13 @@ export class ContentKeeper implements LeaderLoop {
     const rank = ({ key }: LeaderOperation<void>): number => (this.#runner.active(key) ? 0 : 1)
     return [...this.#needs]
       .filter(([, { copies }]) => copies.nextStep === step && copies.dueMs <= nowMs)
-      .map(([key, { copies }]) => operation(`${step} ${key}`, signal => copies[step](signal)))
+      .map(([key, { copies }]) =>
+        operation(`${step} ${key}`, context =>
+          step === 'check'
+            ? copies.check(change => context.write(change))
+            : copies.copy(context.signal),
+        ),
+      )
       .toSorted((a, b) => rank(a) - rank(b))
       .slice(0, CONCURRENCY[step])
   }
@@ -164,14 +171,11 @@ export class ContentKeeper implements LeaderLoop {
   }
 }
 
-function operation(
-  key: string,
-  run: (signal: AbortSignal) => Promise<void>,
-): LeaderOperation<void> {
+function operation(key: string, run: LeaderOperation<void>['run']): LeaderOperation<void> {
   return {
     key,
     subject: { kind: 'service', id: key },
-    run: ({ signal }) => run(signal),
+    run,
     retryInMs: () => RECHECK_MS,
   }
 }

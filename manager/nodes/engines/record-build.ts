@@ -13,14 +13,15 @@ import type { FoundImage } from '../../../services/docker/images/holders.ts'
 import { referenceOf, versionOf } from '../../../services/docker/images/version.ts'
 import { withRecordedImages } from '../../../services/model/recorded-images.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
-import type { ReadTx, Store } from '../../state/store/types.ts'
+import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 
 /**
  * Records the exact fingerprints of a build in every service that knows it by a loose one.
  * @returns whether a node has the original
  */
 export async function recordBuild(
-  store: Store,
+  store: Pick<Store, 'view'>,
+  write: (change: (tx: Tx) => void) => Promise<void>,
   id: string,
   found: readonly FoundImage[],
 ): Promise<boolean> {
@@ -31,7 +32,7 @@ export async function recordBuild(
     reports.find(each => exactContentOf(each) !== oldEngineContentOf(each)) ?? reports[0]
   if (!original) return false
   if (store.view(tx => changedServices(tx, original)).length > 0)
-    await store.update(tx => {
+    await write(tx => {
       for (const service of changedServices(tx, original)) tx.update('service', service)
     })
   return true

@@ -85,7 +85,7 @@ for (const builder of ['classic', 'containerd'])
       if (isUpgraded) {
         await s.store.update(tx => tx.update('service', { ...s.service(), images: [] }))
         for (const { content } of s.store.view(contentNeeds).values())
-          await new ContentCopies(s.deps, content).check()
+          await new ContentCopies(s.deps, content).check(change => s.store.update(change))
       }
       await s.store.update(tx => tx.delete('node', 'n1'))
       const image = { label: 'v1', architecture: 'amd64', isPulled: false }

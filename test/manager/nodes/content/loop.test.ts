@@ -99,7 +99,7 @@ t.test('a copy that is under way is a problem only once it is overdue', async t 
   const [copies] = [...store.view(contentNeeds).values()].map(
     ({ content }) => new ContentCopies(deps, content),
   )
-  await Promise.all([copies?.check(), advance(9 * MINUTE_MS)])
+  await Promise.all([copies?.check(change => store.update(change)), advance(9 * MINUTE_MS)])
   t.equal(copies?.problem, '')
   await advance(2 * MINUTE_MS)
   t.match(copies?.problem, /^only node m1 has .* has not been completed in 10 minutes$/)
