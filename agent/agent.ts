@@ -147,6 +147,7 @@ export class Agent {
       address: () => this.#describer.description.dataPathAddress,
       describe: () => this.describe(),
       reportUnreachable: peers => this.#describer.set({ unreachablePeers: peers }),
+      reportNewer: ids => this.#describer.set({ newerContainers: ids }),
       confirmLeases: ids => this.#describer.set({ volumeLeaseIds: ids }),
     })
     const usage =

@@ -22,7 +22,12 @@ const FIRST_MS = 5_000
 /** The parts of the node's description that the agent itself determines. */
 type AgentDescription = Pick<
   NodeDescription,
-  'leaseReleased' | 'leaseSuspended' | 'problems' | 'unreachablePeers' | 'volumeLeaseIds'
+  | 'leaseReleased'
+  | 'leaseSuspended'
+  | 'newerContainers'
+  | 'problems'
+  | 'unreachablePeers'
+  | 'volumeLeaseIds'
 >
 
 export interface DescriberDeps extends LoopContext {

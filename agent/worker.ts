@@ -20,6 +20,7 @@ import { TableKeeper, type TableKeeperDeps } from './tables/table-keeper.ts'
 import { TaskJournal } from './task-journal.ts'
 import { blockingCommand, writersOf } from './task/database-users.ts'
 import { earlierWriter, matchesObservation, unlessOrphaned } from './task/node-tasks.ts'
+import { isNewerThanBackup, shortIds } from './task/newer-tasks.ts'
 import { TaskManager } from './task/task-manager.ts'
 import { hasVanishedContainer, reportWithoutEngine } from './task/without-engine.ts'
 import type { Watchdog } from './watchdog.ts'
@@ -36,6 +37,8 @@ export interface WorkerDeps extends TableKeeperDeps {
   describe(): void
   /** Adds the ids of the stored volume leases to the node's description. */
   confirmLeases(ids: readonly string[]): void
+  /** See NodeDescription.newer_containers. */
+  reportNewer(ids: string): void
 }
 
 interface Entry {
@@ -45,6 +48,8 @@ interface Entry {
    * gone.
    */
   dropped: boolean
+  /** True for a dropped task whose stopped container is kept. See isNewerThanBackup(). */
+  isKept?: boolean
   /** True if the task was loaded from disk. */
   readonly isRestored: boolean
   /** See ManagedTask.reported. */
@@ -200,6 +205,11 @@ export class Worker {
   #assign(task: Task): void {
     const known = this.#entries.get(task.id)
     if (known) {
+      // A later backup has been restored, which contains the task.
+      if (known.isKept) {
+        Object.assign(known, { isKept: false, dropped: false })
+        this.#onStatus(known.manager.task)
+      }
       if (observedState(task) > observedState(known.manager.task))
         known.reported = task.status?.container ?? undefined
       if (known.manager.desire(task)) this.#inBackground(this.#journal.save(known.manager.task))
@@ -279,7 +289,7 @@ export class Worker {
     for (const [id, { manager }] of this.#entries) {
       if (ids.has(id)) continue
       if (isStandalone(manager.task) && isDesired(manager.task)) this.#disown(id, manager)
-      else this.#drop(id)
+      else this.#drop(id, isNewerThanBackup(manager.task, this.#deps.objects.node()))
     }
     this.#strays.expect()
     this.#complete = true
@@ -298,12 +308,20 @@ export class Worker {
     this.#inBackground(manager.stop().then(() => this.#journal.remove(id)))
   }
 
-  #drop(id: string): void {
+  #drop(id: string, isKept = false): void {
     const entry = this.#entries.get(id)
     if (!entry || entry.dropped) return
     entry.dropped = true
     this.tables.taskRemoved(id)
     this.#deps.reporter.forget(id)
+    entry.isKept = isKept
+    // This is not saved, so that the next process keeps the container for the same reason.
+    if (isKept) entry.manager.desire({ desiredState: TaskState.SHUTDOWN, leaving: null })
+    else this.#remove(id, entry)
+  }
+
+  #remove(id: string, entry: Entry): void {
+    entry.isKept = false
     this.#inBackground(
       entry.manager.remove().then(async () => {
         this.#entries.delete(id)
@@ -344,6 +362,10 @@ export class Worker {
       manager.poke()
     }
     if (!this.#complete) return
+    for (const [id, entry] of this.#entries)
+      if (entry.isKept && !phases.has(id)) this.#remove(id, entry)
+    if (this.#deps.objects.node().lostChanges)
+      this.#deps.reportNewer(shortIds(listed.filter(it => this.#entries.get(it.taskId)?.isKept)))
     const strays = listed.filter(({ taskId }) => !this.#entries.has(taskId))
     for (const work of this.#strays.clear(strays, round)) this.#inBackground(work)
     // A stray container still reads its files while it shuts down.

@@ -20,12 +20,12 @@ import { isSystemPath } from '../../services/model/host-path.ts'
 export function earlierWriter(
   task: Task,
   node: Node,
-  others: Iterable<{ readonly manager: TaskManager }>,
+  others: Iterable<{ readonly manager: TaskManager; readonly dropped?: boolean }>,
 ): string {
   const volumes = writtenSources(task, node)
   const inherited = Object.values(task.storage?.inheritedVolumes ?? {})
   if (volumes.length + inherited.length === 0) return ''
-  for (const { manager } of others) {
+  for (const { manager, dropped = false } of others) {
     const { task: other, seen } = manager
     if (other.id === task.id) continue
     const anonymous = Object.values(seen.anonymousVolumes ?? {})
@@ -37,7 +37,8 @@ export function earlierWriter(
     if (seen.phase !== 'running' && isTerminal(observedState(other))) continue
     // Several services may share a host directory, so a shared host path counts as a conflict only
     // between tasks with the same name, or with a removed task of a possibly renamed service.
-    const isRemoved = other.desiredState === TaskState.REMOVE && other.serviceId !== task.serviceId
+    const isRemoved =
+      (dropped || other.desiredState === TaskState.REMOVE) && other.serviceId !== task.serviceId
     const isConflict = (source: string): boolean =>
       !source.startsWith('/') ||
       taskName(other) === taskName(task) ||

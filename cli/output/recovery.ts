@@ -62,6 +62,7 @@ export function restoredText(
     `This node (${nodeId}, ${address}) is the only manager. The other nodes are shown as down until they reconnect.\n\n`,
     'To add managers, run: skein swarm join-token manager\nTo reconnect a node that only has the old manager addresses, and keep its data, run on that node:\n',
     `  skein swarm join --rejoin --token TOKEN ${address}\nTo remove a node that is permanently lost, run: skein node rm NODE\n`,
+    'When a node reconnects, it stops the containers that are newer than the backup. To find them, run: skein status\n',
     objects['volume']
       ? 'Services cannot start while their volumes are on a lost node. Make sure that host is powered off, then run: skein volume restore VOLUME --force\nServices whose volumes have moved since the backup stop until you run: skein volume settle VOLUME --node NODE\n'
       : '',

@@ -104,6 +104,7 @@ export const NODE = message<P.Node>({
     redact: (all: P.NodeDescription) => (all.memory ? { ...all, memory: null } : all),
   },
   // Volume leases are redacted because they reveal the names of other stacks' volumes.
+  ...status('lostChanges'),
   volumeLeases: secret<readonly P.VolumeLease[]>([]),
   drain: message<P.NodeDrain>({
     ...status('startedAtMs preparedAtMs failed'),
@@ -166,7 +167,7 @@ const FAILOVER = message<P.FailoverPolicy>(plain('afterMs maxAgeMs'))
 
 export const VOLUME = message<P.Volume>({
   ...status('lastFailover failoverObstacle policyStack marks dataId directory seed'),
-  ...status('failoverProblem'),
+  ...status('failoverProblem awaitsInventory'),
   failover: FAILOVER,
   ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
   ...status('dataChangedAtMs dataRestored rolledBackAtMs'),

@@ -6,6 +6,7 @@ import { pausesIfNeeded, TORN_BACKUP } from '../model/backup-mode.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
+import { unconfirmedHome } from '../model/restored-copy.ts'
 
 /** Whether the volume has backup settings, or current data that should be backed up. */
 export function needsBackups({ backup, copies, spec }: Volume): boolean {
@@ -57,23 +58,18 @@ export function volumeFindings(
   ]
 }
 
-/**
- * Restored managers cannot know of a later failover, and neither can the node that was lost then.
- * Settling the volume, on either node, renews the copy's `usedAtMs`.
- * @param restoredAtMs when the cluster was last restored, or 0
- */
+/** @param restoredAtMs when the cluster was last restored, or 0 */
 export function copyConflictFinding(
   volume: Volume,
   nodes: ReadonlyMap<string, Node>,
   restoredAtMs: number,
 ): Finding | false {
-  const [home, second] = volume.copies.filter(({ unclaimed }) => !unclaimed)
-  if (!home || second || home.usedAtMs >= restoredAtMs) return false
+  if (!unconfirmedHome(volume, restoredAtMs)) return false
   const others = volume.copies.flatMap(copy => (copy.unclaimed && nodes.get(copy.nodeId)) || [])
   return (
     others.length > 0 && {
       code: 'copy-conflict',
-      message: `has an unused copy on ${others.map(nodeName).join(' and ')}, which may be newer than the one that the restored cluster uses`,
+      message: `has an unused copy on ${others.map(nodeName).join(' and ')}, which may be newer than the one that the restored cluster uses, so no new task starts on it`,
       remedy: `choose the copy to use: skein volume settle ${shellQuote(displayName(volume))} --node NODE`,
     }
   )

@@ -49,6 +49,7 @@ export function nodeFindings(
         ...hostFindings(state, node, name, nowMs),
         shortageFinding(node),
         natFinding(state, node, name),
+        newerContainersFinding(node, name),
         leftContainersFinding(state, node, name),
         promotionFinding(node, name, nowMs),
         pathFinding(paths.get(node.id)),
@@ -154,6 +155,15 @@ function natFinding(state: StatusState, node: Node, name: string): Finding | und
     message:
       "has lost Docker Engine's NAT rules, so its containers cannot reach external addresses",
     remedy: `on ${name}, run: skein doctor`,
+  }
+}
+
+function newerContainersFinding({ description }: Node, name: string): Finding | undefined {
+  if (!description?.newerContainers) return undefined
+  return {
+    code: 'node-newer-containers',
+    message: 'has stopped service containers that are newer than the restored backup',
+    remedy: `inspect them on the engine of ${name}, deploy what is missing again, and then run there: docker rm ${description.newerContainers}`,
   }
 }
 

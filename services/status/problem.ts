@@ -38,6 +38,7 @@ export const PROBLEM_CODES = {
   'node-unable': 'critical',
   'node-disk-pressure': 'warning',
   'node-nat-missing': 'warning',
+  'node-newer-containers': 'warning',
   'node-out-of-memory': 'warning',
   'node-certificate-expiring': 'critical',
   'drain-stopped': 'warning',

@@ -25,6 +25,7 @@ export interface Node {
   readonly objects: ObjectStore
   readonly worker: Worker
   readonly watchdog: SimWatchdog
+  readonly newer: string[]
   readonly sent: AgentMessage[]
   /** The volume lease IDs in each confirmation. */
   readonly confirmed: (readonly string[])[]
@@ -44,6 +45,7 @@ export async function node(before?: Node): Promise<Node> {
   const reporter = new Reporter(clock)
   const sent: AgentMessage[] = []
   const confirmed: (readonly string[])[] = []
+  const newer: string[] = []
   const watchdog = before?.watchdog ?? new SimWatchdog(clock, engine)
   const worker = new Worker({
     watchdog,
@@ -58,6 +60,7 @@ export async function node(before?: Node): Promise<Node> {
     objects,
     nodeId: 'n1',
     describe: () => undefined,
+    reportNewer: ids => newer.push(ids),
     confirmLeases: ids => confirmed.push(ids),
     address: () => '10.0.0.1',
   })
@@ -65,7 +68,7 @@ export async function node(before?: Node): Promise<Node> {
   reporter.attach(message => sent.push(message))
   worker.sessionOpened()
   await advance(clock, 50)
-  return { clock, fs, engine, networks, log, objects, worker, watchdog, sent, confirmed }
+  return { clock, fs, engine, networks, log, objects, worker, watchdog, sent, confirmed, newer }
 }
 
 export const stateOf = (on: Node, id = 't1'): string =>

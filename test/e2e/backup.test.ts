@@ -195,6 +195,14 @@ t.test(
   },
 )
 
+/** The host's service waits, because h1 is down and might have newer data. */
+async function confirmCopy(host: Host, via: Host, nodeId: string): Promise<void> {
+  const name = `db-${host.name}`
+  const why = async (): Promise<string> => (await cluster.skein(via, 'why', name)).stdout
+  await until(async () => (await why()).includes(`skein volume settle ${name}`), 60_000, why)
+  await cluster.run(via, 'volume', 'settle', name, '--node', nodeId)
+}
+
 /**
  * Checks that the service's new task on the host has the old data, and that it never wrote to that
  * data at the same time as another task.
@@ -223,7 +231,11 @@ t.test('a former manager rejoins with its ID, labels, volume and containers', as
   const token = await cluster.token('worker', h4)
   const joined = await cluster.skein(h3, 'swarm', 'join', '--rejoin', '--token', token, h4.address)
   t.match(joined, { code: 0, stdout: /^This node joined a swarm as a worker.\s*$/, stderr: id })
+  await confirmCopy(h3, h4, id)
   await checkWriters(t, h3, before)
+  const newer = before.find(name => name.startsWith('db-h3')) ?? ''
+  t.equal(await h3.docker('inspect', '--format', '{{.State.Status}}', newer), 'exited')
+  t.match((await cluster.skein(h4, 'status')).stdout, /newer\s+than\s+the\s+restored\s+backup/)
   t.match(await cluster.run(h4, 'node', 'inspect', 'h3'), /"disk": ?"ssd"/)
   t.equal(await startedAt(), started, 'a standalone container that is in the backup keeps running')
   const late = await until(
@@ -256,6 +268,7 @@ t.test(
     await cluster.run(h2, 'swarm', 'leave')
     const printed = await cluster.run(h4, ...command.split(' '))
     await cluster.run(h2, ...(/skein (swarm join .*)/.exec(printed)?.[1] ?? '').split(' '))
+    await confirmCopy(h2, h4, id)
     await checkWriters(t, h2, before)
   },
 )
@@ -274,6 +287,7 @@ t.test('a host that left a lost cluster keeps its node ID when it restores the b
     h3.address,
   )
   t.match(restored, { code: 0, stderr: `This host rejoined as node ${id}` })
+  await confirmCopy(h3, h3, id)
   await checkWriters(t, h3, before)
   await until(
     async () => (await namesOn(h3)).includes('known'),

@@ -158,6 +158,7 @@ export class RealAgent {
       stateDir: this.#stateDir,
     })
     const worker = new Worker({
+      reportNewer: () => undefined,
       ...base,
       executor,
       storage: new Storage({ fs: systemFs, log, dir: this.#stateDir }),

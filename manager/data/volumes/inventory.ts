@@ -9,6 +9,7 @@ import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
 import type { NodeLoopDeps } from './node-orders.ts'
+import { InventoryWait } from './inventory-wait.ts'
 
 /**
  * How often each engine's volumes are listed. A volume that is created manually between listings is
@@ -30,12 +31,13 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
   /** The time at which each node's volumes will next be listed, in Unix milliseconds. */
   const due = new Map<string, number>()
   const listings = new RateLimit(clock, LISTING_RATE)
+  const wait = new InventoryWait(deps)
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind !== 'node') return false
     const [was, is] = [isEngineUp(before), isEngineUp(after)]
     if (was && !is) due.delete(before?.id ?? '')
-    return is && !was
+    return !after || (is && !was)
   }
 
   const work: WriteWork<FoundVolume, void> = {
@@ -50,6 +52,7 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
       const pending = listEngineVolumes(deps, nodeId).then(found => unrecorded(deps, found))
       const newVolumes = await loop.untilStopped(pending)
       await writer.all(newVolumes, work)
+      wait.listed(nodeId)
     } catch (error) {
       if (loop.isStopped) return
       due.set(nodeId, clock.now() + RETRY_MS)
@@ -64,13 +67,17 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
     const pending = ready.filter(({ id }) => (due.get(id) ?? 0) <= clock.now())
     await pLimit(MAX_CONCURRENT_QUERIES).map(pending, ({ id }) => inventoryNode(writer, id))
     const next = ready.map(({ id }) => due.get(id) ?? clock.now())
+    next.push(...(await wait.release(writer)))
     return next.length > 0 ? Math.min(...next) : undefined
   }
 
   const loop = new Reconciler(deps, {
     name: 'volumes',
     notice,
-    reset: () => due.clear(),
+    reset() {
+      due.clear()
+      wait.reset()
+    },
     pass,
     resyncMs: PERIOD_MS,
   })

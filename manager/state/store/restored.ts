@@ -8,6 +8,7 @@ import {
   NodeRole,
   NodeState,
   type RestoreRecord,
+  type Volume,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './restored-backups.ts'
@@ -50,7 +51,8 @@ export function restoredState(
 ): Promise<Uint8Array> {
   const nowMs = record.atMs
   for (const node of tables.of('node').list()) tables.put('node', leftBehind(node, version, nowMs))
-  for (const volume of tables.of('volume').list()) tables.put('volume', withLatestSnapshots(volume))
+  for (const volume of tables.of('volume').list())
+    tables.put('volume', awaitingInventory(withLatestSnapshots(volume)))
   for (const cluster of tables.of('cluster').list())
     tables.put('cluster', withRestoreRecord(withDelayedBackup(cluster, nowMs), record))
   for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))
@@ -85,6 +87,12 @@ function pausedLink(link: GitLink, nowMs: number): GitLink {
   return { ...link, ...pin, attempt, reports: [], paused: link.paused || message }
 }
 
+/** An absolute path never moves. */
+function awaitingInventory(volume: Volume): Volume {
+  const mayHaveMoved = volume.copies.length > 0 && !volume.directory?.backupOnly
+  return mayHaveMoved ? { ...volume, awaitsInventory: true } : volume
+}
+
 function leftBehind(node: Node, version: number, nowMs: number): Node {
   const wasManager = node.spec?.role === NodeRole.MANAGER
   return {
@@ -97,6 +105,7 @@ function leftBehind(node: Node, version: number, nowMs: number): Node {
     },
     spec: node.spec && { ...node.spec, role: NodeRole.WORKER },
     manager: null,
+    lostChanges: { afterVersion: version, untilMs: nowMs },
     // The daemon may have stopped since the backup, or the former managers may renew its lease.
     description: node.description && { ...node.description, leaseSuspended: true },
     status: {

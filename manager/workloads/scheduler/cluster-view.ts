@@ -37,6 +37,7 @@ import { DrainingNodes } from './filters/draining.ts'
  */
 export class ClusterView {
   isDrill = false
+  restoredAtMs = 0
   readonly nodes = new Map<string, SchedulerNodeInfo>()
   readonly networks = new Map<string, Network>()
   readonly volumes = new VolumeIndex()
@@ -79,6 +80,7 @@ export class ClusterView {
 
   reset(tx: ReadTx): void {
     this.isDrill = isDrill(tx)
+    this.restoredAtMs = tx.list('cluster')[0]?.restores.at(-1)?.atMs ?? 0
     this.nodes.clear()
     this.rankings.clear()
     this.usage.reset(tx.loads)
@@ -132,6 +134,7 @@ export class ClusterView {
       this.paths.put(id, change.after)
     } else if (change.kind === 'cluster') {
       this.paths.putCluster(change.after)
+      this.restoredAtMs = change.after?.restores.at(-1)?.atMs ?? 0
     } else if (change.kind === 'service') {
       this.#putService(id, change.before, change.after)
     }
@@ -151,10 +154,7 @@ export class ClusterView {
     if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)
   }
 
-  /**
-   * Updates the view with the task's stored state. Any uncommitted placement of the task is
-   * discarded.
-   */
+  /** Updates the view with the task's stored state, and discards any uncommitted placement. */
   putTask(task: Task): void {
     const known = this.#tasks.get(task.id)
     if (known?.info && known.placement === undefined && usesSameResources(known.task, task)) {

@@ -27,6 +27,7 @@ import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { localDataFilter } from './local-data.ts'
 import { drillFilter, drillInputs } from './drill.ts'
 import { mountsRemoteVolume } from '../../../data/unfenced.ts'
+import { restoredCopyFilter } from './restored-copy.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -66,6 +67,7 @@ const KINDS: readonly Kind[] = [
   { create: hostPathFilter, isAlone: hasHostPaths },
   { create: databaseReplicaFilter, isAlone: task => commonDatabaseMount(task) !== undefined },
   { create: missingDataFilter, isAlone: mountsData },
+  { create: restoredCopyFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
   { create: unfencedWriterFilter, isAlone: mountsRemoteVolume },
   {

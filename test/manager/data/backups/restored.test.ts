@@ -26,6 +26,7 @@ t.test('backups after the restore of a cluster', async t => {
     )
     const volume = (id: string) => make(v1.Volume, { id, spec: { annotations: { name: id } } })
     tx.create('volume', { ...volume('saved'), backup: { ...backup, holders, setId: 'set' } })
+    tx.create('volume', { ...volume('used'), copies: [make(v1.VolumeCopy, { nodeId: 'n1' })] })
     tx.create('volume', { ...volume('never'), backup: { ...backup, snapshot: '' } })
   })
   const state = readRestorable(await encodeSnapshot(store.captureSnapshot()))
@@ -34,6 +35,8 @@ t.test('backups after the restore of a cluster', async t => {
     await restoredState(state, make(v1.Node, { id: 'n2' }), { id: 'r1', atMs: nowMs }),
   )
 
+  t.ok(tables.of('volume').get('used')?.awaitsInventory)
+  t.same(tables.of('node').get('n1')?.lostChanges, { afterVersion: state.version, untilMs: nowMs })
   const schedule = tables.of('cluster').list()[0]?.backup
   t.equal(schedule?.runId, '')
   t.equal(schedule && nextBackupMs(schedule), nowMs + HOUR_MS)

@@ -1,0 +1,57 @@
+// Ends the wait of a restored cluster's volumes for the nodes to report their copies.
+import { INVENTORY_WAIT_MS } from '../../../services/model/restored-copy.ts'
+import type { LoopDeps } from '../../loops/loop.ts'
+import type { LoopWriter } from '../../loops/writer.ts'
+import { homeNodeIds } from './restore/state.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+
+export class InventoryWait {
+  readonly #deps: LoopDeps
+  readonly #listed = new Set<string>()
+  /** When each volume's wait ends, in monotonic time. A new leader starts the wait again. */
+  readonly #endsMs = new Map<string, number>()
+
+  constructor(deps: LoopDeps) {
+    this.#deps = deps
+  }
+
+  /** Call this once the node's copies are stored. */
+  listed(nodeId: string): void {
+    this.#listed.add(nodeId)
+  }
+
+  reset(): void {
+    this.#listed.clear()
+    this.#endsMs.clear()
+  }
+
+  /** @returns when the remaining waits end, in Unix milliseconds */
+  async release(writer: LoopWriter): Promise<readonly number[]> {
+    const { store, clock } = this.#deps
+    const waiting = store.view(tx =>
+      tx
+        .list('volume')
+        .filter(({ awaitsInventory }) => awaitsInventory)
+        .filter(volume => homeNodeIds(volume).some(id => isEngineUp(tx.get('node', id)))),
+    )
+    if (waiting.length === 0) return []
+    const isComplete = store.view(tx => tx.list('node').every(({ id }) => this.#listed.has(id)))
+    const nowMs = clock.monotonic()
+    const waits = waiting.map(({ id }) => {
+      const endMs = this.#endsMs.get(id) ?? nowMs + INVENTORY_WAIT_MS
+      this.#endsMs.set(id, endMs)
+      return { id, leftMs: isComplete ? 0 : Math.ceil(endMs - nowMs) }
+    })
+    await writer.all(
+      waits.filter(({ leftMs }) => leftMs <= 0),
+      {
+        subject: ({ id }) => ({ kind: 'volume', id }),
+        change(tx, { id }) {
+          const volume = tx.get('volume', id)
+          if (volume) tx.update('volume', { ...volume, awaitsInventory: false })
+        },
+      },
+    )
+    return waits.flatMap(({ leftMs }) => (leftMs > 0 ? clock.now() + leftMs : []))
+  }
+}
