@@ -64,10 +64,7 @@ export function addDeployOptions(command: Command): Command {
       collect,
     )
     .option('--push', 'push the built images to their registries')
-    .option(
-      '--prune',
-      'remove objects that belong to the stack but are no longer in the Compose file',
-    )
+    .option('--prune', 'remove objects of the stack that the Compose file and active profiles omit')
     .option(
       '--atomic',
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
