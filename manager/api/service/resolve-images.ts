@@ -61,10 +61,7 @@ import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { mountedAtMs, objectionTo, pinnedAtMs } from './image-history.ts'
 import { compareWithHistory, distinguished } from './twin-images.ts'
 
-/**
- * Timeout for each node's response. An unresponsive node that is not yet marked as down delays a
- * request by this long.
- */
+/** How long an unresponsive node that is not yet marked as down delays a request. */
 const NODE_LIMIT_MS = 1_000
 /** Timeout for the second search for a deploy's own build, without which the deploy fails. */
 const BUILD_LIMIT_MS = 5_000
@@ -144,10 +141,7 @@ export function requireBuiltImages(
       )
 }
 
-/**
- * Resolves the images for one request. Services with the same image share queries, and therefore
- * resolve to the same version.
- */
+/** Resolves one request's images. Services with the same image share queries, and so a version. */
 class ImageResolver {
   readonly warnings = new Map<string, string>()
   readonly missing = new Map<string, string>()
