@@ -3,6 +3,7 @@
 import { Readable } from 'node:stream'
 import type { ImageTracker } from '../../agent/disk/tracker.ts'
 import { make } from '../../proto/codec.ts'
+import { type EngineFrames, FrameStream } from '../../proto/frame-stream.ts'
 import { v1 } from '../../proto/index.ts'
 import { onAbort } from '../../runtime/abort.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -10,8 +11,8 @@ import { StatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { NODE_FORWARD_ROUTE } from '../../services/docker/port-forward.ts'
 import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
-import { FrameStream, type EngineFrames } from '../../proto/frame-stream.ts'
-import { requestEngine, type EngineHttpResponse, type EngineHttpRequest } from './http.ts'
+import { type EngineHttpRequest, type EngineHttpResponse, requestEngine } from './http.ts'
+import { KEPT_FILES_ROUTE, type KeptFilesPruner } from './kept-files.ts'
 import { hostPathsResponse } from './paths.ts'
 import type { PortForwarder } from './port-forward.ts'
 
@@ -37,6 +38,7 @@ export interface EngineCallsDeps {
   readonly hostPaths: HostPaths
   /** Connects to the ports of containers on this host. */
   readonly ports?: PortForwarder
+  readonly pruneKeptFiles?: KeptFilesPruner
   /** Returns the local agent's image tracker, or undefined if the node is not in a cluster. */
   readonly tracker?: () => Pick<ImageTracker, 'observe'> | undefined
   /** Opens a call to the leader's Engines service. */
@@ -53,11 +55,13 @@ export function engineCalls(deps: EngineCallsDeps): EngineCalls {
 }
 
 async function callLocal(
-  { socketPath, hostPaths, ports, tracker }: EngineCallsDeps,
+  { socketPath, hostPaths, ports, pruneKeptFiles, tracker }: EngineCallsDeps,
   request: EngineHttpRequest,
   signal: AbortSignal,
   body: Readable | undefined,
 ): Promise<EngineHttpResponse> {
+  if (pruneKeptFiles && request.path.startsWith(KEPT_FILES_ROUTE))
+    return pruneKeptFiles(request.path)
   if (ports && request.path.startsWith(NODE_FORWARD_ROUTE)) return ports.serve(request, signal)
   if (!request.path.startsWith(PATHS_ROUTE)) {
     const watch = await tracker?.()?.observe(request.method, request.path)

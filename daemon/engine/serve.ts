@@ -3,16 +3,17 @@
 import { pipeline } from 'node:stream/promises'
 import type { BundleStore } from '../../agent/bundles/store.ts'
 import type { ImageTracker } from '../../agent/disk/tracker.ts'
+import { type EngineFrames, FrameStream } from '../../proto/frame-stream.ts'
 import type { EngineCall } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
-import { BUNDLES_ROUTE } from '../../services/model/bundle-transfer.ts'
-import { serveBundles } from './bundles.ts'
 import { NODE_FORWARD_ROUTE } from '../../services/docker/port-forward.ts'
+import { BUNDLES_ROUTE } from '../../services/model/bundle-transfer.ts'
 import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
-import { FrameStream, type EngineFrames } from '../../proto/frame-stream.ts'
+import { serveBundles } from './bundles.ts'
 import { type EngineHttpResponse, requestEngine } from './http.ts'
+import { KEPT_FILES_ROUTE, type KeptFilesPruner } from './kept-files.ts'
 import { hostPathsResponse } from './paths.ts'
 import type { PortForwarder } from './port-forward.ts'
 
@@ -22,6 +23,7 @@ export interface EngineServerDeps {
   readonly hostPaths: HostPaths
   /** If undefined, port forwarding requests are rejected. */
   readonly ports?: PortForwarder
+  readonly pruneKeptFiles?: KeptFilesPruner
   /** If undefined, requests for bundles are rejected. */
   readonly bundles?: BundleStore
   /** Records the images that calls add to the engine. */
@@ -76,11 +78,12 @@ export async function serveEngineCall(
 function respond(
   call: EngineCall,
   stream: FrameStream,
-  { socketPath, ports, bundles }: EngineServerDeps,
+  { socketPath, ports, pruneKeptFiles, bundles }: EngineServerDeps,
   signal: AbortSignal,
 ): Promise<EngineHttpResponse> {
   const { method, path, headers, upgrade } = call
   const request = { method, path, headers, upgrade }
+  if (pruneKeptFiles && path.startsWith(KEPT_FILES_ROUTE)) return pruneKeptFiles(path)
   if (ports && path.startsWith(NODE_FORWARD_ROUTE)) return ports.serve(request, signal)
   if (bundles && path.startsWith(BUNDLES_ROUTE)) return serveBundles(bundles, call, stream)
   if (!SERVED.test(path)) {

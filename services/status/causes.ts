@@ -76,7 +76,8 @@ function suspectsOf(
     case 'backup-overdue':
     case 'backup-failed': {
       const { copies = [] } = state.get('volume', id) ?? {}
-      return copies.length === 1 ? [copies.map(({ nodeId }) => nodeId), LOST] : undefined
+      const nodeIds = [...new Set(copies.map(({ nodeId }) => nodeId))]
+      return nodeIds.length === 1 ? [nodeIds, LOST] : undefined
     }
     case 'git-deploy-failed': {
       const number = state.get('link', id)?.attempt?.revision

@@ -88,3 +88,16 @@ t.test('service replace gives up a volume only after confirmation', async t => {
   t.match(await replace('--dry-run', '--yes', 'db'), { code: 0, stdout: '  volume data\n' })
   t.match(await replace('--yes', 'db.2'), { code: 0, stdout: 'db.2 will start empty on host-' })
 })
+
+t.test('node rm names the volumes that no other node has', async t => {
+  const { skein, store } = await realControl(t)
+  await store.update(tx => {
+    for (const id of ['h1', 'h2']) tx.create('node', aNode(id))
+    for (const [name, ids] of Object.entries({ only: ['h1'], both: ['h1', 'h2'], none: [] })) {
+      const copies = ids.map(nodeId => ({ nodeId }))
+      tx.create('volume', make(v1.Volume, { id: name, spec: { annotations: { name } }, copies }))
+    }
+  })
+  t.match(await skein('node', 'rm', '--force', 'h1'), { code: 0, stderr: /these volumes: only;/ })
+  t.match(await skein('node', 'rm', '--force', 'h2'), { code: 0, stderr: /these volumes: both;/ })
+})

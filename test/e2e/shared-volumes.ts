@@ -105,4 +105,16 @@ export function sharedVolumeTests(t: Test, cluster: Cluster, host: Host): void {
     t.equal(await run(both), 'one\ntwo')
     await run('docker rm -fv one two')
   })
+
+  t.test('a container does not move without the files that it wrote', async t => {
+    await run(`docker run -d --name own -v of-own:/b ${IMAGE} sleep 1000`)
+    await run(`docker exec own sh -c 'mkdir /own; echo x > /own/f'`)
+    const format = '{{range .Copies}}{{.Node}}{{end}}'
+    const { stdout } = await cluster.skein(host, 'volume', 'inspect', '--format', format, 'of-own')
+    const move = ['volume', 'move', 'of-own', '--to', stdout.trim() === 'h1' ? 'h2' : 'h1']
+    t.match((await cluster.skein(host, ...move)).stderr, 'would lose /own/f')
+    await run('docker exec own rm /own/f')
+    await cluster.run(host, ...move)
+    await run('docker rm -f own')
+  })
 }

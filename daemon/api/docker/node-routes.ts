@@ -1,16 +1,18 @@
 // This node's Docker API routes. The module is loaded on the first request, because most workers
 // never receive one.
 import Dockerode from 'dockerode'
+import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostFiles } from '../../../runtime/host-files.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
-import { auditedRoutes } from '../audit/routes.ts'
 import { engineCalls } from '../../engine/calls.ts'
+import { keptFilesPruner } from '../../engine/kept-files.ts'
 import { PortForwarder } from '../../engine/port-forward.ts'
+import type { SkeinNode } from '../../node/node.ts'
+import { VERSION } from '../../version.ts'
+import { auditedRoutes } from '../audit/routes.ts'
 import type { ListenerDeps } from '../deps.ts'
 import { Router } from '../http/router.ts'
 import { controlOf, engineFramesOf, localHandlers, logsOf } from '../local/local.ts'
-import type { SkeinNode } from '../../node/node.ts'
-import { VERSION } from '../../version.ts'
 import { type BackendDeps, backend } from './backend.ts'
 import { distributionOf } from './images/distribution.ts'
 import { localRoutes } from './local-routes.ts'
@@ -43,6 +45,7 @@ export function dockerBackend(node: SkeinNode, deps: ListenerDeps): BackendDeps 
       socketPath: config.engineSocket,
       hostPaths: systemHostPaths(config.hostRoot),
       ports: new PortForwarder({ socketPath: config.engineSocket, clock, registry }),
+      pruneKeptFiles: keptFilesPruner(systemFs, config.dataDir),
       tracker: () => node.membership?.working?.disk.tracker,
       open: () => engineFramesOf(node),
     }),

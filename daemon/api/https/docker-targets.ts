@@ -1,7 +1,8 @@
 // Resolves the target object of an engine request and checks that the user may access it. Engines
 // have no concept of users, so requests are checked before they are sent and lists are filtered
 // afterwards.
-import { asObject } from '../../../runtime/json.ts'
+
+import { containerAccessOf } from '../../../manager/access/container-access.ts'
 import { followOwner } from '../../../manager/access/lease.ts'
 import type { Principal } from '../../../manager/access/principal.ts'
 import {
@@ -10,11 +11,11 @@ import {
   requireHostAccess,
   requirePermission,
 } from '../../../manager/access/require.ts'
-import { containerAccessOf } from '../../../manager/access/container-access.ts'
 import { ownerOf } from '../../../manager/state/owner.ts'
 import type { Store } from '../../../manager/state/store/types.ts'
 import { TaskState } from '../../../proto/index.ts'
-import { StatusError, hasCode, ignoreCodes } from '../../../runtime/errors.ts'
+import { hasCode, ignoreCodes, StatusError } from '../../../runtime/errors.ts'
+import { asObject } from '../../../runtime/json.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { EXEC_CREATE, JOINED_CONTAINER } from '../../../services/fields/docker-container.ts'
 import { hidden, hostAccessOf, text } from '../../../services/fields/docker-field.ts'
@@ -23,14 +24,14 @@ import { specName } from '../../../services/model/object-names.ts'
 import type { Permission } from '../../../services/model/permissions.ts'
 import { isStandalone, observedState } from '../../../services/model/task.ts'
 import { readResponseText } from '../../engine/http.ts'
-import type { HttpResponse } from '../http/response.ts'
 import type { Backend } from '../docker/backend.ts'
 import { type DockerApiCall, parseJson } from '../docker/call.ts'
 import { attachesInput } from '../docker/containers/attach.ts'
 import { getManagedContainer } from '../docker/containers/owner.ts'
 import { findOnNodes } from '../docker/engines/request.ts'
+import type { HttpResponse } from '../http/response.ts'
 import type { RouteTarget } from '../rpc/rules.ts'
-import { IMAGE_TARGETS, checkPull } from './image-targets.ts'
+import { checkPull, IMAGE_TARGETS } from './image-targets.ts'
 
 export interface DockerAuthContext {
   readonly person: Principal
@@ -80,7 +81,10 @@ export const ROUTE_TARGETS = {
   pruned: async context => {
     const { person: user, right: permission, call, store } = context
     await managers(context)
-    if (user.rights.allowsAllStacks(permission)) return {}
+    if (user.rights.allowsAllStacks(permission))
+      return user.rights.allowsAllStacks('view')
+        ? {}
+        : { call: call.with({ scope: { ...call.scope, hidesForeign: true } }) }
     const own = store.view(tx => {
       const list = <K extends 'task' | 'volume'>(kind: K) =>
         tx.list(kind).filter(each => user.rights.allows(permission, ownerOf(tx, kind, each)))

@@ -44,7 +44,7 @@ import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
-import { checkScaledDatabase } from '../../data/volumes/scaled-database.ts'
+import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { keepNetworksOf, withFormerAliases } from '../../workloads/stack/kept-networks.ts'
 import { reserveNamesAfter } from '../../workloads/stack/reserved-names.ts'
@@ -87,6 +87,7 @@ export async function createService(
     checkTwinDatabase(tx, id)
     checkNewPaths(tx, changed)
     checkServiceWriters(tx, changed)
+    admitAddedReplicas(tx, changed)
     checkBackedUpVolumes(tx, changed)
     checkServiceRoutes(tx, changed, nowMs)
     notices = renewPause(tx, stackOf(service), nowMs)
@@ -140,8 +141,8 @@ export async function updateService(
     const changed = new Map([[service.id, service]])
     checkTwinDatabase(tx, service.id, service)
     if (requested) checkNewPaths(tx, changed)
-    if (requested) checkScaledDatabase(tx, service)
     checkServiceWriters(tx, changed)
+    admitAddedReplicas(tx, changed, { isRollback: !requested })
     checkBackedUpVolumes(tx, changed)
     checkServiceRoutes(tx, changed, nowMs)
     const reason = `service ${nameOf(service)} was rolled back`

@@ -1,6 +1,6 @@
 // Records an empty home for a slot whose node is lost. No file is changed.
 // @see docs/design/groups.md#lost-members
-import { type Node, v1, type Volume } from '../../../proto/index.ts'
+import { type Node, type Volume, v1 } from '../../../proto/index.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { taskName } from '../../../services/model/task.ts'
@@ -68,7 +68,9 @@ function withNewHome(tx: ReadTx, volume: Volume, lost: LostSlotData, home: NewHo
   const { dataId, nowMs } = home
   const own = slotCopy(volume, task)
   const copies = volume.copies.map(copy =>
-    copy === own ? { ...copy, nodeId: home.nodeId, usedAtMs: nowMs } : copy,
+    copy === own || (copy.nodeId === nodeId && copy.owner === '' && !copy.unclaimed)
+      ? { ...copy, nodeId: home.nodeId, usedAtMs: nowMs }
+      : copy,
   )
   const after = { ...withOtherData(volume, dataId, nowMs), copies }
   // Another replica may still return to the lost node.

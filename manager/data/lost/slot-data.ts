@@ -60,12 +60,13 @@ export function sharedPart(tx: ReadTx, lost: LostSlotData): string | undefined {
     .tasksOfService(task.serviceId)
     .filter(other => isDesired(other) && other.slot !== task.slot)
   const uses = volumeUses(tx)
+  const isCommon = (copy?: VolumeCopy): boolean => copy?.owner === '' && copy.nodeId === nodeId
   for (const volume of volumes) {
     const name = nameOf(volume)
     const { services = [], containers = [] } = uses.get(name) ?? {}
     const usesCopy = (other: Task): boolean =>
       mountedVolumes(other).some(mounted => mounted.name === name) &&
-      slotCopy(volume, other) === slotCopy(volume, task)
+      (slotCopy(volume, other) === slotCopy(volume, task) || isCommon(slotCopy(volume, other)))
     const hasOthers = [...services, ...containers].some(user => user !== task.serviceName)
     if (hasOthers || replicas.some(usesCopy)) return `volume ${name}`
   }

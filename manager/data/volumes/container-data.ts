@@ -3,9 +3,9 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { isStandalone, taskName } from '../../../services/model/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { Store } from '../../state/store/types.ts'
-import { requireStoredUploads } from './container-uploads.ts'
-import { containerVolumes } from './mounted.ts'
 import { probeStorage } from './backup/probe.ts'
+import { requireNoWrittenFiles, requireStoredUploads } from './container-uploads.ts'
+import { containerVolumes } from './mounted.ts'
 import { tasksUsingAny } from './users.ts'
 
 /**
@@ -16,11 +16,13 @@ export async function requireRecreatable(
   deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
   volumes: readonly string[],
   nodeId: string,
+  operation: 'move' | 'restore',
 ): Promise<void> {
   const users = deps.store.view(tx => tasksUsingAny(tx, volumes, nodeId))
   for (const task of users.filter(isStandalone)) {
     const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
     if (container) await requireStoredUploads(deps, container, task)
+    if (operation === 'move') await requireNoWrittenFiles(deps, task)
     for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
       if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
       const probed = await probeStorage(deps, nodeId, { volume, directory: '' })

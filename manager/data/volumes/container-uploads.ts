@@ -1,12 +1,13 @@
-// Finds files that were copied into a standalone container, but are not stored for its replacement.
+// Finds files in a standalone container's writable layer that its replacement would not have.
 import type { StandaloneContainer, Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { inlineFileLoss } from '../../../services/docker/containers/inline-files.ts'
 import { unstoredUpload } from '../../../services/docker/containers/stored-files.ts'
+import { writtenFileLoss } from '../../../services/docker/containers/written-files.ts'
 import { COMPOSE_LABEL } from '../../../services/model/compose-project.ts'
 import { taskName } from '../../../services/model/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { requestEngine } from '../../nodes/engines/engine-query.ts'
-import { inlineFileLoss } from '../../../services/docker/containers/inline-files.ts'
 
 const RESPONSE_MS = 20_000
 
@@ -23,7 +24,7 @@ export async function requireStoredUploads(
       `the files that were copied to ${unstored.path} in container ${taskName(task)} would be lost when it is recreated; mount them instead, or remove the container`,
     )
   if (spec?.uploads || !spec?.annotations?.labels[COMPOSE_LABEL]) return
-  const loss = await queryInlineFiles(deps, task, meta?.createdAtMs ?? 0)
+  const loss = await queryLayer(deps, task, inlineFileLoss, meta?.createdAtMs)
   if (loss !== '')
     throw new StatusError(
       'FailedPrecondition',
@@ -31,11 +32,22 @@ export async function requireStoredUploads(
     )
 }
 
-/** Describes what a container from 0.4 would lose, or returns '' if it has no inline files. */
-async function queryInlineFiles(
+/** @throws StatusError FailedPrecondition if the container has stored data outside its mounts */
+export async function requireNoWrittenFiles(deps: AgentStreamDeps, task: Task): Promise<void> {
+  const loss = await queryLayer(deps, task, writtenFileLoss)
+  if (loss !== '')
+    throw new StatusError(
+      'FailedPrecondition',
+      `container ${taskName(task)} ${loss}, because a move recreates it and keeps only its volumes; copy out what you need, remove the container, and create it again after the move`,
+    )
+}
+
+/** Describes what the container would lose, or returns '' if `findLoss` finds nothing. */
+async function queryLayer(
   deps: AgentStreamDeps,
   task: Task,
-  createdAtMs: number,
+  findLoss: typeof inlineFileLoss,
+  createdAtMs = 0,
 ): Promise<string> {
   const id = task.status?.container?.containerId
   if (!id) return ''
@@ -46,12 +58,12 @@ async function queryInlineFiles(
       { method, path: `/containers/${id}/${path}`, headers: {} },
       RESPONSE_MS,
     )
-  const changes = await request('GET', 'changes').catch(() => undefined)
-  if (changes?.status === 404) return ''
-  if (changes?.status !== 200) return 'may lose files'
+  const changes = await request('GET', 'changes')
+  if (changes.status === 404) return ''
+  if (changes.status !== 200) return 'may lose files'
   const stat = async (path: string): Promise<string | undefined> => {
     const { status, headers } = await request('HEAD', `archive?path=${encodeURIComponent(path)}`)
     return status === 404 ? undefined : (headers['x-docker-container-path-stat'] ?? '')
   }
-  return inlineFileLoss(task, { createdAtMs, changes: changes.json, stat })
+  return findLoss(task, { createdAtMs, changes: changes.json, stat })
 }

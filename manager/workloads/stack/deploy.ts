@@ -2,52 +2,65 @@
 // or not at all.
 import { make } from '../../../proto/codec.ts'
 import {
-  StackChange,
-  v1,
   type ConfigSpec,
   type NetworkSpec,
   type SecretSpec,
   type Service,
   type Stack,
+  StackChange,
   type StackPart,
   type StackStep,
+  v1,
 } from '../../../proto/index.ts'
-import { ErrorCollector } from '../../../runtime/error-collector.ts'
-import { isChange } from '../../../services/model/stack-steps.ts'
-import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
-import { orderSuggestions } from '../../../services/spec/default-order.ts'
-import { phaseTexts } from '../../../services/model/rollout.ts'
-import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { ErrorCollector } from '../../../runtime/error-collector.ts'
+import { mapBackups } from '../../../services/model/backup-destinations.ts'
+import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
+import { phaseTexts } from '../../../services/model/rollout.ts'
+import { isChange } from '../../../services/model/stack-steps.ts'
+import { orderSuggestions } from '../../../services/spec/default-order.ts'
+import { checkChangedSources } from '../../data/paths/changed-source.ts'
+import { checkNewPaths } from '../../data/paths/unchecked.ts'
+import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
+import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
+import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
+import { holderWarnings } from '../../data/volumes/holders/placement.ts'
+import type { Tables, Tx } from '../../state/store/types.ts'
+import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { checkJoined } from '../admission/joined.ts'
+import { withLogins, withRestoredLogin } from '../admission/logins.ts'
 import { checkOrder } from '../admission/order.ts'
+import { checkServiceRoutes } from '../admission/route-checks.ts'
 import { admitNewService, admitServiceUpdate } from '../admission/service.ts'
 import { failoverWarnings } from '../failover/policy.ts'
 import { destinationWarnings } from '../failover/readiness.ts'
-import { deployNetwork } from './networks.ts'
-import { deployPaths } from './paths/deploy.ts'
-import type { Tables, Tx } from '../../state/store/types.ts'
 import { recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep, newPortTexts } from './change-step.ts'
-import { groupSteps } from './group-steps.ts'
 import { checkData } from './data-checks.ts'
-import { keepNetworks } from './kept-networks.ts'
-import { reserveNames } from './reserved-names.ts'
-import { deployKeptVolumes } from './kept-volumes.ts'
-import { supersededPayloads } from './superseded.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
+import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
+import { groupSteps } from './group-steps.ts'
 import { recordStackRevision } from './history.ts'
-import { PART_KINDS, partsOf, stackOf, type PartKind } from './labels.ts'
-import { requireOwnedByStack, requireExternalExists } from './ownership.ts'
+import { keepNetworks } from './kept-networks.ts'
+import { deployKeptVolumes } from './kept-volumes.ts'
+import { PART_KINDS, type PartKind, partsOf, stackOf } from './labels.ts'
+import { deployNetwork } from './networks.ts'
+import { requireExternalExists, requireOwnedByStack } from './ownership.ts'
+import { deployPaths } from './paths/deploy.ts'
 import { deployPayload, type PayloadKind, withVersions } from './payloads.ts'
+import { finishRemoval } from './removal.ts'
+import { deployRenames } from './renames.ts'
+import { reserveNames } from './reserved-names.ts'
 import { restartDependents } from './restarts.ts'
+import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
 import { changedFileTargets, deploySeededFiles } from './seeded-files.ts'
 import { StackServiceUpdates } from './service-updates.ts'
 import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
 import { startServices } from './stop.ts'
+import { supersededPayloads } from './superseded.ts'
 import { checkUnattended } from './unattended.ts'
 import {
   type ApplyBackupSettings,
@@ -55,19 +68,6 @@ import {
   volumesOfDeploy,
   volumesWithPolicy,
 } from './volumes.ts'
-import { checkServiceRoutes } from '../admission/route-checks.ts'
-import { checkChangedSources } from '../../data/paths/changed-source.ts'
-import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
-import { autoscaleWarnings } from '../admission/autoscale.ts'
-import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
-import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
-import { finishRemoval } from './removal.ts'
-import { deployRenames } from './renames.ts'
-import { holderWarnings } from '../../data/volumes/holders/placement.ts'
-import { checkScaledDatabase } from '../../data/volumes/scaled-database.ts'
-import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
-import { checkNewPaths } from '../../data/paths/unchecked.ts'
-import { withLogins, withRestoredLogin } from '../admission/logins.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -154,9 +154,9 @@ class Deploy {
     for (const part of this.#declared.volumes) errors.run(() => this.#volume(part, applySettings))
     errors.throwAny()
     checkServiceWriters(this.#tx, this.#before)
+    admitAddedReplicas(this.#tx, this.#before, this.#declared)
     checkBackedUpVolumes(this.#tx, this.#before)
     if (!this.#declared.isRollback) for (const old of earlier) checkChangedSources(this.#tx, old)
-    if (!this.#declared.isRollback) for (const old of earlier) checkScaledDatabase(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
       ...connected.warnings,

@@ -7,7 +7,7 @@ import { fromBody } from './run-body.ts'
 import { runTargets } from './run-volumes.ts'
 
 /** Each file takes one request to the engine. */
-const FILES_MAX = 200
+export const FILES_MAX = 200
 /** Allows for a client with a wrong clock. */
 const SKEW_MS = 3_600_000
 
@@ -32,7 +32,7 @@ export async function inlineFileLoss(task: Task, layer: ContainerLayer): Promise
 }
 
 /** Omits parent directories, mount points and Python's numerous cache files. */
-function ownFiles(changes: unknown, { engine }: Task): readonly string[] {
+export function ownFiles(changes: unknown, { engine }: Task): readonly string[] {
   const paths = Array.isArray(changes) ? changes.map(each => String(asObject(each)['Path'])) : []
   const parents = new Set(paths.map(path => posix.dirname(path)))
   const mounts = fromBody(engine?.config, [], runTargets).map(normalPath)

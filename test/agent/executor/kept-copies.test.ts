@@ -4,6 +4,7 @@ import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import t, { type Test } from 'tap'
 import { DockerController } from '../../../agent/executor/docker/controller.ts'
+import { keptFilesPruner, keptFilesRequest } from '../../../daemon/engine/kept-files.ts'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -118,4 +119,17 @@ t.test('writes survive when the node leaves and joins again', async t => {
   await systemFs.remove(stateDir)
   await run({ '/state': '0' })
   t.same(read(), { '/state': '7' })
+})
+
+t.test('a prune removes the files only when their service is gone', async t => {
+  const { stateDir, write, read, run } = rig(t)
+  const afterPrune = async (...services: string[]): Promise<Files> => {
+    await keptFilesPruner(systemFs, dirname(stateDir))(keptFilesRequest(services))
+    await run({ '/state': '0' }, { serviceName: 'log-agent' })
+    return read()
+  }
+  await afterPrune()
+  write({ '/state': '7' })
+  t.same(await afterPrune('web', 'log-agent'), { '/state': '7' })
+  t.same(await afterPrune('log'), { '/state': '0' })
 })

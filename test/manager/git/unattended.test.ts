@@ -47,7 +47,8 @@ t.test('a constraint moves a service without data', async t => {
 
 t.test('a replica with an empty copy of the volume has to be forced', async t => {
   const s = await deployed(t, db())
-  await s.push('c2', [db({ node: '' }, { replicated: { replicas: 2 } })])
+  const task = { ...db().task, placement: { maxReplicasPerNode: 1 } }
+  await s.push('c2', [db({}, { task, replicated: { replicas: 2 } })])
   t.match(await s.message(), /new replicas on other nodes start with an empty copy/)
   await s.control.syncGit({ ...SHOP, force: true }, caller)
   await s.run(20 * SECOND)

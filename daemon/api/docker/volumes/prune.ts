@@ -1,6 +1,7 @@
 // Implements `docker volume prune`. From API 1.42 on, it removes only anonymous volumes unless the
 // `all` filter is set. Older engines do not support that filter and also remove named volumes.
 import type { Node } from '../../../../proto/index.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
 import {
   ANONYMOUS_LABEL,
@@ -8,12 +9,12 @@ import {
 } from '../../../../services/docker/swarm/write-volume.ts'
 import { SET_ASIDE_LABEL } from '../../../../services/model/set-aside.ts'
 import { isWorkspace } from '../../../../services/model/workspace-volume.ts'
-import { atLeast } from '../../../../services/docker/api-compat.ts'
 import type { HttpResponse } from '../../http/response.ts'
-import { type NodeResponse, requestNode } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { pruneEach } from '../engines/prune.ts'
+import { type NodeResponse, requestNode } from '../engines/request.ts'
+import { withKeptFilesPruned } from './kept-files.ts'
 import { knownVolumes } from './known.ts'
 
 const KEEPS_NAMED_API = '1.42'
@@ -46,12 +47,18 @@ export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promi
   const slots = services.flatMap(({ keptVolumes }) => keptVolumes?.slots ?? [])
   for (const { volumes } of slots) for (const name of Object.values(volumes)) kept.add(name)
   const anonymous = known.filter(isAnonymous)
+  const isEverything =
+    filters.booleanValue('all') === true &&
+    !filters.has('label') &&
+    !filters.has('label!') &&
+    !call.scope.hidesForeign &&
+    !call.scope.prunableVolumes
   const onNode = async (node: Node, limitMs: number): Promise<NodeResponse> => {
     const hasSlotVolumes = slots.some(({ nodeId }) => nodeId === node.id)
     const prune = { node, limitMs, isNamedToo, kept, anonymous, hasSlotVolumes }
     const response = await pruneNode(backend, call, prune)
     await removeCopyRecords(backend, node, response, known)
-    return response
+    return isEverything ? withKeptFilesPruned(backend, call, response, services) : response
   }
   return pruneEach(backend, 'VolumesDeleted', onNode, async () => {
     const withoutData = known.filter(each => each.nodes.length === 0 && !isUsed(each))

@@ -1,36 +1,36 @@
 import { make } from '../../../../proto/codec.ts'
 import {
   type RestoreVolumeRequest,
-  v1,
   type Volume,
   type VolumeRestore,
+  v1,
 } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { parseTargetReference } from '../../../../services/model/backup-repository.ts'
 import { checkObjectName } from '../../../../services/model/names.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
 import { userOf } from '../../../access/principal.ts'
+import { requireRecreatable } from '../../../data/volumes/container-data.ts'
+import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
+import { volumesTogether } from '../../../data/volumes/together.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { parseTargetReference } from '../../../../services/model/backup-repository.ts'
-import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { authorizeRestore } from './access.ts'
+import { checkSelected } from './check-selected.ts'
+import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
 import { authorizedTarget, copyRequest, copyWarnings } from './copy.ts'
+import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
+import { listSets } from './list-sets.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
-import { listSets } from './list-sets.ts'
 import { restoreInPlace } from './restore-in-place.ts'
-import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import { sourceVolume } from './source.ts'
-import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
-import { requireRecreatable } from '../../../data/volumes/container-data.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import { volumesTogether } from '../../../data/volumes/together.ts'
-import { checkSelected } from './check-selected.ts'
 
 /** The volume names that Docker Engine accepts. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/
@@ -113,6 +113,7 @@ async function checkContainers(deps: ControlDeps, volume: Volume | undefined): P
     { ...deps, openStream },
     volumes.map(each => nameOf('volume', each)),
     home.id,
+    'restore',
   )
 }
 

@@ -1,13 +1,13 @@
-import { v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
+import { type Volume, type VolumeMove, v1 } from '../../../../proto/index.ts'
+import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import { directoryOn } from '../../../../services/model/bound-volume.ts'
-import { INITIAL_PROGRESS, type VolumeMoveProgress } from './step.ts'
-import { isTransient, openOffer, orderNode, type NodeLoopDeps } from '../node-orders.ts'
-import { orderRestore } from '../restore/order.ts'
-import { markOn } from '../marks.ts'
 import { requireRecreatable } from '../container-data.ts'
+import { markOn } from '../marks.ts'
+import { isTransient, type NodeLoopDeps, openOffer, orderNode } from '../node-orders.ts'
+import { orderRestore } from '../restore/order.ts'
+import { INITIAL_PROGRESS, type VolumeMoveProgress } from './step.ts'
 
 const RETRY_MS = 1_000
 
@@ -76,7 +76,7 @@ async function copyData(
     const now = tx.get('volume', volume.id)
     if (now?.move?.id === moveId) tx.update('volume', { ...now, move: { ...now.move, ...change } })
   }
-  if (!last) await requireRecreatable(deps, [order.volume], fromNodeId)
+  if (!last) await requireRecreatable(deps, [order.volume], fromNodeId, 'move')
   const directory = directoryOn(volume, fromNodeId)
   const offering = {
     ...order,

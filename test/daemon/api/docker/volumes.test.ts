@@ -207,3 +207,18 @@ t.test("a drill does not let a plugin delete production's volume", async t => {
     'only engines that have confirmed a local volume get the request',
   )
 })
+
+t.test('only a prune of all volumes removes the files of removed global services', async t => {
+  const engine = (line: string) => ({ json: line.includes('kept-files') ? ['kept-files/x'] : {} })
+  const api = await rig(t, { m1: engine, w1: () => ({ json: {} }) })
+  const prune = async (filters: object): Promise<unknown> =>
+    (
+      await api.ask(
+        'POST',
+        `/v1.51/volumes/prune?filters=${encodeURIComponent(JSON.stringify(filters))}`,
+      )
+    ).json
+  for (const filters of [{}, { all: ['true'], label: ['a=b'] }])
+    t.same(await prune(filters), { VolumesDeleted: [], SpaceReclaimed: 0 })
+  t.match(await prune({ all: ['true'] }), { VolumesDeleted: ['kept-files/x'] })
+})

@@ -1,4 +1,4 @@
-// Goal: a move does not take anonymous volumes or copied files away from a standalone container.
+// Goal: a move does not take anonymous volumes or its own files away from a standalone container.
 // Method: run the leader's loops in virtual time, with a container that has reported such a volume.
 import t, { type Test } from 'tap'
 import { ABSENT } from '../../../../agent/executor/types.ts'
@@ -36,6 +36,7 @@ async function aBox(t: Test, more: object = {}) {
     tx.update('task', { ...task, status: { ...status, anonymousVolumes } })
     return task.nodeId
   })
+  serveEngine(w, home, () => ({ json: null }))
   const move = async () => {
     await moveVolume(deps, make(v1.MoveVolumeRequest, { id: 'db-data' }))
     await w.run(10 * SECOND)
@@ -81,4 +82,23 @@ for (const [name, files, archives, error] of [
       return { headers: { 'x-docker-container-path-stat': btoa(JSON.stringify({ mtime })) } }
     })
     t.match(await move(), error)
+  })
+
+const FILE = { size: 9, mode: 0o644, mtime: '2026-01-01T00:00:00.5Z' }
+
+for (const [Path, Kind, stat, stays] of [
+  ['/app/db.sqlite', 1, FILE, true],
+  ['/app/state.json', 0, FILE, true],
+  ['/etc/app/key', 1, FILE, true],
+  ['/etc/nginx/conf.d/default.conf', 0, FILE, false],
+  ['/var/cache/nginx/x', 1, FILE, false],
+  ['/app/uploads', 1, { ...FILE, mode: 2 ** 31 + 0o755 }, false],
+  ['/app/lock', 1, { ...FILE, size: 0 }, false],
+  ['/usr/sbin/docker-init', 1, FILE, false],
+] as const)
+  t.test(`a container that wrote ${Path} ${stays ? 'stays' : 'moves'}`, async t => {
+    const { w, home, move } = await aBox(t)
+    const headers = { 'x-docker-container-path-stat': btoa(JSON.stringify(stat)) }
+    serveEngine(w, home, () => ({ json: [{ Path, Kind }], headers }))
+    t.match(await move(), stays ? `would lose ${Path}` : /^$/)
   })

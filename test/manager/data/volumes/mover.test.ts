@@ -3,17 +3,18 @@
 // Method: run the leader's loops with in-memory agents in virtual time, and kill agents and leaders
 // at random steps of many moves.
 import t, { type Test } from 'tap'
-import { taskOf } from '../../../../manager/workloads/containers/reconcile.ts'
 import { removeContainer } from '../../../../manager/api/container/container.ts'
 import { cancelVolumeMove, moveVolume } from '../../../../manager/api/volume/move.ts'
 import { SETTLING_RETRY_TIMEOUT_MS } from '../../../../manager/data/volumes/move/step.ts'
+import { taskOf } from '../../../../manager/workloads/containers/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
-import { MountType, type Task, TaskState, v1, type Volume } from '../../../../proto/index.ts'
-import { isTerminal, observedState, stateName } from '../../../../services/model/task.ts'
+import { MountType, type Task, TaskState, type Volume, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
+import { isTerminal, observedState, stateName } from '../../../../services/model/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
+import { serveEngine } from './fake-engine.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const MOUNT = { type: MountType.VOLUME, source: 'db-data', target: '/data' }
@@ -108,6 +109,7 @@ async function runningContainer(t: Test): Promise<{
   const taskNow = () => w.store.view(tx => tx.get('task', tx.get('container', 'c1')?.taskId ?? ''))
   await w.until(() => taskNow()?.status?.state === TaskState.RUNNING, 2 * SECOND)
   const disks = new DataWorld(w)
+  for (const id of NODES) serveEngine(w, id, () => ({ json: null }))
   disks.write()
   const [from = ''] = homesOf(w)
   const states = () =>

@@ -45,8 +45,10 @@ volumes: { data: { x-skein: { ${policy} } } }`,
 
 t.test('a second replica is rejected until the replicas share one copy', async t => {
   const { control, deploy, scale } = await setUp(t, ['m1'])
+  const spread = 'placement: { preferences: [{ spread: node.labels.zone }] }'
+  await deploy(spread)
   await t.rejects(scale(2), SETTLE)
-  await t.rejects(deploy('replicas: 2'), SETTLE)
+  await t.rejects(deploy(`replicas: 2, ${spread}`), SETTLE)
   await t.resolves(scale(0))
   await t.resolves(scale(1))
   await control.settleVolume({ id, nodeId: 'm1' }, ROOT)

@@ -3,8 +3,8 @@
 import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, type ServiceSpec, TaskState, v1 } from '../../../../proto/index.ts'
-import { aSpec, aTask, bench, caller } from '../../api/fixture.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { aSpec, aTask, bench, caller } from '../../api/fixture.ts'
 
 function writer(
   name: string,
@@ -78,8 +78,11 @@ t.test('a volume that is only read is left behind by its last reader', async t =
 
 t.test('scaling warns about empty copies', async t => {
   const { control, deploy } = await deployed('pg')
-  t.match((await deploy([writer('db', 'pg', { replicas: 2 })])).warnings, [/an empty copy/])
-  const spec = writer('db', 'pg', { replicas: 3 })
+  const member = (replicas: number) =>
+    writer('db', 'pg', { replicas, image: 'patroni:4', target: '/var/lib/postgresql' })
+  await deploy([member(1)])
+  t.match((await deploy([member(2)])).warnings, [/an empty copy/])
+  const spec = member(3)
   const scaled = await control.updateService(
     { id: 'db', specVersion: 0, rollback: false, spec },
     caller,
