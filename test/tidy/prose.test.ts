@@ -34,6 +34,7 @@ const EXCEPTIONS = {
   ],
   'the kernel': ['agent/memory/kill-log.ts'],
   'tools of the host': [
+    'agent/executor/open-requests.ts',
     'agent/network/container-routes.ts',
     'agent/network/containers/namespace.ts',
     'agent/network/doctor/ping.ts',
