@@ -63,9 +63,11 @@ export async function maintainEtcd(t: Test, lab: string, project: object): Promi
         survivor,
         `etcdctl member remove $(etcdctl member list | grep ${name} | cut -d, -f1)`,
       )
-      // etcd's leader drops a membership change until it has applied the previous one.
+      // etcd's leader drops a membership change until it has applied the previous one, and
+      // a change that timed out may still take effect.
+      const add = `etcdctl member add ${name} --peer-urls ${peerUrl(name)}`
       await stack.until(`${name} is added`, () =>
-        inMember(survivor, `etcdctl member add ${name} --peer-urls ${peerUrl(name)}`),
+        inMember(survivor, `etcdctl member list | grep unstarted || ${add}`),
       )
       await stack.skein(`service replace --yes ${lost.name}`)
     },
