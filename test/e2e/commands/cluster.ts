@@ -95,7 +95,7 @@ export const DISSOLVING: readonly CommandScenario[] = [
     await c.ok('', /left/, { on: c.h3 })
   }),
   scenario('node rm', async c => {
-    await c.ok('--force h3', /^h3\n$/)
+    await c.ok('--force h3', /^h3\nWarning: node h3 has the only copy of these volumes: member;/)
     await c.fails('h2', /manager/)
   }),
   scenario('service replace', async c => {
