@@ -7,9 +7,12 @@ import type { ContainerInspectData } from '../executor/docker/adapter.ts'
 import { type FileMount, plainFile, type TaskFiles } from '../executor/files.ts'
 
 const TARGET = '/.skein-lease'
+/** The file's name in the task's directory. The watchdog deletes it when it fences the node. */
+export const LEASE_FILE = 'lease'
 
 export async function writeLeaseFile(files: TaskFiles, task: Task): Promise<readonly FileMount[]> {
-  return hasExclusiveVolume(task) ? files.write(task.id, [plainFile(TARGET, '')]) : []
+  if (!hasExclusiveVolume(task)) return []
+  return [await files.writeNamed(task.id, LEASE_FILE, plainFile(TARGET, ''))]
 }
 
 /** Whether the container needs a lease file, but was created by 0.4. */

@@ -122,6 +122,13 @@ export class TaskFiles {
     return this.#writeTo(this.#files, this.#diskDir, taskId, files, new Set(files))
   }
 
+  /** Writes one file to the tmpfs, under a name by which other processes can find it. */
+  async writeNamed(taskId: string, name: string, file: TaskFile): Promise<FileMount> {
+    const source = `${this.#dir}/${taskId}/${name}`
+    await this.restore(source, file)
+    return { source, target: file.target }
+  }
+
   /** Whether a host path is inside one of the directories that this class manages. */
   has(path: string): boolean {
     return [this.#dir, this.#diskDir].some(dir => path.startsWith(`${dir}/`))

@@ -99,7 +99,7 @@ export class ProcessWatchdog implements Watchdog {
   }
 
   #startScript(): ChildProcess {
-    const { engineSocket, isInContainer, volumeListen } = this.#deps
+    const { engineSocket, isInContainer, runDir, volumeListen } = this.#deps
     const { host, port } = splitAddress(volumeListen)
     // `docker rm` removes the image's tools, so the script uses those of the host.
     const prefix = isInContainer ? ['nsenter', '-t', '1', '-m', '--'] : []
@@ -110,6 +110,7 @@ export class ProcessWatchdog implements Watchdog {
       FILE: this.#file,
       TOKEN: this.#token,
       SOCKET: resolve(engineSocket),
+      TASK_FILES: resolve(runDir, 'files'),
       HOST: host,
       PORT: String(port),
     }

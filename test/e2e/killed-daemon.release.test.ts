@@ -24,6 +24,11 @@ t.test('only a receipt fences a host that responds', { timeout: 600_000 }, async
     const place = `--constraint node.hostname==${name}`
     await skein(`service create --name ${name}-db ${place} ${mount} skein/tools:1 sleep 900`)
   }
+  const options = '--restart always -v own:/data -l io.skein.exclusive=own'
+  for (const name of ['h1', 'h3']) await skein(`node update --availability pause ${name}`)
+  const run = `docker -H unix:///run/skein/skein.sock run -d ${options} skein/tools:1 sleep 900`
+  const id = (await cluster.firstHost().exec(run.split(' '))).stdout.trim()
+  for (const name of ['h1', 'h3']) await skein(`node update --availability active ${name}`)
   const daemon = cluster.daemonPid(h3)
   const watchdog = readFileSync(`/proc/${daemon}/task/${daemon}/children`, 'utf8')
     .trim()
@@ -42,4 +47,5 @@ t.test('only a receipt fences a host that responds', { timeout: 600_000 }, async
     text => text.includes('node is down') && !text.includes('exclusive volume'),
   )
   t.equal(await h2.docker('ps', '-q'), '')
+  await t.rejects(h2.docker('start', id), /lease/, 'a restarted engine could not start it either')
 })

@@ -1,7 +1,7 @@
 // Images that contain only busybox. Loading the lab's usual test images takes ten times as long.
 import { readFileSync } from 'node:fs'
 import { imageJson, pack, packLayer, sha256 } from '../../lab/images.ts'
-import { programPath } from '../../lab/install.ts'
+import { ensurePackages, programPath } from '../../lab/install.ts'
 import type { RootfsEntry } from '../../lab/rootfs.ts'
 
 export const BUSYBOX = 'skein/busybox:1'
@@ -13,6 +13,7 @@ export interface OneLayerImage {
 
 /** Busybox's shell runs the other applets without links to them. */
 export async function busyboxImage(more: readonly RootfsEntry[] = []): Promise<OneLayerImage> {
+  await ensurePackages(['busybox-static'])
   const layer = await packLayer([
     { path: 'bin', mode: 0o755 },
     { path: 'bin/busybox', mode: 0o755, content: readFileSync(programPath('busybox') ?? '') },
