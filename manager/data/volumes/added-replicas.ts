@@ -21,6 +21,7 @@ import { homeNodeIds } from './restore/state.ts'
 
 /** Servers that cannot share a directory, whatever its mount target is. */
 const SERVER_IMAGE = /(?:^|\/)(?:postgres|postgis|mysql|mariadb|mongo|etcd)(?:[:@]|$)/
+const REDIS_IMAGE = /(?:^|\/)(?:redis|valkey|keydb)(?:[:@]|$)/
 /** Signs that a new server gets its data from its peers. */
 const REPLICATION = /\{\{|wsrep|replica|replset|slaveof|sentinel|cluster|patroni/i
 
@@ -49,7 +50,8 @@ export function admitAddedReplicas(
         if (isOnePerNode(spec)) tx.update('volume', { ...volume, copies: owned })
       } else if (!declaresCopies(spec, mount)) {
         if (!isDatabase(spec)) share(tx, volume)
-        else if (!isRollback && !mount.readOnly) requireReplication(spec, volume)
+        else if (!isRollback && !mount.readOnly && ![before?.spec ?? spec, spec].every(isCache))
+          requireReplication(spec, volume)
       }
     }
   }
@@ -89,6 +91,18 @@ function isDatabase({ task }: ServiceSpec): boolean {
   )
 }
 
+/** Whether the command line turns off both kinds of Redis persistence. */
+function isCache({ task }: ServiceSpec): boolean {
+  const { image = '', command = [], args = [] } = task?.container ?? {}
+  const words = [...command, ...args]
+  const valueOf = (flag: string): string | undefined =>
+    words.includes(flag) ? words[words.lastIndexOf(flag) + 1] : undefined
+  // A configuration file or a script may turn on the append-only file.
+  const hasOnlyFlags = /^(?:\S+-server )?--/.test(words.join(' ')) && !words.includes('--include')
+  const appendOnly = valueOf('--appendonly') ?? (hasOnlyFlags ? 'no' : 'yes')
+  return REDIS_IMAGE.test(image) && valueOf('--save') === '' && appendOnly === 'no'
+}
+
 function requireReplication(spec: ServiceSpec, { copies }: Volume): void {
   if (copies.filter(copy => !copy.unclaimed).length > 1) return
   const { image = '', command = [], args = [], env = [] } = spec.task?.container ?? {}
@@ -96,7 +110,7 @@ function requireReplication(spec: ServiceSpec, { copies }: Volume): void {
   throw objectError(
     'FailedPrecondition',
     `service ${specName(spec)}`,
-    'each new replica would be a separate, empty database under the same name; keep one replica or, if you have set up replication, set max_replicas_per_node (--replicas-max-per-node) to 1',
+    'each new replica would be a separate, empty database under the same name; keep one replica or, if it replicates or is only a cache, set max_replicas_per_node (--replicas-max-per-node) to 1',
   )
 }
 

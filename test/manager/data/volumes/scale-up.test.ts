@@ -78,3 +78,21 @@ t.test('a volume that is renamed in the file stays, and renaming it back finds i
   t.same(await nodesAfter(file(1)), [home])
   t.has(p.volume('shop_data'), { id, copies })
 })
+
+const CACHE = `redis-server --save "" --appendonly no`
+
+for (const [before, after, scales] of [
+  [CACHE, CACHE, true],
+  ['redis-server', CACHE, false],
+  [CACHE, `${CACHE} --appendonly yes`, false],
+  [CACHE, `${CACHE} --save 60 1`, false],
+  [CACHE, 'redis-server /etc/redis.conf --save ""', false],
+  [CACHE, '--save ""', true],
+] as const)
+  t.test(`Redis ${scales ? 'scales' : 'does not scale'} from ${before} to ${after}`, async t => {
+    const redis = (replicas: number, command: string): string =>
+      file(replicas, { image: 'redis:8' }).replace('image:', `command: '${command}', image:`)
+    const { p, nodesAfter } = await deployed(t, redis(1, before))
+    if (scales) t.same((await nodesAfter(redis(3, after))).toSorted(), ['n1', 'n2', 'n3'])
+    else await t.rejects(p.deploy(redis(3, after)), /separate, empty database/)
+  })
