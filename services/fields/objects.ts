@@ -188,6 +188,7 @@ export const VOLUME = message<P.Volume>({
 
 export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
   ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners edit outdatedFile'),
+  ...status('stoppedForMove'),
   spec: STANDALONE_CONTAINER_SPEC,
 })
 

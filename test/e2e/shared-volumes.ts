@@ -117,4 +117,18 @@ export function sharedVolumeTests(t: Test, cluster: Cluster, host: Host): void {
     await cluster.run(host, ...move)
     await run('docker rm -f own')
   })
+
+  t.test('a file that a container writes at shutdown undoes its move', async t => {
+    const script = 'trap "echo x > /saved; exit" TERM; sleep 1000 & wait'
+    await run(`docker run -d --name late -v of-late:/b ${IMAGE} sh -c '${script}'`)
+    const format = '{{range .Copies}}{{.Node}}{{end}}'
+    const { stdout } = await cluster.skein(host, 'volume', 'inspect', '--format', format, 'of-late')
+    const move = ['volume', 'move', 'of-late', '--to', stdout.trim() === 'h1' ? 'h2' : 'h1']
+    t.match((await cluster.skein(host, ...move)).stderr, 'would lose /saved')
+    t.equal(
+      await run('for i in $(seq 20); do docker exec late cat /saved && break; sleep 1; done'),
+      'x',
+    )
+    await run('docker rm -f late')
+  })
 }

@@ -1,4 +1,5 @@
 // A move or restore recreates standalone containers, and the new ones get new anonymous volumes.
+import type { Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { isStandalone, taskName } from '../../../services/model/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
@@ -19,20 +20,27 @@ export async function requireRecreatable(
   operation: 'move' | 'restore',
 ): Promise<void> {
   const users = deps.store.view(tx => tasksUsingAny(tx, volumes, nodeId))
-  for (const task of users.filter(isStandalone)) {
-    const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
-    if (container) await requireStoredUploads(deps, container, task)
-    if (operation === 'move') await requireNoWrittenFiles(deps, task)
-    for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
-      if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
-      const probed = await probeStorage(deps, nodeId, { volume, directory: '' })
-      const what = `the anonymous volume of container ${taskName(task)} at ${target}`
-      if (!probed) throw new StatusError('Unavailable', `failed to check whether ${what} is empty`)
-      if (!probed.empty)
-        throw new StatusError(
-          'FailedPrecondition',
-          `${what} has files, which would be lost when the container is recreated; recreate it with -v ${volume}:${target}, or remove it`,
-        )
-    }
+  for (const task of users.filter(isStandalone)) await requireRecreatableTask(deps, task, operation)
+}
+
+/** Like requireRecreatable(), for one container. */
+export async function requireRecreatableTask(
+  deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
+  task: Task,
+  operation: 'move' | 'restore',
+): Promise<void> {
+  const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
+  if (container) await requireStoredUploads(deps, container, task)
+  if (operation === 'move') await requireNoWrittenFiles(deps, task)
+  for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
+    if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
+    const probed = await probeStorage(deps, task.nodeId, { volume, directory: '' })
+    const what = `the anonymous volume of container ${taskName(task)} at ${target}`
+    if (!probed) throw new StatusError('Unavailable', `failed to check whether ${what} is empty`)
+    if (!probed.empty)
+      throw new StatusError(
+        'FailedPrecondition',
+        `${what} has files, which would be lost when the container is recreated; recreate it with -v ${volume}:${target}, or remove it`,
+      )
   }
 }

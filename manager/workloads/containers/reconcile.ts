@@ -216,7 +216,7 @@ export function taskOf(
     engine: {
       config: spec?.engineConfig ?? new Uint8Array(),
       files: spec?.files ?? [],
-      start: before !== undefined && startsAgain(before),
+      start: before !== undefined && (container.stoppedForMove === true || startsAgain(before)),
       restartPolicy: spec?.restartPolicy ?? '',
       clientNodeId: spec?.clientNodeId ?? '',
       ...(spec?.uploads && { uploads: spec.uploads }),

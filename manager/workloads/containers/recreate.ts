@@ -30,6 +30,7 @@ export function recreateContainer(
   const formerIds = former === '' ? container.formerIds : [...container.formerIds, former]
   tx.update('container', {
     ...container,
+    ...(container.stoppedForMove && { stoppedForMove: false }),
     taskId: next.id,
     formerIds: formerIds.slice(-FORMER_IDS_MAX),
   })

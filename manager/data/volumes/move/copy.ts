@@ -1,4 +1,5 @@
 import { type Volume, type VolumeMove, v1 } from '../../../../proto/index.ts'
+import type { StatusError } from '../../../../runtime/errors.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
@@ -37,17 +38,25 @@ export function copyOperation(
         ? await restoreData(deps, volume, move, context)
         : await copyData(deps, volume, move, { before: job.progress, last }, context)
     },
-    retryInMs(error) {
-      const { message } = error
-      const sinceMs = job.progress.failure?.sinceMs ?? deps.clock.monotonic()
-      job.progress = {
-        ...job.progress,
-        failure: { message, isTransient: isTransient(error), sinceMs },
-      }
-      deps.log.warn('failed to copy volume', { volume: nameOf('volume', volume), error: message })
-      return RETRY_MS
-    },
+    retryInMs: error => recordFailure(deps, volume, job, error),
   }
+}
+
+/** Records the error for the move's next step, and returns the delay before the next attempt. */
+export function recordFailure(
+  deps: NodeLoopDeps,
+  volume: Volume,
+  job: MoveJob,
+  error: StatusError,
+): number {
+  const { message } = error
+  const sinceMs = job.progress.failure?.sinceMs ?? deps.clock.monotonic()
+  job.progress = {
+    ...job.progress,
+    failure: { message, isTransient: isTransient(error), sinceMs },
+  }
+  deps.log.warn('failed to copy volume', { volume: nameOf('volume', volume), error: message })
+  return RETRY_MS
 }
 
 async function restoreData(

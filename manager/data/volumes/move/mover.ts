@@ -1,4 +1,11 @@
-import { type Task, v1, type Volume, type VolumeMove, type Node } from '../../../../proto/index.ts'
+import {
+  NodeState,
+  type Task,
+  v1,
+  type Volume,
+  type VolumeMove,
+  type Node,
+} from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
@@ -20,6 +27,7 @@ import {
   INITIAL_PROGRESS,
 } from './step.ts'
 import { releaseDirectory } from '../directories/release.ts'
+import { finalCheckOperation, needsFinalCheck, restartOperations } from './containers.ts'
 import { copyOperation, type MoveJob } from './copy.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { hasWrongDataOn, isRestoreInPlace } from '../restore/state.ts'
@@ -52,6 +60,7 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
 
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'volume') return Boolean(change.before?.move ?? change.after?.move)
+    if (change.kind === 'container') return change.after?.stoppedForMove === true
     return (jobs.size > 0 || restorer.isBusy) && (change.kind === 'task' || change.kind === 'node')
   }
 
@@ -69,13 +78,21 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       }
       const job = jobs.get(move.id) ?? { progress: INITIAL_PROGRESS }
       jobs.set(move.id, job)
-      const running = runner.active(move.id)
+      // A request to a lost node's engine may remain open for minutes.
+      const source = store.view(tx => tx.get('node', move.fromNodeId))
+      const isLost = !move.restore && source?.status?.state === NodeState.DOWN
+      const running = isLost ? undefined : runner.active(move.id)
       const step = running ? undefined : store.view(tx => stepOf(tx, id, job))
       if (running) operations.push(running)
       else if (step?.do === 'copy')
         operations.push(copyOperation(deps, volume, move, job, step.last))
       else if (step && step.do !== 'wait') await executeStep(writer, id, move, job, step)
+      const unchecked =
+        step?.do === 'stop' ? step.tasks.filter(task => needsFinalCheck(task, move)) : []
+      if (unchecked.length > 0)
+        operations.push(finalCheckOperation({ ...deps, remake }, volume, move, job, unchecked))
     }
+    operations.push(...store.view(tx => restartOperations(deps, tx)))
     for (const id of new Set(moving.map(({ move }) => move?.fromNodeId ?? '')))
       await evacuateDependents(writer, id)
     // A group's limit, and the time until its wait is reported, cause no event for this loop.
@@ -157,7 +174,8 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       stopForMove(tx, of, move, {
         nowMs,
         stopsLater: task =>
-          isDrainMove(tx, of) && hasRunningDependent(tx, task, stoppedBy(tx, of, move)),
+          needsFinalCheck(task, move) ||
+          (isDrainMove(tx, of) && hasRunningDependent(tx, task, stoppedBy(tx, of, move))),
         remake: (container, task) => remake(tx, container, task, newId(random)),
       })
     if (step.do === 'report')

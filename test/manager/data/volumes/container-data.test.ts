@@ -5,8 +5,9 @@ import { ABSENT } from '../../../../agent/executor/types.ts'
 import { volumeReport } from '../../../../agent/task/volume-report.ts'
 import { createContainer } from '../../../../manager/api/container/container.ts'
 import { moveVolume } from '../../../../manager/api/volume/move.ts'
+import { cancelMove } from '../../../../manager/data/volumes/move/request.ts'
 import { make } from '../../../../proto/codec.ts'
-import { v1 } from '../../../../proto/index.ts'
+import { TaskState, v1 } from '../../../../proto/index.ts'
 import { aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
 import { serveEngine } from './fake-engine.ts'
@@ -31,7 +32,7 @@ async function aBox(t: Test, more: object = {}) {
       ...ABSENT,
       anonymousVolumes: { '/files': 'abc' },
     })
-    const running = { ...task.status?.container, containerId: 'c1' }
+    const running = { ...task.status?.container, containerId: 'c1', state: 'running' }
     const status = make(v1.TaskStatus, { ...task.status, container: running })
     tx.update('task', { ...task, status: { ...status, anonymousVolumes } })
     return task.nodeId
@@ -102,3 +103,64 @@ for (const [Path, Kind, stat, stays] of [
     serveEngine(w, home, () => ({ json: [{ Path, Kind }], headers }))
     t.match(await move(), stays ? `would lose ${Path}` : /^$/)
   })
+
+/** The engine reports the container's exit, and `file` appears in its layer at that moment. */
+async function aStoppingBox(t: Test, file: string, more: object = {}) {
+  const box = await aBox(t, more)
+  const { w, home, container } = box
+  const actions: string[] = []
+  const hooks = { onStop: (): void => undefined }
+  const task = () => w.store.view(tx => tx.resolve('task', tx.resolve('container', 'box').taskId))
+  const headers = { 'x-docker-container-path-stat': btoa(JSON.stringify(FILE)) }
+  serveEngine(w, home, path => {
+    const [action] = /(?:stop|restart)$/.exec(path) ?? []
+    if (action) actions.push(action)
+    if (action === 'stop') {
+      void w.store.update(tx => {
+        const old = tx.resolve('task', container.taskId)
+        const exited = { containerId: 'c1', state: 'exited' }
+        tx.update('task', {
+          ...old,
+          status: make(v1.TaskStatus, { ...old.status, container: exited }),
+        })
+      })
+      hooks.onStop()
+    }
+    return { json: actions.length > 0 ? [{ Path: file, Kind: 1 }] : [], headers }
+  })
+  return { ...box, actions, hooks, task }
+}
+
+t.test('a file that is written at shutdown undoes the move', async t => {
+  const { move, actions, task, container } = await aStoppingBox(t, '/app/state')
+  t.match(await move(), 'would lose /app/state')
+  t.has(task(), { id: container.taskId, desiredState: TaskState.RUNNING })
+  t.same(actions, ['stop', 'restart'])
+})
+
+t.test('a first write to an anonymous volume at shutdown undoes the move', async t => {
+  const { move, hooks, disks, home } = await aStoppingBox(t, '/tmp/x')
+  hooks.onStop = () => void disks.data.set(`abc on ${home}`, 1)
+  t.match(await move(), 'at /files has files')
+})
+
+t.test('a container that was stopped for the check starts on its new node', async t => {
+  const { move, actions, task, home } = await aStoppingBox(t, '/tmp/x')
+  t.equal(await move(), '')
+  t.not(task().nodeId, home)
+  t.same([task().engine?.start, actions], [true, ['stop']])
+})
+
+t.test('a move that is cancelled during the stop starts the original again', async t => {
+  const { w, move, hooks, actions, task, container } = await aStoppingBox(t, '/tmp/x')
+  hooks.onStop = () => void w.store.update(tx => cancelMove(tx, tx.resolve('volume', 'db-data'), 0))
+  t.equal(await move(), 'cancelled')
+  t.same([task().id, actions], [container.taskId, ['stop', 'restart']])
+})
+
+t.test('a container with --rm is not stopped for the check, which would remove it', async t => {
+  const body = { Image: 'db:1', HostConfig: { Binds: ['db-data:/data'], AutoRemove: true } }
+  const engineConfig = new TextEncoder().encode(JSON.stringify(body))
+  const { move, actions } = await aStoppingBox(t, '/app/state', { engineConfig })
+  t.same([await move(), actions], ['', []])
+})
