@@ -3,12 +3,13 @@
 // was disconnected, its task is newer than the backup from which the cluster was restored, or its
 // task belonged to a previous node ID of this host.
 import type { Log } from '../runtime/log.ts'
-import type { ContainerSummary, Executor } from './executor/types.ts'
+import type { ContainerSummary, Executor, TaskObjects } from './executor/types.ts'
 import type { AgentMetrics } from './metrics.ts'
 
 export interface StraysDeps {
   readonly executor: Pick<Executor, 'discard' | 'setAside'>
   readonly metrics: Pick<AgentMetrics, 'drift'>
+  readonly objects: Pick<TaskObjects, 'node'>
   readonly log: Log
 }
 
@@ -73,15 +74,18 @@ export class StrayContainers {
     return ''
   }
 
-  async #clearOne({ containerId, taskId, isStandalone }: ContainerSummary): Promise<void> {
-    const { executor, metrics, log } = this.#deps
+  async #clearOne(stray: ContainerSummary): Promise<void> {
+    const { containerId, taskId, phase, isStandalone, isOfFormerNode } = stray
+    const { executor, metrics, objects, log } = this.#deps
+    // Without the task's file, there is no way to rule out that it is newer than a restored backup.
+    const mayBeNewer = phase === 'running' && (isOfFormerNode || objects.node().lostChanges)
     const fields = { container: containerId, task_id: taskId }
     metrics.drift('foreign')
     this.#clearing.add(containerId)
     try {
-      if (isStandalone) {
+      if (isStandalone || mayBeNewer) {
         log.warn(
-          'stopping standalone container that is unknown to the managers; its data is preserved',
+          'stopping container that is unknown to the managers; its data is preserved',
           fields,
         )
         await executor.setAside(containerId)

@@ -1,6 +1,7 @@
 import type { RecoverResponse, RestoreResponse } from '../../proto/index.ts'
 import { ago } from './ago.ts'
 import { pluralize } from '../../services/format/counted.ts'
+import { RESTORE_HOLD_LABEL } from '../../services/model/restore-hold.ts'
 
 /**
  * Describes what is preserved and what may be lost when the cluster is recovered from a single
@@ -60,9 +61,10 @@ export function restoredText(
   return [
     summary,
     `This node (${nodeId}, ${address}) is the only manager. The other nodes are shown as down until they reconnect.\n\n`,
+    'Surviving nodes are held: their containers keep running without managers. Deploy again what has changed since the backup.\n',
+    `Then, to let a node reconnect and stop its newer containers, run: skein node update --label-rm ${RESTORE_HOLD_LABEL} NODE\n`,
     'To add managers, run: skein swarm join-token manager\nTo reconnect a node that only has the old manager addresses, and keep its data, run on that node:\n',
     `  skein swarm join --rejoin --token TOKEN ${address}\nTo remove a node that is permanently lost, run: skein node rm NODE\n`,
-    'When a node reconnects, it stops the containers that are newer than the backup. To find them, run: skein status\n',
     objects['volume']
       ? 'Services cannot start while their volumes are on a lost node. Make sure that host is powered off, then run: skein volume restore VOLUME --force\nServices whose volumes have moved since the backup stop until you run: skein volume settle VOLUME --node NODE\n'
       : '',

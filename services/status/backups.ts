@@ -64,12 +64,16 @@ export function copyConflictFinding(
   nodes: ReadonlyMap<string, Node>,
   restoredAtMs: number,
 ): Finding | false {
-  if (!unconfirmedHome(volume, restoredAtMs)) return false
-  const others = volume.copies.flatMap(copy => (copy.unclaimed && nodes.get(copy.nodeId)) || [])
+  const isWaiting = unconfirmedHome(volume, restoredAtMs) !== undefined
+  // A volume whose replicas have their own copies cannot be settled.
+  if (!isWaiting && volume.copies.filter(({ unclaimed }) => !unclaimed).length > 1) return false
+  const others = volume.copies
+    .filter(({ unclaimed, mayBeNewer }) => unclaimed && (isWaiting || mayBeNewer))
+    .flatMap(({ nodeId }) => nodes.get(nodeId) ?? [])
   return (
     others.length > 0 && {
       code: 'copy-conflict',
-      message: `has an unused copy on ${others.map(nodeName).join(' and ')}, which may be newer than the one that the restored cluster uses, so no new task starts on it`,
+      message: `has an unused copy on ${others.map(nodeName).join(' and ')}, which may be newer than the one that the restored cluster uses${isWaiting ? ', so no new task starts on it' : ''}`,
       remedy: `choose the copy to use: skein volume settle ${shellQuote(displayName(volume))} --node NODE`,
     }
   )

@@ -22,6 +22,7 @@ import { tolerance } from '../model/quorum.ts'
 import { hasProcess, isRunnable, isStandalone } from '../model/task.ts'
 import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 import { shortageFinding } from './memory.ts'
+import { isHeldByRestore, restoreHoldRemedy } from '../model/restore-hold.ts'
 
 const EXPIRING_MS = 7 * 86_400_000
 /** A certificate is normally renewed long before only this share of its lifetime is left. */
@@ -66,10 +67,13 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
   const { message = '', sinceMs = 0 } = node.status ?? {}
   if (!isAbsent(node) && node.status?.state !== NodeState.SUSPECT) return undefined
   const tasks = state.tasksOnNode(node.id).filter(isRunnable).length
+  const isHeld = isHeldByRestore(node)
   // A drained worker may be shut down for maintenance.
-  if (node.spec?.availability === NodeAvailability.DRAIN && tasks === 0 && !node.manager)
+  if (node.spec?.availability === NodeAvailability.DRAIN && tasks === 0 && !node.manager && !isHeld)
     return undefined
-  const remedy = 'start the host and its daemon (systemctl start skein)'
+  const remedy = isHeld
+    ? restoreHoldRemedy(name)
+    : 'start the host and its daemon (systemctl start skein)'
   if (!isAbsent(node)) {
     const message = 'is not responding; its tasks have not been rescheduled yet'
     return { code: 'node-unresponsive', message, remedy, sinceMs, tasks }
@@ -78,7 +82,9 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
   const demote = node.manager ? `skein node demote ${name}, then ` : ''
   return {
     code: 'node-down',
-    message: `is down${message && `: ${message}`}${left}`,
+    message: isHeld
+      ? 'has been held since the cluster was restored; if its host is up, its containers keep running without managers'
+      : `is down${message && `: ${message}`}${left}`,
     remedy: `${remedy}; if it is gone for good, run: ${demote}skein node rm ${name}`,
     sinceMs,
     tasks,

@@ -55,3 +55,19 @@ t.test('managers that are restored from a later backup learn that it has stopped
   const on = await connect(await connect(await connect(await node(), NEWER)), NEWER)
   t.same([reported(on, 'newer').at(-1), on.newer.at(-1)], ['SHUTDOWN', ''])
 })
+
+for (const isOfFormerNode of [true, false])
+  t.test(
+    `a host without task files keeps it as ${isOfFormerNode ? 'a new' : 'the same'} node`,
+    async t => {
+      const first = await connect(await node(), NEWER)
+      await first.worker.stop()
+      await first.fs.remove('/state')
+      for (const each of first.engine.containers.values()) each.listing = { isOfFormerNode }
+      const on = await node(first)
+      if (isOfFormerNode) on.worker.apply(complete([]))
+      else await connect(on)
+      await advance(on.clock, 70_000)
+      t.equal(on.engine.containers.get('newer')?.phase, 'exited')
+    },
+  )

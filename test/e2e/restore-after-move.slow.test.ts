@@ -34,6 +34,8 @@ await t.test('tasks wait until their volumes are settled on the new node', async
   for (const name of names) await shop.inside(name, 'echo after > /data/rows')
   await skein('swarm', 'leave', '--force')
   await skein('cluster', 'restore', file, '--advertise-addr', h1.address)
+  for (const { Hostname: name = '' } of await cluster.rows(h1, 'node', 'ls'))
+    if (name !== 'h1') await skein('node', 'update', '--label-rm', 'skein.restore-hold', name)
   for (const name of names) {
     const volume = await until(
       async () => {

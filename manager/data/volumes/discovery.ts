@@ -187,7 +187,13 @@ export function addFound(tx: Tx, found: FoundVolume, random: Random): void {
   }
   const isInUse = users.length > 0 && !known?.copies.some(copy => !copy.unclaimed)
   const copy: VolumeCopy = { nodeId, owner: '', usedAtMs: 0, unclaimed: !isInUse }
-  if (known) return tx.update('volume', { ...known, copies: [...known.copies, copy] })
+  if (known) {
+    const restoredAtMs = tx.list('cluster')[0]?.restores.at(-1)?.atMs ?? 0
+    const mayBeNewer =
+      (known.meta?.createdAtMs ?? 0) < restoredAtMs && known.copies.some(each => !each.unclaimed)
+    const copies = [...known.copies, mayBeNewer ? { ...copy, mayBeNewer } : copy]
+    return tx.update('volume', { ...known, copies })
+  }
   const spec = {
     annotations: { name, labels: labels ?? {} },
     driver: driver === 'local' ? '' : driver,

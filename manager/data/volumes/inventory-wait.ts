@@ -4,6 +4,7 @@ import type { LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import { homeNodeIds } from './restore/state.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
+import { isHeldByRestore } from '../../../services/model/restore-hold.ts'
 
 export class InventoryWait {
   readonly #deps: LoopDeps
@@ -35,6 +36,8 @@ export class InventoryWait {
         .filter(volume => homeNodeIds(volume).some(id => isEngineUp(tx.get('node', id)))),
     )
     if (waiting.length === 0) return []
+    // A held node cannot report its copies, and may still be writing to them.
+    if (store.view(tx => tx.list('node').some(isHeldByRestore))) return []
     const isComplete = store.view(tx => tx.list('node').every(({ id }) => this.#listed.has(id)))
     const nowMs = clock.monotonic()
     const waits = waiting.map(({ id }) => {

@@ -10,6 +10,7 @@ import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
 import type { NodeLoopDeps } from './node-orders.ts'
 import { InventoryWait } from './inventory-wait.ts'
+import { isHeldByRestore } from '../../../services/model/restore-hold.ts'
 
 /**
  * How often each engine's volumes are listed. A volume that is created manually between listings is
@@ -37,7 +38,7 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
     if (kind !== 'node') return false
     const [was, is] = [isEngineUp(before), isEngineUp(after)]
     if (was && !is) due.delete(before?.id ?? '')
-    return !after || (is && !was)
+    return !after || (is && !was) || (before !== undefined && isHeldByRestore(before))
   }
 
   const work: WriteWork<FoundVolume, void> = {

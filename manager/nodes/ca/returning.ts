@@ -25,6 +25,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { requestDigest } from './expired.ts'
 import { rootsOf } from './rotation.ts'
 import { roleOfSecret } from './token.ts'
+import { isHeldByRestore, restoreHoldRejection } from '../../../services/model/restore-hold.ts'
 
 /**
  * How long a node must have been without a session before a joining host can take over its ID. The
@@ -83,6 +84,7 @@ export function admit(
     return asNew(namesake, "the hostname matches, but this host does not have that node's key")
   }
   const node = tx.get('node', presented.nodeId)
+  if (claim.rejoin) requireConsent(cluster, node)
   if (!node) {
     const notice = `This host joined as a new node: node ${presented.nodeId} was removed, or is newer than the backup from which the cluster was restored.`
     return { role, notice }
@@ -102,6 +104,17 @@ export function admit(
   }
 }
 
+/** A host that rejoins without leaving still runs containers, which a restored cluster may stop. */
+function requireConsent({ restores }: Cluster, node: Node | undefined): void {
+  if (node && isHeldByRestore(node))
+    throw new StatusError('FailedPrecondition', restoreHoldRejection(node))
+  if (!node && restores.length > 0)
+    throw new StatusError(
+      'FailedPrecondition',
+      'this node was removed or is newer than the restored backup, so it cannot rejoin with its containers; when you no longer need them, remove them with "skein swarm leave --force", then join without --rejoin',
+    )
+}
+
 function admitByNodeToken(
   tx: ReadTx,
   claim: IssueCertificateRequest,
@@ -114,6 +127,7 @@ function admitByNodeToken(
       if (!rootCa?.managerSecret) break
       if (!sameSecret(tokenSecret, nodeTokenSecret(rootCa, roleName(role), node))) continue
       if (isUp(node, presence)) throw stillUpError(node)
+      if (claim.rejoin) requireConsent(tx.cluster(), node)
       requireDataOfNode(tx.list('volume'), node.id, volumes?.names)
       return { role, former: node, notice: '' }
     }

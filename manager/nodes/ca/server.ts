@@ -26,6 +26,7 @@ import type { IssuedCertificate } from './issue.ts'
 import { checkJoiningNetwork } from './joining-network.ts'
 import { type JoinAdmission, type NodeConnectivity, admit } from './returning.ts'
 import { rootsOf } from './rotation.ts'
+import { withoutRestoreHold } from '../../../services/model/restore-hold.ts'
 
 /** Rate limit for invalid join tokens from a single address. */
 const INVALID_TOKEN_LIMIT = { times: 10, windowMs: 60_000, keys: 1_000 }
@@ -132,7 +133,8 @@ async function join(
           "this host's former node changed during the join; try joining again",
           NOT_DOWN,
         )
-      if (latest) tx.update('node', returnedNode(latest, node, request), { spec: true })
+      if (latest)
+        tx.update('node', returnedNode(withoutRestoreHold(latest), node, request), { spec: true })
       else tx.create('node', node)
     },
     { author: nodeId },

@@ -32,6 +32,7 @@ import { type AgentPeer, DispatcherSession } from './session.ts'
 import { keepAgentWaiting, untilAdmitted } from './slow-registration.ts'
 import type { StatusQueue } from './status-queue.ts'
 import type { StreamRendezvous } from './streams.ts'
+import { isHeldByRestore, restoreHoldRejection } from '../../../services/model/restore-hold.ts'
 
 const HELLO_LIMIT_MS = 5_000
 
@@ -130,6 +131,9 @@ export class SessionHandler {
       session.knownTables = hello.knownTables ?? undefined
       session.instance = hello.instance ?? undefined
       admitSession(this.#limit, session.nodeId)
+      const stored = store.view(tx => tx.get('node', session.nodeId))
+      if (stored && isHeldByRestore(stored))
+        throw new StatusError('FailedPrecondition', restoreHoldRejection(stored))
       const node = await this.#registerPatiently(session, description)
       if (!node || !this.#roster.has(session)) return
       session.open = true

@@ -26,7 +26,7 @@ export function staleSenderFinder(tx: ReadTx): StaleSenderFinder {
     hosts ??= tx
       .list('node')
       .filter(node => isStaleHost(node) && node.spec?.availability === NodeAvailability.ACTIVE)
-      .filter(node => !hasRejoined(tx, node))
+      .filter(node => !node.status?.leftBehind && !hasRejoined(tx, node))
     return hosts.find(
       node =>
         // The host's own tasks keep running, because it has no agent to stop them.

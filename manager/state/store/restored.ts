@@ -8,11 +8,13 @@ import {
   NodeRole,
   NodeState,
   type RestoreRecord,
+  v1,
   type Volume,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './restored-backups.ts'
 import { type StoreState, encodeSnapshot, capture, decodeSnapshot } from './snapshot.ts'
+import { RESTORE_HOLD_LABEL, withoutRestoreHold } from '../../../services/model/restore-hold.ts'
 
 /** Why the Git links of a restored cluster are paused. */
 export const RESTORED = 'the cluster was restored from a backup'
@@ -52,13 +54,16 @@ export function restoredState(
   const nowMs = record.atMs
   for (const node of tables.of('node').list()) tables.put('node', leftBehind(node, version, nowMs))
   for (const volume of tables.of('volume').list())
-    tables.put('volume', awaitingInventory(withLatestSnapshots(volume)))
+    tables.put('volume', awaitingInventory(withSourcesKept(withLatestSnapshots(volume))))
   for (const cluster of tables.of('cluster').list())
     tables.put('cluster', withRestoreRecord(withDelayedBackup(cluster, nowMs), record))
   for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))
   const meta = { version, specVersion: version, createdAtMs: nowMs, updatedAtMs: nowMs }
   const former = tables.of('node').get(self.id)
-  tables.put('node', former ? returned(former, { ...self, meta }) : { ...self, meta })
+  tables.put(
+    'node',
+    former ? returned(withoutRestoreHold(former), { ...self, meta }) : { ...self, meta },
+  )
   return encodeSnapshot(capture(tables, version, events))
 }
 
@@ -87,6 +92,13 @@ function pausedLink(link: GitLink, nowMs: number): GitLink {
   return { ...link, ...pin, attempt, reports: [], paused: link.paused || message }
 }
 
+/** The data may have moved back to a move's source since the backup. The inventory finds it. */
+function withSourcesKept(volume: Volume): Volume {
+  const { SOURCE, KEPT_SOURCE } = v1.VolumeLeftover.Kind
+  const leftovers = volume.leftovers.filter(({ kind }) => kind !== SOURCE && kind !== KEPT_SOURCE)
+  return { ...volume, leftovers }
+}
+
 /** An absolute path never moves. */
 function awaitingInventory(volume: Volume): Volume {
   const mayHaveMoved = volume.copies.length > 0 && !volume.directory?.backupOnly
@@ -94,16 +106,17 @@ function awaitingInventory(volume: Volume): Volume {
 }
 
 function leftBehind(node: Node, version: number, nowMs: number): Node {
-  const wasManager = node.spec?.role === NodeRole.MANAGER
+  const { name = '', labels } = node.spec?.annotations ?? {}
+  const annotations = { name, labels: { ...labels, [RESTORE_HOLD_LABEL]: 'true' } }
   return {
     ...node,
     meta: node.meta && {
       ...node.meta,
       version,
-      specVersion: wasManager ? version : node.meta.specVersion,
+      specVersion: version,
       updatedAtMs: nowMs,
     },
-    spec: node.spec && { ...node.spec, role: NodeRole.WORKER },
+    spec: node.spec && { ...node.spec, annotations, role: NodeRole.WORKER },
     manager: null,
     lostChanges: { afterVersion: version, untilMs: nowMs },
     // The daemon may have stopped since the backup, or the former managers may renew its lease.
@@ -116,6 +129,7 @@ function leftBehind(node: Node, version: number, nowMs: number): Node {
       observedAtMs: node.status?.observedAtMs ?? 0,
       unattended: true,
       fenced: false,
+      leftBehind: true,
     },
   }
 }

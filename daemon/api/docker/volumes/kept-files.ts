@@ -7,6 +7,7 @@ import { keptFilesRequest } from '../../../engine/kept-files.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { type NodeResponse, requestNode } from '../engines/request.ts'
+import { SERVICE_NAME } from '../../../../agent/executor/docker/labels.ts'
 
 const LIMIT_MS = 30_000
 
@@ -19,7 +20,15 @@ export async function withKeptFilesPruned(
 ): Promise<NodeResponse> {
   const { node, status } = response
   if (status !== 200 || runsEarlierRelease(node)) return response
-  const path = keptFilesRequest(services.map(service => nameOf(service)))
+  // After a cluster restore, a container may belong to a service that the managers do not have.
+  const listed = await requestNode(backend, call, node, '/containers/json?all=1', {
+    limitMs: LIMIT_MS,
+  })
+  if (!Array.isArray(listed.json)) return response
+  const used = listed.json
+    .map(container => asObject(asObject(container)['Labels'])[SERVICE_NAME])
+    .filter(name => typeof name === 'string')
+  const path = keptFilesRequest([...new Set([...services.map(each => nameOf(each)), ...used])])
   const { json } = await requestNode(backend, call, node, path, {
     method: 'POST',
     limitMs: LIMIT_MS,

@@ -33,5 +33,5 @@ function reasonToWait(task: Task, name: string, view: ClusterView): string | und
   if (others.length > 0)
     return `volume ${name} was on ${host} when the cluster was backed up, but may have newer data on ${others.join(' or ')}; choose the copy to use: ${settle('NODE')}`
   if (!volume.awaitsInventory) return undefined
-  return `waiting up to ${INVENTORY_WAIT_MS / 60_000} minutes for the other nodes, because volume ${name} may have moved since the cluster was backed up; if it has not, run: ${settle(host)}`
+  return `waiting up to ${INVENTORY_WAIT_MS / 60_000} minutes for the other nodes once none is held (see skein status), because volume ${name} may have moved since the cluster was backed up; if it has not, run: ${settle(host)}`
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { Registry } from 'prom-client'
 import type { Test } from 'tap'
 import { type Distribution, backend } from '../../../../daemon/api/docker/backend.ts'
+import type { CallScope } from '../../../../daemon/api/docker/call.ts'
 import { dockerRoutes } from '../../../../daemon/api/docker/routes.ts'
 import { Router } from '../../../../daemon/api/http/router.ts'
 import { dockerServer } from '../../../../daemon/api/docker/server.ts'
@@ -86,6 +87,8 @@ export async function dockerApi(
     readonly engines?: EngineCalls
     readonly hostFiles?: Partial<HostFiles>
     readonly isServed?: ControlDeps['isServed']
+    /** The caller's limits, which the HTTPS API derives from its permissions. */
+    readonly scope?: CallScope
     /** The server's clock. */
     readonly clock?: Clock
   } = {},
@@ -112,7 +115,12 @@ export async function dockerApi(
       version: '9.9.9',
     }),
   )
-  const server = dockerServer(new Router(routes), {
+  const { scope = {} } = options
+  const scoped: typeof routes = routes.map(route => ({
+    ...route,
+    handle: call => route.handle(call.with({ scope })),
+  }))
+  const server = dockerServer(new Router(options.scope ? scoped : routes), {
     clock: options.clock ?? systemClock,
     log,
     registry,

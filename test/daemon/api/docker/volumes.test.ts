@@ -5,6 +5,7 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, v1 } from '../../../../proto/index.ts'
 import { rig } from './engines.ts'
+import { dockerApi } from './fixture.ts'
 
 const listing =
   (...names: readonly string[]) =>
@@ -209,7 +210,7 @@ t.test("a drill does not let a plugin delete production's volume", async t => {
 })
 
 t.test('only a prune of all volumes removes the files of removed global services', async t => {
-  const engine = (line: string) => ({ json: line.includes('kept-files') ? ['kept-files/x'] : {} })
+  const engine = (line: string) => ({ json: line.includes('kept-files') ? ['kept-files/x'] : [] })
   const api = await rig(t, { m1: engine, w1: () => ({ json: {} }) })
   const prune = async (filters: object): Promise<unknown> =>
     (
@@ -221,4 +222,29 @@ t.test('only a prune of all volumes removes the files of removed global services
   for (const filters of [{}, { all: ['true'], label: ['a=b'] }])
     t.same(await prune(filters), { VolumesDeleted: [], SpaceReclaimed: 0 })
   t.match(await prune({ all: ['true'] }), { VolumesDeleted: ['kept-files/x'] })
+})
+
+const PRUNE_ALL = `/v1.51/volumes/prune?filters=${encodeURIComponent('{"all":["true"]}')}`
+
+t.test('a prune keeps the files of a container whose service is unknown', async t => {
+  const json = [{ Labels: { 'io.skein.service.name': 'newer' } }, { Labels: null }]
+  const engine = (listed: object) => (line: string) =>
+    line === 'GET /containers/json?all=1' ? listed : { json: {} }
+  const api = await rig(t, { m1: engine({ json }), w1: engine({ status: 500 }) })
+  await api.ask('POST', PRUNE_ALL)
+  t.same(
+    api.asked.filter(line => line.includes('kept-files')),
+    ['m1 POST /_skein/kept-files/prune?newer'],
+  )
+})
+
+t.test('a caller who is limited to some stacks prunes no files', async t => {
+  for (const scope of [{}, { hidesForeign: true }, { prunableVolumes: new Set(['own']) }]) {
+    const { calls, asked } = await rig(t, { m1: () => ({ json: [] }) })
+    await (await dockerApi(t, { engines: calls, scope })).ask('POST', PRUNE_ALL)
+    t.equal(
+      asked.some(line => line.includes('kept-files')),
+      Object.keys(scope).length === 0,
+    )
+  }
 })
