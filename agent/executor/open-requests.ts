@@ -10,11 +10,9 @@ import { mayHaveTcpClient } from './idle-sockets.ts'
 
 const LIST = ['ss', '-Htin', 'state', 'established', 'state', 'listening']
 const TIMEOUT_MS = 5_000
-/** What the task sent last may be part of a response, a TLS ticket or an HTTP/2 setting. */
-const ANSWERED_QUIET_MS = 10_000
-/** What the client sent last may need no response. */
-const UNANSWERED_QUIET_MS = 30_000
-const SOCKET = /^(ESTAB|LISTEN) +\d+ +(\d+) +(\S+):(\d+) +(\S+)(.*(?:\n\s.*)?)/gm
+/** With TLS or HTTP/2, the direction of the data does not show whether a request is open. */
+const QUIET_MS = 30_000
+const SOCKET = /^(ESTAB|LISTEN) +\d+ +(\d+) +(\S+):(\d+) +\S+(.*(?:\n\s.*)?)/gm
 const LOOPBACK = /^(?:\[::ffff:)?127\.|^\[::1\]/
 
 export interface OpenRequestsDeps {
@@ -23,15 +21,10 @@ export interface OpenRequestsDeps {
   readonly log: Log
 }
 
-interface ClientActivity {
-  readonly segmentsIn: number
-  readonly segmentsOut: number
-  readonly isActive: boolean
-}
-
 export class OpenRequests {
   readonly #deps: OpenRequestsDeps
-  #first: ReadonlyMap<string, ClientActivity> | undefined
+  /** The task's listening ports, which are read once. */
+  #ports: ReadonlySet<string | undefined> | undefined
   #state: 'open' | 'reading' | 'unknown' | 'finished' = 'open'
 
   constructor(deps: OpenRequestsDeps) {
@@ -39,13 +32,15 @@ export class OpenRequests {
   }
 
   /**
-   * Whether a request that was open at the first call may still be open. Returns the result of the
-   * previous reading, and starts the next one.
+   * Whether a client is still active. Returns the result of the previous reading, and starts the
+   * next one.
+   * @param hostContainerId the container's ID, if it is on the host's network
    */
-  poll(pid: number): boolean {
-    if (this.#state === 'finished' || !mayHaveTcpClient(this.#deps.kernelFiles, pid)) return false
+  poll(pid: number, hostContainerId?: string): boolean {
+    if (this.#state === 'finished') return false
+    if (!hostContainerId && !mayHaveTcpClient(this.#deps.kernelFiles, pid)) return false
     if (this.#state === 'open')
-      this.#read(pid).catch((error: unknown) => {
+      this.#read(pid, hostContainerId).catch((error: unknown) => {
         this.#state = 'unknown'
         this.#deps.log.warn('cannot tell idle connections from requests; waiting for all of them', {
           error: messageOf(error),
@@ -54,43 +49,38 @@ export class OpenRequests {
     return true
   }
 
-  async #read(pid: number): Promise<void> {
+  async #read(pid: number, hostContainerId: string | undefined): Promise<void> {
     this.#state = 'reading'
-    const argv = inNamespace(pid, ...LIST)
+    // Finding the owners of sockets scans every process on the host.
+    const argv = inNamespace(pid, ...LIST, ...(hostContainerId && !this.#ports ? ['-p'] : []))
     const { code, stdout, stderr } = await this.#deps.commands.run(argv, undefined, TIMEOUT_MS)
     if (code !== 0) throw new Error(stderr.trim())
-    const clients = parseClients(stdout)
-    this.#first ??= clients
-    const isOpen = [...this.#first].some(([key, first]) => {
-      const now = clients.get(key)
-      if (!now?.isActive) return false
-      // After data in both directions, the client is on to later requests, which may never end.
-      return now.segmentsIn === first.segmentsIn || now.segmentsOut === first.segmentsOut
+    const rows = [...stdout.matchAll(SOCKET)]
+    const ports = (this.#ports ??= new Set(
+      rows
+        .filter(row => row[1] === 'LISTEN')
+        .filter(row => !hostContainerId || this.#mayOwn(hostContainerId, row[5] ?? ''))
+        .map(row => row[4]),
+    ))
+    const isOpen = rows.some(([, state, sendQueue, address = '', port, details = '']) => {
+      // Other programs can connect to the loopback address only on the host's network.
+      const isInternal = !hostContainerId && LOOPBACK.test(address)
+      if (state !== 'ESTAB' || !ports.has(port) || isInternal) return false
+      return sendQueue !== '0' || quietMs(details) < QUIET_MS
     })
     this.#state = isOpen ? 'open' : 'finished'
   }
+
+  #mayOwn(containerId: string, details: string): boolean {
+    const cgroups = [...details.matchAll(/,pid=(\d+),/g)].flatMap(
+      ([, pid]) => this.#deps.kernelFiles.read(`/proc/${pid}/cgroup`) ?? [],
+    )
+    return cgroups.length === 0 || cgroups.some(each => each.includes(containerId))
+  }
 }
 
-function parseClients(output: string): ReadonlyMap<string, ClientActivity> {
-  const rows = [...output.matchAll(SOCKET)]
-  const ports = new Set(rows.filter(row => row[1] === 'LISTEN').map(row => row[4]))
-  const clients = new Map<string, ClientActivity>()
-  for (const [, state, sendQueue, address = '', port, peer, details = ''] of rows)
-    if (state === 'ESTAB' && ports.has(port) && !LOOPBACK.test(address))
-      clients.set(`${address}:${port} ${peer}`, activityOf(details, sendQueue !== '0'))
-  return clients
-}
-
-function activityOf(details: string, isSending: boolean): ClientActivity {
+function quietMs(details: string): number {
   // ss omits values that are zero.
   const value = (name: string): number => Number(details.match(` ${name}:(\\d+)`)?.[1] ?? 0)
-  const [segmentsIn, segmentsOut] = [value('data_segs_in'), value('data_segs_out')]
-  const [receivedAgoMs, sentAgoMs] = [value('lastrcv'), value('lastsnd')]
-  // The kernel counts these times in ticks, so they are often equal.
-  const isUnanswered =
-    receivedAgoMs === sentAgoMs ? segmentsIn > segmentsOut : receivedAgoMs < sentAgoMs
-  const isRecent = isUnanswered
-    ? receivedAgoMs < UNANSWERED_QUIET_MS
-    : sentAgoMs < ANSWERED_QUIET_MS
-  return { segmentsIn, segmentsOut, isActive: isSending || isRecent }
+  return Math.min(value('lastrcv'), value('lastsnd'))
 }

@@ -10,7 +10,7 @@ import {
 } from '../../proto/index.ts'
 import { drainEndsWhenIdle } from '../../services/model/idle-drain.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
-import { drainWaitMs, writtenVolumes } from '../../services/model/task-shutdown.ts'
+import { drainWaitMs, isOnHostNetwork, writtenVolumes } from '../../services/model/task-shutdown.ts'
 import { isJobTask, observedState } from '../../services/model/task.ts'
 import { statusIn } from '../state/task-status.ts'
 
@@ -59,7 +59,7 @@ function leavingOf(
   const isBalanced =
     task.routePorts.length > 0 ||
     Boolean(task.endpoint?.ports.length) ||
-    (isListed && writtenVolumes(task).length === 0)
+    ((isListed || isOnHostNetwork(task.spec)) && writtenVolumes(task).length === 0)
   const hasPeers = isBalanced && (spec?.replicated?.replicas ?? 0) > 1
   return {
     sinceMs: nowMs,

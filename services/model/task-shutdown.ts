@@ -1,4 +1,4 @@
-import { MountType, type ServiceSpec, type Task } from '../../proto/index.ts'
+import { MountType, type ServiceSpec, type Task, type TaskSpec } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { isJob } from './service.ts'
 import { isTerminal, observedState } from './task.ts'
@@ -20,6 +20,10 @@ export function writtenVolumes({ spec }: Pick<Task, 'spec'>): readonly string[] 
     .map(({ source }) => source)
 }
 
+export function isOnHostNetwork(spec: TaskSpec | null): boolean {
+  return spec?.container?.networkMode === 'host'
+}
+
 /**
  * How long, in ms, the task keeps serving after nodes stop sending it new connections, because
  * clients that recently resolved its name may still connect. This is the service's setting if there
@@ -29,7 +33,7 @@ export function writtenVolumes({ spec }: Pick<Task, 'spec'>): readonly string[] 
 export function drainWaitMs(task: Task, spec: ServiceSpec | null): number {
   if (spec !== null && (spec.drainWaitMs !== undefined || isJob(spec))) return specDrainWaitMs(spec)
   const isReachable = task.networks.length > 0 || (task.endpoint?.ports.length ?? 0) > 0
-  return isReachable ? DRAIN_WAIT_MS : 0
+  return isReachable || isOnHostNetwork(task.spec) ? DRAIN_WAIT_MS : 0
 }
 
 /** Returns the connection drain delay for the service's new tasks, in ms. */
@@ -38,7 +42,7 @@ export function specDrainWaitMs(spec: ServiceSpec): number {
   const isReachable = [spec.task?.networks, spec.endpoint?.ports, routePortsOf(spec.routes)].some(
     list => list?.length,
   )
-  return isReachable && !isJob(spec) ? DRAIN_WAIT_MS : 0
+  return (isReachable || isOnHostNetwork(spec.task)) && !isJob(spec) ? DRAIN_WAIT_MS : 0
 }
 
 /**

@@ -92,6 +92,8 @@ export class DockerController implements Controller {
   readonly #ports: PortWatch
   readonly #sockets: SocketSurvey
   #hasVisibleSockets = false
+  /** The container's ID, if it is on the host's network. */
+  #hostContainerId: string | undefined
   #requests: OpenRequests | undefined
   #probe: StartupProbe
   readonly #preparer: ContainerPreparer
@@ -157,6 +159,7 @@ export class DockerController implements Controller {
     this.#hasVisibleSockets =
       (this.#ports.hasPorts || this.#sockets.hasPorts || this.#task.networks.length > 0) &&
       hasVisibleSockets(inspect, this.#deps.processes)
+    if (containerSpec(this.#task).networkMode === 'host') this.#hostContainerId = inspect.Id
     this.#wasHealthy ||= health === 'healthy'
     this.#isPaused = inspect.State.Status === 'paused'
     const isServing = phase === 'running' && health !== 'unhealthy'
@@ -312,8 +315,10 @@ export class DockerController implements Controller {
 
   hasRequest(): boolean {
     this.#requests ??= new OpenRequests(this.#deps)
-    if (this.#hasVisibleSockets && this.#requests.poll(this.#servingPid)) return true
-    return hasRoutedRequest(this.#deps.kernelFiles, this.#servingPid, this.#task)
+    const [pid, id] = [this.#servingPid, this.#hostContainerId]
+    const isVisible = id ? this.#deps.processes.isRunning(pid, id) : this.#hasVisibleSockets
+    if (isVisible && this.#requests.poll(pid, id)) return true
+    return hasRoutedRequest(this.#deps.kernelFiles, pid, this.#task)
   }
 
   async stop(maxGraceMs = Infinity): Promise<void> {

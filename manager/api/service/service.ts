@@ -179,7 +179,7 @@ function admitConnected(
     return admitted && withFormerAliases(service, admitted)
   }
   const next = admit(requested)
-  const kept = next?.spec && keepNetworksOf(tx, service, next.spec)
+  const kept = next?.spec && keepNetworksOf(tx, service, next.spec, requested)
   if (!kept || !requested.task) return { next, kept: [] }
   const spec = { ...requested, task: { ...requested.task, networks: kept.networks } }
   return { next: admit(spec), kept: kept.warnings }

@@ -3,6 +3,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import {
   type InspectedImage,
   exactContentOf,
+  hasContainerdStore,
   inspectedPlatform,
   isImage,
   isLooseMatch,
@@ -25,8 +26,10 @@ import { recordedContents } from '../../../services/model/recorded-images.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryEngine, nodesWithEngine } from './engine-query.ts'
-import { platformFor } from './running-images.ts'
+import { platformFor, runningImages } from './running-images.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
+
+const INSPECTED_NODES = 3
 
 export interface ImageCopy extends LocalImage {
   readonly nodeId: string
@@ -85,11 +88,15 @@ export async function locateVersion(
   const others = isDoubtful
     ? deps.store.view(tx => otherBuilds(tx, receiver.serviceId, version))
     : []
+  const mayBeCopy =
+    isDoubtful && receiver.serviceId && copies.some(({ image }) => isLooseMatch(image, id, content))
+      ? await copyFilter(deps, receiver.serviceId, name, id)
+      : () => true
   const isTwin = (image: InspectedImage): boolean =>
     isLooseMatch(image, id, content) &&
     (exact.length > 0
       ? !exact.includes(exactContentOf(image))
-      : others.some(other => isImage(image, other.id, other.content)))
+      : !mayBeCopy(image) || others.some(other => isImage(image, other.id, other.content)))
   if (copies.some(({ image }) => isTwin(image))) {
     // A node can have a true copy as well.
     copies = (await findCopies(deps, name, version, image => !isTwin(image))).copies
@@ -101,6 +108,27 @@ export async function locateVersion(
   }
   const isUsable = ({ image }: ImageCopy): boolean => receiver.canRun(image)
   return { usable: copies.filter(isUsable), foreign: copies.filter(copy => !isUsable(copy)) }
+}
+
+/**
+ * Identifies copies of a build that the leader has never seen by the image of its containers. If it
+ * has none, only the containerd store explains why a copy has another ID.
+ */
+async function copyFilter(
+  deps: AgentStreamDeps & { readonly store: Store },
+  serviceId: string,
+  name: string,
+  buildId: string,
+): Promise<(image: InspectedImage) => boolean> {
+  const records = deps.store.view(tx => tx.get('service', serviceId))?.images ?? []
+  const isUnpinned = records.some(each => each.reference === name && each.version?.id === buildId)
+  const reference = isUnpinned ? name : `${name}@${buildId}`
+  const { images } = await runningImages(deps, serviceId, reference, INSPECTED_NODES)
+  const used = images.flatMap(({ version }) => (version?.content ? version : []))
+  if (used.length === 0)
+    return () => deps.store.view(tx => tx.list('node')).some(hasContainerdStore)
+  return image =>
+    used.some(({ id, content }) => id === image.Id || content === exactContentOf(image))
 }
 
 /**

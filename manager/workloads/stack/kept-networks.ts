@@ -30,7 +30,7 @@ export interface KeptNetworks {
 
 interface NetworkEdit extends Pick<DeclaredStack, 'name' | 'services' | 'prune' | 'isRollback'> {
   /** Set if one service is updated on its own, so that the others' next specs are unknown. */
-  readonly single?: { readonly addsNetwork: boolean }
+  readonly single?: { readonly isFromFile: boolean }
 }
 
 interface SpecResolver {
@@ -55,8 +55,9 @@ interface StackMember {
 }
 
 /**
- * `docker stack deploy` updates services one by one. An update that exchanges a network
- * is therefore treated as a rename that the others will follow.
+ * `docker stack deploy` updates services one by one, so the others may be about to follow. It sends
+ * the names of networks, whereas `service update` sends IDs and keeps only what is evidently used.
+ * A forced update keeps nothing.
  * @param spec the admitted spec of the update
  * @returns undefined if nothing has to be kept
  */
@@ -64,12 +65,15 @@ export function keepNetworksOf(
   tx: ReadTx,
   old: Service,
   spec: ServiceSpec,
+  requested: ServiceSpec,
 ): (Attached & Pick<KeptNetworks, 'warnings'>) | undefined {
   const [name, task] = [stackOf(old), old.spec?.task]
   if (name !== storedOwner(old) || !spec.task || equal(spec.task.networks, task?.networks))
     return undefined
+  if (spec.task.forceUpdate > (task?.forceUpdate ?? 0)) return undefined
+  const sent = requested.task?.networks ?? []
   const single = {
-    addsNetwork: spec.task.networks.some(({ target }) => !isOn(task, target)),
+    isFromFile: sent.length > 0 && sent.every(({ target }) => !isOn(spec.task, target)),
   }
   const { services, warnings } = keepNetworks(
     tx,
@@ -194,24 +198,29 @@ class NetworkKeeper {
   /** Keeps one network for each revision of the peer that would have none in common with `own`. */
   connect(own: StackMember, peer: StackMember, revisions: readonly Attached[]): void {
     const { single } = this.#declared
-    const isDeclared = single?.addsNetwork || shared(own.after?.task, peer.after?.task).length > 0
+    const isDeclared = single?.isFromFile || shared(own.after?.task, peer.after?.task).length > 0
     const isMistake = !isDeclared && (this.#insists(own, peer) || this.#insists(peer, own))
     const names = hostNamesOf(own.before)
     for (const revision of revisions) {
       if (shared(own, revision).length > 0) continue
       const task = peer.running.find(each => each === revision)
-      const isUsed = !single && task && names.some(name => this.#isLastToUse(peer, task, name))
+      const isUsed =
+        task &&
+        (single
+          ? this.#uses(peer, task, own) || this.#uses(own, own.after?.task, peer)
+          : names.some(name => this.#isLastToUse(peer, task, name)))
       const kept = (isDeclared || isMistake || isUsed) && this.#preferred(own, revision)
       if (!kept) continue
       const aliases = kept.aliases.filter(alias => aliasesOf(own.after).includes(alias))
       // The deploy may give a static address to another service.
       own.networks = [...own.networks, { ...kept, aliases, addresses: [], ipv6Addresses: [] }]
       const network = nameOf(this.#tx.get('network', kept.target))
+      const command = `skein service update --force --network-rm ${network} ${memberName(own)}`
       this.#warn(
         own,
         isMistake
-          ? `stays on network ${network}, because it and ${memberName(peer)} would have no network in common, although one refers to the other. Give them one or, to separate them, run: skein service update --network-rm ${network} ${memberName(own)}`
-          : `stays on network ${network}, which connects it to the current revision of ${memberName(peer)}; ${this.#removal(peer)}`,
+          ? `stays on network ${network}, because it and ${memberName(peer)} would have no network in common, although one refers to the other. Give them one or, to separate them, run: ${command}`
+          : `stays on network ${network}, which connects it to the current revision of ${memberName(peer)}; ${this.#removal(peer, command)}`,
       )
     }
   }
@@ -265,6 +274,11 @@ class NetworkKeeper {
     return isAlone(server) || names.some(name => this.#mayReferTo(task, name))
   }
 
+  #uses(client: StackMember, task: TaskSpec | null | undefined, server: StackMember): boolean {
+    if (dependsOn(client.after, specName(server.before))) return true
+    return !!task && hostNamesOf(server.before).some(name => this.#mayReferTo(task, name))
+  }
+
   /** Whether a running revision has a reference that the deploy removes. */
   #isLastToUse({ after }: StackMember, task: TaskSpec, name: string): boolean {
     if (refersTo(task, name)) return !refersTo(after?.task, name)
@@ -285,9 +299,9 @@ class NetworkKeeper {
     return attachments.find(({ target }) => target === best?.id)
   }
 
-  #removal(peer: StackMember): string {
+  #removal(peer: StackMember, command: string): string {
     return this.#declared.single
-      ? `remove it again at least a minute after any update of ${memberName(peer)} has finished`
+      ? `remove it again at least a minute after any update of ${memberName(peer)} has finished or, to separate them, run: ${command}`
       : AGAIN
   }
 

@@ -100,3 +100,24 @@ for (const builder of ['classic', 'containerd'])
       await s.release('n2', 'wget')
       t.equal(await s.start('n2'), 'wget', 'a deploy ends the wait')
     })
+
+t.test('a build that 0.4 deployed is lost before its health check is recorded', async t => {
+  for (const [builder, others] of [
+    ['classic', 'classic'],
+    ['classic', 'containerd'],
+    ['containerd', 'classic'],
+  ] as const) {
+    const s = await deployed(builder, others)
+    if (builder !== others) await s.start('m1')
+    await s.store.update(tx => {
+      tx.update('service', { ...s.service(), images: [] })
+      tx.delete('node', 'n1')
+    })
+    s.engines.n2.add({ label: 'v1', architecture: 'amd64', isPulled: false, check: 'wget' }, false)
+    for (const node of ['n2', 'n3', 'm1'] as const)
+      if (builder === others) await t.rejects(s.start(node), WAITS)
+      else t.equal(await s.start(node), 'curl', 'a container identifies the true copy')
+    await s.release('n2', 'wget')
+    t.equal(await s.start('n2'), 'wget')
+  }
+})

@@ -224,3 +224,12 @@ t.test('a task that stops first may finish slow requests if other replicas serve
   t.notOk(hasPeers(2, { spec }), 'a member of a database')
   t.notOk(hasPeers(1))
 })
+
+t.test("a task on the host's network may finish its requests", async t => {
+  const task = { container: { networkMode: 'host' } }
+  const service = aService('web', { replicated: { replicas: 2 }, task })
+  const running = aTask(service, { status: { state: TaskState.RUNNING } })
+  const context = { nowMs: NOW, spec: service.spec }
+  const { leaving } = stopTask(running, { ...UPDATE, stopFirst: 'x' }, context)
+  t.match(leaving, { waitMs: DRAIN_WAIT_MS, hasPeers: true })
+})

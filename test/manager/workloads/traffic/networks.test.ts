@@ -16,6 +16,8 @@ import { caller } from '../../api/fixture.ts'
 import { SECOND, tablesAt } from '../../world.ts'
 import { aSite, spec } from './site.ts'
 
+t.setTimeout(120_000)
+
 const START_FIRST = { update: { order: UpdateOrder.START_FIRST } }
 const HEALTHY = DependencyCondition.DEPENDENCY_HEALTHY
 const on = (networks: string, alias: string) =>
@@ -73,7 +75,15 @@ async function aShop(t: Test, ...first: ServiceSpecInit[]) {
     await run(25 * SECOND)
     return (warnings ?? []).join('\n')
   }
-  return { ...site, deploy, update, resolve, networksOf }
+  /** Sets the networks by ID, as `--network-rm` and `--network-add` do. */
+  const edit = (next: ServiceSpecInit, forceUpdate = 0): Promise<string> => {
+    const networks = (next.task?.networks ?? []).map(each => ({
+      ...each,
+      target: w.store.view(tx => tx.resolve('network', each.target ?? '').id),
+    }))
+    return update({ ...next, task: { ...next.task, networks, forceUpdate } })
+  }
+  return { ...site, deploy, update, edit, resolve, networksOf }
 }
 
 t.test('a network is renamed in two deploys, so either service may fail to follow', async t => {
@@ -225,14 +235,37 @@ t.test('services that change networks one by one stay connected', async t => {
   }
 })
 
-t.test('an update keeps an alias that it exchanges, but not what it only removes', async t => {
-  const { update, resolve, networksOf } = await aShop(t, app('a'), db('a b'))
+t.test('an update keeps an alias that it exchanges', async t => {
+  const { update, resolve } = await aShop(t, app('a'), db('a b'))
   await update(db('a b', 'v1', 'sql'))
   t.equal(resolve(), 's_db.a')
   await update(spec('s_app', 'v1', { task: { networks: on('a', 'db') } }))
   t.equal(resolve(), 's_app.a', 'the alias yields to a service that declares it')
-  await update(db('b', 'v1', 'sql'))
-  t.equal(networksOf('s_db'), 'b')
+})
+
+t.test('a server that only drops a network waits for its client to follow', async t => {
+  const { update, resolve, networksOf, run } = await aShop(t, app('a', 'v1', ''), db('a b'))
+  for (const each of [db('b'), app('b', 'v1', ''), db('b')]) {
+    await update(each)
+    t.match(resolve(), /^s_db/)
+    await run(70 * SECOND)
+  }
+  t.same(['s_app', 's_db'].map(networksOf), ['b', 'b'])
+})
+
+t.test('--network-rm needs --force only if it separates a client from its server', async t => {
+  for (const next of [db('b'), db('b shared'), app('shared')]) {
+    const { edit, resolve } = await aShop(t, app('a'), db('a b'))
+    t.match(await edit(next), /stays on network a.*--force --network-rm a/)
+    t.equal(resolve(), 's_db.a')
+    t.notMatch(await edit(next, 1), /stays/)
+    t.equal(resolve(), '')
+  }
+  for (const networks of ['b', 'b shared']) {
+    const { edit, networksOf } = await aShop(t, app('a', 'v1', ''), db('a b'))
+    await edit(db(networks))
+    t.equal(networksOf('s_db'), networks)
+  }
 })
 
 t.test('a service that waits for its turn in a stack removal keeps its names', async t => {
