@@ -2,7 +2,7 @@
 // descriptor and resolves a single name without following symbolic links, so replacing a directory
 // with a link cannot redirect it. Node has no openat(2), but /proc/self/fd provides the same on
 // Linux.
-import { type BigIntStats, constants, readlinkSync } from 'node:fs'
+import { type BigIntStats, constants, readlinkSync, watch } from 'node:fs'
 import { ignoreErrors } from './fs.ts'
 import type { FileOwner } from './private-files.ts'
 import * as fs from 'node:fs/promises'
@@ -19,6 +19,8 @@ export interface FileFacts extends FileOwner {
   readonly size: number
   /** The modification time in microseconds. */
   readonly modifiedUs: number
+  /** When the inode last changed, in microseconds. Programs cannot set this time. */
+  readonly changedUs: number
   /** A version string that changes whenever the file's inode, content, mode or owner changes. */
   readonly version: string
 }
@@ -99,6 +101,19 @@ export class PinnedFile {
   async *names(): AsyncGenerator<string> {
     for await (const { name } of await fs.opendir(this.#self('directory'), { encoding: 'latin1' }))
       yield name
+  }
+
+  /**
+   * Reports changes to this directory's entries until the signal aborts, even after close().
+   * @returns false if the host has no inotify watches left
+   */
+  watch(signal: AbortSignal, onChange: () => void): boolean {
+    try {
+      watch(this.#self('directory'), { signal, persistent: false }, onChange).on('error', onChange)
+      return true
+    } catch {
+      return false
+    }
   }
 
   readLink(name: string): Promise<Buffer> {
@@ -255,6 +270,7 @@ function factsOf(stat: BigIntStats): FileFacts {
     gid: Number(stat.gid),
     size: Number(stat.size),
     modifiedUs: Number(stat.mtimeNs / 1_000n),
+    changedUs: Number(stat.ctimeNs / 1_000n),
     version: `${stat.ino}:${stat.size}:${stat.mtimeNs}:${stat.ctimeNs}`,
   }
 }

@@ -43,7 +43,7 @@ export interface Observation {
   /** The names of the container's anonymous volumes by mount target. Unset if it has none. */
   readonly anonymousVolumes?: Readonly<Record<string, string>>
   /** True if those volumes must be kept even though the managers have not requested it. */
-  readonly keepsVolumes?: boolean
+  readonly hasVolumeData?: boolean
   /**
    * True if the container's networks differ from the task's. Applies only to standalone containers.
    */

@@ -12,7 +12,7 @@ export function volumeReport(
   if (status?.anonymousVolumes) return status.anonymousVolumes
   if (engine) return seen.anonymousVolumes ? { names: seen.anonymousVolumes } : null
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
-  const isKept = storage?.keepsVolumes || (seen.keepsVolumes && seen.anonymousVolumes)
+  const isKept = storage?.keepsVolumes || seen.hasVolumeData
   return isKept && hasStarted ? { names: seen.anonymousVolumes ?? {} } : null
 }
 

@@ -19,7 +19,7 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   if (!names || Object.keys(names).length === 0) return
   const service = tx.get('service', task.serviceId)
   if (!service?.spec || isJob(service.spec) || !mayWrite(tx, 'keptVolumes')) return
-  // A node reports volumes without being asked, so that every service keeps them.
+  // A node reports volumes without being asked once they have data.
   const kept = service.keptVolumes ?? { slots: [], renewal: 0 }
   const { slot, nodeId } = task
   const known = kept.slots.find(each => isSameSlot(each, task))

@@ -3,12 +3,7 @@ import { type Task, type TaskSpec, TaskState, v1 } from '../../../proto/index.ts
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
-import {
-  containerName,
-  isJobTask,
-  isTerminal,
-  observedState,
-} from '../../../services/model/task.ts'
+import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
 import { reportedHostname } from '../../../services/model/identity.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
@@ -48,6 +43,7 @@ import { PortWatch } from '../port-watch.ts'
 import { SocketSurvey } from '../socket-survey.ts'
 import { StartupProbe } from './startup-probe.ts'
 import { ContainerPreparer } from './preparer.ts'
+import { VolumeWriteWatch } from './volume-writes.ts'
 import { KeptCopies, usesKeptCopies } from '../../bundles/kept-copies.ts'
 
 /**
@@ -105,15 +101,14 @@ export class DockerController implements Controller {
   #isNew: boolean
   /** True until the anonymous volumes that the task keeps have been marked. */
   #needsMarks: boolean
-  readonly #keepsVolumes: boolean
+  readonly #writes: VolumeWriteWatch
   readonly #copies: KeptCopies | undefined
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = withUnboundMounts(task)
     this.#objects = objects
     this.#needsMarks = task.storage?.keepsVolumes ?? false
-    // A task that ended under an earlier agent may have older data than its successor.
-    this.#keepsVolumes = !isJobTask(task) && !isTerminal(observedState(task))
+    this.#writes = new VolumeWriteWatch(task, deps)
     this.#copies = usesKeptCopies(task) ? new KeptCopies(task, deps) : undefined
     this.#deps = deps
     this.#name = containerName(task)
@@ -128,7 +123,7 @@ export class DockerController implements Controller {
   }
 
   async observe(isQuiet = false): Promise<Observation> {
-    const seen = await this.#observe(isQuiet)
+    const seen = await this.#writes.annotate(await this.#observe(isQuiet))
     const isVisible = seen.phase === 'running' && !this.#stopping && this.#hasVisibleSockets
     return this.#sockets.annotate(this.#ports.annotate(seen, isVisible), isVisible)
   }
@@ -189,8 +184,8 @@ export class DockerController implements Controller {
       },
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
       ...observedVolumes(this.#task, inspect),
-      keepsVolumes: this.#keepsVolumes,
     }
+    if (observed.anonymousVolumes) this.#writes.inspected(inspect)
     if (this.#needsMarks) await this.#markVolumes(observed)
     const isPolled =
       this.#ports.hasPorts && this.#hasVisibleSockets && observed.health === 'healthy'
@@ -213,6 +208,7 @@ export class DockerController implements Controller {
   }
 
   keepVolumes(): void {
+    this.#writes.stop()
     this.#needsMarks = true
     this.#running = undefined
   }

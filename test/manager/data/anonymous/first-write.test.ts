@@ -1,5 +1,5 @@
-// Goal: a service that no deploy created keeps its anonymous volumes once a node reports them.
-// Method: run the leader's loops with in-memory agents, which report late, as after an upgrade.
+// Goal: a service that no deploy created keeps its anonymous volumes once they have data.
+// Method: run the leader's loops with in-memory agents, which report a volume after a write.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, UpdateOrder, v1 } from '../../../../proto/index.ts'

@@ -1,0 +1,125 @@
+// Notices when a service's container first stores data in an anonymous volume. Many stateless
+// images declare a volume, and keeping it would cost them start-first updates and fast failover.
+// @see docs/design/volumes.md#anonymous-volumes
+import type { Task } from '../../../proto/index.ts'
+import type { PinnedFile } from '../../../runtime/pinned-file.ts'
+import { runsDatabase } from '../../../services/model/databases.ts'
+import { normalPath } from '../../../services/model/host-path.ts'
+import { isJobTask, isTerminal, observedState } from '../../../services/model/task.ts'
+import type { Observation } from '../types.ts'
+import type { ContainerInspectData } from './adapter.ts'
+import type { TaskDeps } from './controller-deps.ts'
+
+/** The interval while inotify watches the volumes. It misses writes through a memory mapping. */
+const WATCHED_POLL_MS = 60_000
+/** Each directory takes one inotify watch, and a host may allow only 8,192. */
+const WATCHES_MAX = 256
+const POLL_MS = 1_000
+/** A volume that the image has filled with many files is searched less often. */
+const POLL_MS_PER_ENTRY = 10
+
+type VolumeWriteDeps = Pick<TaskDeps, 'changed' | 'clock' | 'hostPaths' | 'pinDirectory'>
+
+export class VolumeWriteWatch {
+  readonly #deps: VolumeWriteDeps
+  #isWatched: boolean
+  #hasData: boolean
+  #inspect: ContainerInspectData | undefined
+  #dueMs = -Infinity
+  #entries = 0
+  /** Defined while inotify covers every directory, and has reported nothing since the search. */
+  #watches: AbortController[] | undefined
+
+  constructor(task: Task, deps: VolumeWriteDeps) {
+    this.#deps = deps
+    // A task that ended under an earlier agent may have older data than its successor.
+    this.#isWatched =
+      !task.storage?.keepsVolumes && !isJobTask(task) && !isTerminal(observedState(task))
+    // Redis, for example, may write its first file only when it stops.
+    this.#hasData = runsDatabase(task)
+  }
+
+  inspected(inspect: ContainerInspectData): void {
+    if (inspect.State.Running !== this.#inspect?.State.Running) this.#dueMs = -Infinity
+    this.#inspect = inspect
+  }
+
+  stop(): void {
+    this.#isWatched = false
+    this.#unwatch()
+  }
+
+  async annotate(seen: Observation): Promise<Observation> {
+    const { anonymousVolumes, phase } = seen
+    if (phase !== 'running') this.#unwatch()
+    if (!this.#isWatched || !this.#inspect || !anonymousVolumes || phase === 'created') return seen
+    const { clock } = this.#deps
+    if (!this.#hasData && clock.monotonic() >= this.#nextSearchMs()) {
+      this.#unwatch()
+      if (phase === 'running') this.#watches = []
+      // A volume that cannot be read may have data.
+      this.#hasData = await this.#search(this.#inspect, anonymousVolumes).catch(() => true)
+      this.#dueMs = clock.monotonic() + Math.max(POLL_MS, this.#entries * POLL_MS_PER_ENTRY)
+      if (this.#hasData) this.#unwatch()
+    }
+    if (this.#hasData) return { ...seen, hasVolumeData: true }
+    if (phase !== 'running') return seen
+    const dueInMs = Math.max(1, Math.ceil(this.#nextSearchMs() - clock.monotonic()))
+    return { ...seen, recheckInMs: Math.min(seen.recheckInMs ?? Infinity, dueInMs) }
+  }
+
+  #nextSearchMs(): number {
+    return this.#dueMs + (this.#watches ? WATCHED_POLL_MS : 0)
+  }
+
+  #watch(directory: PinnedFile): void {
+    if (!this.#watches) return
+    const watch = new AbortController()
+    const onChange = (): void => {
+      this.#unwatch()
+      this.#deps.changed()
+    }
+    if (this.#watches.push(watch) > WATCHES_MAX || !directory.watch(watch.signal, onChange))
+      this.#unwatch()
+  }
+
+  #unwatch(): void {
+    for (const watch of this.#watches ?? []) watch.abort()
+    this.#watches = undefined
+  }
+
+  async #search(
+    { Mounts, Created, State }: ContainerInspectData,
+    volumes: Readonly<Record<string, string>>,
+  ): Promise<boolean> {
+    const sources = new Map(Mounts.map(each => [normalPath(each.Destination), each.Source]))
+    const [createdUs, startedUs] = [Date.parse(Created) * 1e3, Date.parse(State.StartedAt) * 1e3]
+    const isWritten = async (file: PinnedFile, path: string): Promise<boolean> => {
+      const { kind, modifiedUs, changedUs } = file.facts
+      this.#entries += 1
+      // The engine copies the image's files before the start, with their modification times.
+      if (kind !== 'directory')
+        return kind === 'file' && (modifiedUs > createdUs || changedUs > startedUs)
+      this.#watch(file)
+      for await (const name of file.names()) {
+        const inner = `${path}/${name}`
+        // The engine also creates mount points.
+        if (sources.has(inner)) continue
+        if (await file.withChild(name, child => isWritten(child, inner))) return true
+      }
+      return false
+    }
+    this.#entries = 0
+    for (const target of Object.keys(volumes)) {
+      const source = sources.get(target)
+      if (!source) return true
+      const root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))
+      try {
+        if (await isWritten(root, target)) return true
+      } finally {
+        await root.close()
+      }
+    }
+    return false
+  }
+}

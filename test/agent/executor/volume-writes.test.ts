@@ -1,0 +1,85 @@
+// Goal: a service's task reports and keeps its anonymous volume once it has stored data there.
+// Method: observe a fixed engine response with the real controller. The volume is a directory.
+import { rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import t, { type Test } from 'tap'
+import { DockerController } from '../../../agent/executor/docker/controller.ts'
+import { leavesVolumes } from '../../../agent/task/volume-report.ts'
+import { TaskState } from '../../../proto/index.ts'
+import { SimClock } from '../../../runtime/clock.ts'
+import { systemHostPaths } from '../../../runtime/host-paths.ts'
+import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
+import { advance, aTask } from '../builders.ts'
+import { EventEmitter, once } from 'node:events'
+
+function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
+  const dir = t.testdir({ sub: { image: 'from the image' }, config: '' })
+  utimesSync(`${dir}/sub/image`, 1, 1)
+  const StartedAt = new Date(statSync(`${dir}/sub/image`).ctimeMs + 1_000).toISOString()
+  const inspect = {
+    Id: 'c1',
+    Created: new Date(2_000).toISOString(),
+    State: { Status: 'running', Running: true, Pid: 7, StartedAt },
+    Config: {},
+    HostConfig: {},
+    NetworkSettings: { Ports: {} },
+    Mounts: [
+      { Name: 'a'.repeat(64), Source: dir, Destination: '/data' },
+      { Source: '/config', Destination: '/data/config' },
+    ],
+  }
+  const clock = new SimClock()
+  const events = new EventEmitter()
+  const deps = {
+    changed: () => events.emit('changed'),
+    clock,
+    adapter: { inspect: async () => inspect, inspectVolume: async () => undefined },
+    processes: { hasExited: () => false, isRunning: () => true },
+    hostPaths: systemHostPaths(),
+    pinDirectory: systemPinDirectory,
+  }
+  const task = aTask({ status: { state: TaskState.RUNNING }, ...init })
+  const controller = new DockerController(task, {} as never, deps as never)
+  const isKept = async (): Promise<boolean> => {
+    const seen = await controller.observe(true)
+    await advance(clock, seen.recheckInMs ?? 0)
+    return leavesVolumes(task, seen)
+  }
+  return { dir, inspect, isKept, controller, clock, events }
+}
+
+t.test("a new file is data, unlike the image's files and mount points", async t => {
+  const { dir, isKept } = rig(t)
+  t.notOk(await isKept())
+  writeFileSync(`${dir}/sub/table`, 'row')
+  t.ok(await isKept())
+})
+
+t.test('an old file that was unpacked after the start is data', async t => {
+  const { inspect, isKept } = rig(t)
+  inspect.State.StartedAt = inspect.Created
+  t.ok(await isKept())
+})
+
+t.test('a volume that cannot be read is kept', async t => {
+  const { dir, isKept } = rig(t)
+  rmSync(dir, { recursive: true })
+  t.ok(await isKept())
+})
+
+t.test("a database's volume is kept before the first write, except in a job", async t => {
+  const spec = { container: { image: 'redis:7' } }
+  t.ok(await rig(t, { spec }).isKept())
+  t.notOk(await rig(t, { spec, desiredState: TaskState.COMPLETE }).isKept())
+})
+
+t.test('an idle volume is searched once a minute, and a write ends the wait', async t => {
+  const { dir, isKept, controller, clock, events } = rig(t)
+  t.equal((await controller.observe(true)).recheckInMs, 61_000)
+  await advance(clock, 1_000)
+  // A watch does not keep the process alive.
+  const timer = setTimeout(() => undefined, 10_000)
+  t.teardown(() => clearTimeout(timer))
+  writeFileSync(`${dir}/sub/table`, 'row')
+  await once(events, 'changed')
+  t.ok(await isKept())
+})
