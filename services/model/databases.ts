@@ -2,7 +2,7 @@
 // etcd and SQLite are not among them, because the kernel's file locks work across containers.
 // @see docs/design/volumes.md#commands-and-databases
 import { posix } from 'node:path'
-import { type Mount, MountType, type Task } from '../../proto/index.ts'
+import { type Mount, MountType, type ServiceSpec, type Task } from '../../proto/index.ts'
 
 /** Marks the container of a hook or a one-off command. */
 export const COMMAND_LABEL = 'io.skein.command'
@@ -19,7 +19,9 @@ const DATABASE_TARGET = /^\/(?:var\/lib|bitnami)\/(?:postgresql|rabbitmq)(?:\/|$
 /** An image or a program. */
 const DATABASE_NAME =
   /(?:^|\/)(?:postgres|redis|valkey|keydb|nats|rabbitmq|(?:eclipse-)?mosquitto|couchdb|zookeeper)(?:-server)?(?:[:@]|$)/
-const DATA_TARGET = /data|jetstream|^\/(?:var\/lib|bitnami)\//
+/** Servers that cannot share a directory, whatever its mount target is. */
+const SERVER_IMAGE = /(?:^|\/)(?:postgres|postgis|mysql|mariadb|mongo|etcd)(?:[:@]|$)/
+export const DATA_TARGET = /data|jetstream|^\/(?:var\/lib|bitnami)\//
 
 /** Entries that only a server creates, so that directories with dumps do not match. */
 export const DATABASE_ENTRIES = [
@@ -55,7 +57,7 @@ export function runsDatabase({ spec }: Pick<Task, 'spec'>): boolean {
 export function commonDatabaseMount({ spec }: Pick<Task, 'spec'>): Mount | undefined {
   if (!spec?.container?.mounts.length) return undefined
   const { command, args, env, dir, mounts } = spec.container
-  const isDatabase = runsDatabase({ spec })
+  const isServer = runsDatabase({ spec })
   const words = [...command, ...args, ...env, dir].flatMap(text => text.split(/\s+/))
   const variable = words.filter(word => /[{$]/.test(word))
   return mounts.find(
@@ -63,10 +65,18 @@ export function commonDatabaseMount({ spec }: Pick<Task, 'spec'>): Mount | undef
       (type === MountType.VOLUME || type === MountType.BIND) &&
       source !== '' &&
       !readOnly &&
-      (DATABASE_TARGET.test(target) || (isDatabase && DATA_TARGET.test(target))) &&
+      (DATABASE_TARGET.test(target) || (isServer && DATA_TARGET.test(target))) &&
       !`${source}${volumeSubpath}`.includes('.Task.') &&
       // As in `--dir /data/$HOSTNAME`, each replica may have its own directory.
       !variable.some(word => word.includes(`${target}/`)),
+  )
+}
+
+/** Includes the servers that lock their files. */
+export function isDatabase({ task }: ServiceSpec): boolean {
+  return (
+    SERVER_IMAGE.test(task?.container?.image ?? '') ||
+    commonDatabaseMount({ spec: task }) !== undefined
   )
 }
 

@@ -39,7 +39,7 @@ import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
 import { mountChangeWarnings } from '../../data/mount-changes.ts'
-import { checkChangedSources } from '../../data/paths/changed-source.ts'
+import { checkChangedMounts } from '../../data/paths/changed-mounts.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
@@ -136,7 +136,7 @@ export async function updateService(
     if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
-    if (requested) checkChangedSources(tx, service)
+    if (requested) checkChangedMounts(tx, service)
     const fileWarnings = requested ? [] : restoreFilesOf(tx, service, nowMs)
     const changed = new Map([[service.id, service]])
     checkTwinDatabase(tx, service.id, service)

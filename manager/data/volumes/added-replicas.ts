@@ -11,7 +11,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { commonDatabaseMount } from '../../../services/model/databases.ts'
+import { isDatabase } from '../../../services/model/databases.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isJob, maxReplicas } from '../../../services/model/service.ts'
 import type { Tx } from '../../state/store/types.ts'
@@ -19,8 +19,6 @@ import { isOfService } from './home.ts'
 import { literalVolumes, serviceVolumes } from './mounted.ts'
 import { homeNodeIds } from './restore/state.ts'
 
-/** Servers that cannot share a directory, whatever its mount target is. */
-const SERVER_IMAGE = /(?:^|\/)(?:postgres|postgis|mysql|mariadb|mongo|etcd)(?:[:@]|$)/
 const REDIS_IMAGE = /(?:^|\/)(?:redis|valkey|keydb)(?:[:@]|$)/
 /** Signs that a new server gets its data from its peers. */
 const REPLICATION = /\{\{|wsrep|replica|replset|slaveof|sentinel|cluster|patroni/i
@@ -81,13 +79,6 @@ export function declaresCopies({ task, endpoint }: ServiceSpec, mount: Mount): b
       task?.placement?.maxReplicasPerNode ||
       task?.placement?.preferences.length ||
       endpoint?.ports.some(port => port.mode === PublishMode.HOST && port.published > 0),
-  )
-}
-
-function isDatabase({ task }: ServiceSpec): boolean {
-  return (
-    SERVER_IMAGE.test(task?.container?.image ?? '') ||
-    commonDatabaseMount({ spec: task }) !== undefined
   )
 }
 

@@ -19,7 +19,7 @@ import { displayName, nameOf, specName } from '../../../services/model/object-na
 import { phaseTexts } from '../../../services/model/rollout.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
-import { checkChangedSources } from '../../data/paths/changed-source.ts'
+import { checkChangedMounts } from '../../data/paths/changed-mounts.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
@@ -156,7 +156,7 @@ class Deploy {
     checkServiceWriters(this.#tx, this.#before)
     admitAddedReplicas(this.#tx, this.#before, this.#declared)
     checkBackedUpVolumes(this.#tx, this.#before)
-    if (!this.#declared.isRollback) for (const old of earlier) checkChangedSources(this.#tx, old)
+    if (!this.#declared.isRollback) for (const old of earlier) checkChangedMounts(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
       ...connected.warnings,

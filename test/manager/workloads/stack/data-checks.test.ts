@@ -144,3 +144,19 @@ for (const prune of [true, false])
     const { warnings } = await deploy([writer('postgres', 'pg2')], prune)
     t.match(warnings?.join(), /postgres: \/data starts empty.* volume pg of service db/)
   })
+
+t.test("a database's volume moves to another target only on purpose", async t => {
+  const { deploy } = await deployed('pg')
+  const db = (image: string, ...targets: string[]) => {
+    const mounts = targets.map(target => ({ type: MountType.VOLUME, source: 'pg', target }))
+    return deploy([aSpec('db', { task: { container: { image, mounts } } })])
+  }
+  await db('redis:7', '/data')
+  await t.rejects(db('redis:7', '/dta'), { message: /at \/dta instead of \/data.*both/ })
+  await db('redis:7', '/data', '/dta')
+  await t.resolves(db('redis:7', '/dta'), 'after it was mounted at both')
+  await t.resolves(db('redis:7', '/data'), 'correcting a typo')
+  await db('mariadb:11', '/var/lib/mysql')
+  await t.rejects(db('mariadb:11', '/var/lib/msyql'), { code: 'FailedPrecondition' })
+  await t.resolves(db('mariadb:12', '/var/lib/mariadb'), 'a new image may use another directory')
+})
