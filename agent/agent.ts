@@ -5,6 +5,7 @@ import type {
   ManagerMessage,
   Node,
   NodeDescription,
+  NodeWork,
   RootCertificates,
   Task,
   UnfencedTask,
@@ -91,10 +92,7 @@ export interface AgentDeps
    */
   readonly measure?: {
     readonly files: KernelFiles
-    /**
-     * Returns the network interface that connects to the other nodes, or an empty string if it is
-     * unknown.
-     */
+    /** Returns the network interface that connects to the other nodes, or '' if it is unknown. */
     device(): string
     readonly disks: UsageDeps['disks']
   }
@@ -147,7 +145,7 @@ export class Agent {
       address: () => this.#describer.description.dataPathAddress,
       describe: () => this.describe(),
       reportUnreachable: peers => this.#describer.set({ unreachablePeers: peers }),
-      reportNewer: ids => this.#describer.set({ newerContainers: ids }),
+      reportNewer: facts => this.#describer.set(facts),
       confirmLeases: ids => this.#describer.set({ volumeLeaseIds: ids }),
     })
     const usage =
@@ -183,6 +181,7 @@ export class Agent {
       acknowledged: version => this.#worker.acknowledged(version),
       quorumConfirmed: () => this.#worker.fencer.quorumConfirmed(),
       knownTables: () => this.#worker.tables.known(),
+      work: () => this.work(),
       knownRoutes: () => this.#worker.tables.knownRoutes(),
       reported: sequence => this.#reporter.acknowledge(sequence),
       stream: (request, address) => this.#streams.serve(request, address),
@@ -277,6 +276,10 @@ export class Agent {
     return this.#worker.fencer.override()
   }
 
+  work(): NodeWork | undefined {
+    return this.#worker.work()
+  }
+
   status(): AgentStatus {
     return {
       ...this.#session.status(),
@@ -294,10 +297,7 @@ export class Agent {
     return relayedTo === undefined ? undefined : address
   }
 
-  /**
-   * Schedules a refresh of the node's description. Call it after a property of the node has
-   * changed.
-   */
+  /** Schedules a refresh of the node's description. Call it after the node has changed. */
   describe(): void {
     this.#worker.checkAddress()
     this.#describer.refresh()

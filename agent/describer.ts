@@ -25,6 +25,7 @@ type AgentDescription = Pick<
   | 'leaseReleased'
   | 'leaseSuspended'
   | 'newerContainers'
+  | 'settledRestoreMs'
   | 'problems'
   | 'unreachablePeers'
   | 'volumeLeaseIds'

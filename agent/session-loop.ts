@@ -57,6 +57,7 @@ export class SessionLoop {
   readonly #instanceId: string
   readonly #startedMs: number
   #attempts = 0
+  #isWorkRequested = false
 
   constructor(deps: SessionLoopDeps) {
     this.#deps = deps
@@ -107,6 +108,7 @@ export class SessionLoop {
         this.#deps.rejectedAsClone?.(outcome.error)
         return reportClone(this.#deps, signal)
       }
+      if (outcome.error?.reason === 'needs-work') this.#isWorkRequested = true
       this.#noteReachability(address, outcome)
       const leader = leaderOf(outcome.error)
       const openMs = outcome.openedMs === undefined ? 0 : clock.monotonic() - outcome.openedMs
@@ -160,6 +162,7 @@ export class SessionLoop {
 
   #welcomed(address: string, sessionId: string, relayedTo: string | undefined): void {
     this.#status = { connected: true, address, sessionId, error: '', relayedTo }
+    this.#isWorkRequested = false
     this.#closeHandedOver()
     if (relayedTo === undefined) return this.#unreachable.clear()
     this.#direct.watch(relayedTo, () => {
@@ -195,6 +198,7 @@ export class SessionLoop {
       address,
       returnWithinMs: this.#returnWithinMs,
       unreachable: [...this.#unreachable],
+      work: this.#isWorkRequested ? this.#deps.work?.() : undefined,
       instance: () => this.#instance(),
       welcomed: (sessionId, relayedTo) => this.#welcomed(address, sessionId, relayedTo),
     }

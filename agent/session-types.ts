@@ -6,6 +6,7 @@ import type {
   LoadReport,
   Node,
   NodeDescription,
+  NodeWork,
   RootCertificates,
   StreamRequest,
 } from '../proto/index.ts'
@@ -29,6 +30,7 @@ export interface AgentSessionDeps extends DetourDeps {
   knownTables(): KnownTables | undefined
   /** Returns the digest of the node's route table, or undefined if the node has no proxy. */
   knownRoutes?(): string | undefined
+  work?(): NodeWork | undefined
   /**
    * Whether any task on the node depends on the node's lease, which is renewed by messages from the
    * leader.
@@ -61,6 +63,8 @@ export interface SessionAttempt {
   readonly returnWithinMs: number
   /** See Hello.unreachable. */
   readonly unreachable: readonly string[]
+  /** See Hello.work. */
+  readonly work?: NodeWork | undefined
   instance(): AgentInstance
   /** @param relayedTo the leader's address, if the session is relayed */
   welcomed(sessionId: string, relayedTo: string | undefined): void

@@ -137,6 +137,8 @@ export class AgentSession {
         knownRoutes: knownRoutes ?? '',
         unreachable: this.#attempt.unreachable,
         instance: this.#attempt.instance(),
+        reportsWork: true,
+        ...(this.#attempt.work && { work: this.#attempt.work }),
       }
       this.#duplex.send({ message: 'hello', hello })
     })

@@ -1,5 +1,12 @@
 import { make } from '../proto/codec.ts'
-import { type Assignments, type ContainerStatus, type Task, TaskState, v1 } from '../proto/index.ts'
+import {
+  type Assignments,
+  type ContainerStatus,
+  type NodeWork,
+  type Task,
+  TaskState,
+  v1,
+} from '../proto/index.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop } from '../runtime/loop.ts'
 import { writtenVolumes } from '../services/model/task-shutdown.ts'
@@ -20,7 +27,7 @@ import { TableKeeper, type TableKeeperDeps } from './tables/table-keeper.ts'
 import { TaskJournal } from './task-journal.ts'
 import { blockingCommand, writersOf } from './task/database-users.ts'
 import { earlierWriter, matchesObservation, unlessOrphaned } from './task/node-tasks.ts'
-import { isNewerThanBackup, shortIds } from './task/newer-tasks.ts'
+import { isNewerThanBackup, mayServe, type NewerReport, newerReport } from './task/newer-tasks.ts'
 import { TaskManager } from './task/task-manager.ts'
 import { hasVanishedContainer, reportWithoutEngine } from './task/without-engine.ts'
 import type { Watchdog } from './watchdog.ts'
@@ -37,8 +44,7 @@ export interface WorkerDeps extends TableKeeperDeps {
   describe(): void
   /** Adds the ids of the stored volume leases to the node's description. */
   confirmLeases(ids: readonly string[]): void
-  /** See NodeDescription.newer_containers. */
-  reportNewer(ids: string): void
+  reportNewer(report: NewerReport): void
 }
 
 interface Entry {
@@ -134,6 +140,14 @@ export class Worker {
     return [...this.#entries.values()]
       .filter(entry => withDropped || !entry.dropped)
       .map(entry => entry.manager.task)
+  }
+
+  /** Returns undefined until the stored tasks and tables are loaded. */
+  work(): NodeWork | undefined {
+    const taskIds = [...this.#entries]
+      .filter(([, entry]) => !entry.dropped && mayServe(entry.manager.task, entry.isRestored))
+      .map(([id]) => id)
+    return this.#unwatch && { taskIds, endpoints: this.tables.remoteEndpoints() }
   }
 
   task(id: string): Task | undefined {
@@ -364,8 +378,10 @@ export class Worker {
     if (!this.#complete) return
     for (const [id, entry] of this.#entries)
       if (entry.isKept && !phases.has(id)) this.#remove(id, entry)
-    if (this.#deps.objects.node().lostChanges)
-      this.#deps.reportNewer(shortIds(listed.filter(it => this.#entries.get(it.taskId)?.isKept)))
+    const node = this.#deps.objects.node()
+    // A new session delivers the node before the assignments that drop the newer tasks.
+    if (node.lostChanges && this.#revision !== undefined)
+      this.#deps.reportNewer(newerReport(node, listed, this.#entries))
     const strays = listed.filter(({ taskId }) => !this.#entries.has(taskId))
     for (const work of this.#strays.clear(strays, round)) this.#inBackground(work)
     // A stray container still reads its files while it shuts down.

@@ -60,6 +60,7 @@ export const REASONS = [
   'repository-damaged',
   'name-taken',
   'needs-force',
+  'needs-work',
   'no-leader',
   'not-down',
   'not-locked',

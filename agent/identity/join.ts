@@ -7,6 +7,7 @@ import type {
   GetRootCertificateResponse,
   JoiningNetwork,
   NodeAvailability,
+  NodeWork,
 } from '../../proto/index.ts'
 import { parseRoot, parseToken, rootDigest, type JoinToken } from '../../proto/join-token.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
@@ -61,6 +62,7 @@ export interface JoinOptions {
      * be registered as a second node.
      */
     readonly rejoin: boolean
+    readonly work?: NodeWork | undefined
     /** Names of the engine's volumes, if they are known. */
     readonly volumes?: readonly string[] | undefined
   }
@@ -165,11 +167,12 @@ async function joinOver(
     )
   }
   await options.onReached?.(address, callerAddress)
-  const { hostname = '', former, rejoin = false, volumes } = options.host ?? {}
+  const { hostname = '', former, rejoin = false, volumes, work } = options.host ?? {}
   const request = {
     csrPem,
     hostname,
     rejoin,
+    ...(work && { work }),
     volumes: volumes ? { names: [...volumes] } : null,
     former: former ? proveFormerNode(former, csrPem) : null,
     tokenSecret: token.secret,

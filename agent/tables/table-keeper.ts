@@ -1,5 +1,6 @@
 import {
   type Assignments,
+  EndpointState,
   type KnownTables,
   type Port,
   PublishMode,
@@ -115,6 +116,18 @@ export class TableKeeper {
   known(): KnownTables | undefined {
     if (this.#version === 0) return undefined
     return { version: this.#version, networks: [...this.#tables.networks.keys()] }
+  }
+
+  /** See NodeWork.endpoints. */
+  remoteEndpoints(): Record<string, string> {
+    const { ENDPOINT_STARTING, ENDPOINT_DRAINING } = EndpointState
+    return Object.fromEntries(
+      [...this.#tables.networks.values()]
+        .flatMap(({ endpoints }) => endpoints)
+        .filter(({ state }) => state !== ENDPOINT_STARTING && state !== ENDPOINT_DRAINING)
+        .filter(({ nodeId }) => nodeId !== this.#deps.nodeId)
+        .map(({ taskId, nodeId }) => [taskId, nodeId]),
+    )
   }
 
   /** Returns the digest of the route table, or undefined if the node has no proxy. */

@@ -61,8 +61,8 @@ export function restoredText(
   return [
     summary,
     `This node (${nodeId}, ${address}) is the only manager. The other nodes are shown as down until they reconnect.\n\n`,
-    'Surviving nodes are held: their containers keep running without managers. Deploy again what has changed since the backup.\n',
-    `Then, to let a node reconnect and stop its newer containers, run: skein node update --label-rm ${RESTORE_HOLD_LABEL} NODE\n`,
+    'A node that runs or uses containers newer than the backup is held, and keeps serving. To find such nodes, run: skein status\n',
+    `Redeploy what has changed. Then, to let a held node connect and stop those containers, run: skein node update --label-rm ${RESTORE_HOLD_LABEL} NODE\n`,
     'To add managers, run: skein swarm join-token manager\nTo reconnect a node that only has the old manager addresses, and keep its data, run on that node:\n',
     `  skein swarm join --rejoin --token TOKEN ${address}\nTo remove a node that is permanently lost, run: skein node rm NODE\n`,
     objects['volume']

@@ -51,6 +51,7 @@ export async function join(
     : await loadReturnKey(fs, config.dataDir)
   const { token, availability } = request
   const volumes = await volumeNames(current.deps)
+  const work = member?.working?.agent.work()
   const { identity, address, leader, returned, notice, warnings } = await joinCluster({
     addresses,
     token,
@@ -63,7 +64,7 @@ export async function join(
       const view = { manager, seenAs, hasDataPath }
       return preflight.checkManager(manager, observedNat(foreign, view, networkInterfaces()))
     },
-    host: { clock, former, hostname: config.hostname, rejoin: member !== undefined, volumes },
+    host: { clock, former, hostname: config.hostname, rejoin: member !== undefined, volumes, work },
   })
   const { nodeId, clusterId } = identity
   // Save the return key (used to rejoin as the same node) now, because the new certificate has

@@ -98,6 +98,15 @@ function solelyWritten(
   facts: StorageFacts,
 ): string | undefined {
   if (hasExclusiveVolume(task) || isPerNode(task)) return undefined
+  return singleWriterStorage(task, nodeIds, facts)
+}
+
+/** Returns network storage that the task writes to, and does not share with other replicas. */
+export function singleWriterStorage(
+  task: Task,
+  nodeIds: ReadonlySet<string>,
+  facts: StorageFacts,
+): string | undefined {
   const volumes = requiredVolumes(task)
   const remote = volumes.filter(({ name, driver, options }) => {
     const spec = facts.volume(name)?.spec

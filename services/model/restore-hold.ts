@@ -2,16 +2,37 @@
 // such work elsewhere. The restored managers would stop it, so they wait for the user's consent.
 import type { Node } from '../../proto/index.ts'
 
-/** A restore adds this label to the other nodes. The user releases a node by removing it. */
+/** The leader adds this label to a node that it holds. The user removes it to release the node. */
 export const RESTORE_HOLD_LABEL = 'skein.restore-hold'
 
 export function isHeldByRestore({ spec, status }: Node): boolean {
   return status?.leftBehind === true && spec?.annotations?.labels[RESTORE_HOLD_LABEL] !== undefined
 }
 
+/** Whether the node is known to have outlived its managers, and has not connected yet. */
+export function isAbsentSurvivor({ status }: Node): boolean {
+  return status?.leftBehind === true && status.survived === true
+}
+
+export function asSurvivor(node: Node): Node {
+  const { status, lostChanges } = node
+  if (!status?.leftBehind || !lostChanges) return node
+  return {
+    ...node,
+    status: { ...status, survived: true },
+    lostChanges: { ...lostChanges, mayWrite: true },
+  }
+}
+
+export function withRestoreHold(node: Node): Node {
+  const { name = '', labels } = node.spec?.annotations ?? {}
+  const annotations = { name, labels: { ...labels, [RESTORE_HOLD_LABEL]: 'true' } }
+  return { ...asSurvivor(node), spec: node.spec && { ...node.spec, annotations } }
+}
+
 export function withoutRestoreHold(node: Node): Node {
   const { spec } = node
-  if (!spec?.annotations) return node
+  if (!spec?.annotations || !(RESTORE_HOLD_LABEL in spec.annotations.labels)) return node
   const { [RESTORE_HOLD_LABEL]: _held, ...labels } = spec.annotations.labels
   return { ...node, spec: { ...spec, annotations: { ...spec.annotations, labels } } }
 }
@@ -21,5 +42,5 @@ export function restoreHoldRemedy(reference: string): string {
 }
 
 export function restoreHoldRejection({ id }: Node): string {
-  return `the cluster was restored from a backup, and holds this node so that its containers keep running; ${restoreHoldRemedy(id)}`
+  return `the cluster was restored from a backup, and holds this node because it may run or use newer containers; ${restoreHoldRemedy(id)}`
 }

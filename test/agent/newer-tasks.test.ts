@@ -42,6 +42,14 @@ t.test('only the newer container is kept, until the user removes it', async t =>
   t.same([on.newer.at(-1), on.fs.files.has('/state/tasks/newer')], ['', false])
 })
 
+t.test('a restarted agent reports its tasks, except those that the managers dropped', async t => {
+  const first = await connect(await node(), NEWER)
+  await first.worker.stop()
+  const on = await node(first)
+  t.same(on.worker.work()?.taskIds, ['newer'])
+  t.same((await connect(on)).worker.work()?.taskIds, [])
+})
+
 t.test('another writer waits until it has stopped', async t => {
   const on = await connect(await node(), NEWER)
   on.engine.setTimes({ stopMs: 5_000 })

@@ -60,7 +60,7 @@ export async function node(before?: Node): Promise<Node> {
     objects,
     nodeId: 'n1',
     describe: () => undefined,
-    reportNewer: ids => newer.push(ids),
+    reportNewer: ({ newerContainers = '' }) => newer.push(newerContainers),
     confirmLeases: ids => confirmed.push(ids),
     address: () => '10.0.0.1',
   })

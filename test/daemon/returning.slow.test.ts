@@ -16,7 +16,6 @@ import { nodeTokenSecret } from '../../proto/former-node.ts'
 import { type Node, NodeAvailability, NodeRole, NodeState, v1 } from '../../proto/index.ts'
 import { formatToken, parseToken } from '../../proto/join-token.ts'
 import { aConfig, aDaemon, clock, filesOf, startFirstManager, until } from './node-fixture.ts'
-import { withoutRestoreHold } from '../../services/model/restore-hold.ts'
 
 const LOCAL = { nodeId: '', role: 'local', address: 'local' } as const
 const HERE = { advertiseAddress: '127.0.0.1', dataPathAddress: '' }
@@ -216,19 +215,10 @@ t.test('rejoining after a restore', async t => {
     t.equal(second.node.membership?.identity.nodeId, secondId)
   })
 
-  await t.rejects(
-    enter(second.node, restored, tokens.worker, true),
-    /--label-rm skein.restore-hold/,
-  )
-  await managerOf(restored).store.update(tx =>
-    tx.update('node', withoutRestoreHold(tx.resolve('node', secondId))),
-  )
   t.match(await enter(second.node, restored, tokens.worker, true), { nodeId: secondId })
   t.match(stored(restored, secondId), LABELLED)
   t.not(stored(restored, secondId)?.status?.state, NodeState.DOWN)
-  await t.rejects(enter(newer.node, restored, tokens.worker, true), /skein swarm leave --force/)
-  await newer.node.leave(true)
-  t.match(await enter(newer.node, restored, tokens.worker), {
+  t.match(await enter(newer.node, restored, tokens.worker, true), {
     returned: false,
     notice: /newer than the backup/,
   })

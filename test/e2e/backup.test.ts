@@ -46,6 +46,7 @@ const WRITER = [
   '-c',
   'read id < /proc/sys/kernel/random/uuid; while :; do echo $id >> /data/log; sleep 0.5; done',
 ]
+const HTTPD = 'mkdir /www; echo newer > /www/index.html; exec httpd -f -p 80 -h /www'
 /** Runs a container on a manager through the cluster's Docker API. */
 async function standalone(host: Host, name: string, ...options: string[]): Promise<void> {
   const where = ['-e', `constraint:node==${host.name}`]
@@ -169,6 +170,9 @@ t.test(
     // These tasks and this container are newer than the backup.
     for (const name of ['db-h2', 'db-h3'])
       await cluster.run(h3, 'service', 'update', '--force', name)
+    const web = ['--name', 'newer', '--constraint', 'node.hostname==h3', '--publish', '8080:80']
+    const image = ['--stop-signal', 'KILL', 'skein/tools:1']
+    await cluster.run(h3, 'service', 'create', ...web, ...image, 'sh', '-c', HTTPD)
     await standalone(h3, 'late', '-v', '/data')
     // The original cluster must not run at the same time as the restored one.
     for (const host of [h2, h3]) await cluster.stopDaemon(host, 'SIGKILL')
@@ -232,6 +236,9 @@ t.test('a former manager rejoins with its ID, labels, volume and containers', as
   const rejoin = () => cluster.skein(h3, 'swarm', 'join', '--rejoin', '--token', token, h4.address)
   t.match(await rejoin(), { code: 1, stderr: 'skein.restore-hold' })
   t.same((await namesOn(h3)).toSorted(), before.toSorted(), 'a held node keeps its containers')
+  const response = await h4.exec(['curl', '-sSm', '5', `${h3.address}:8080`])
+  t.match(response, { code: 0, stdout: 'newer' }, 'a held node serves with its newer container')
+  t.equal((await cluster.skein(h4, 'status')).stdout.match(/is\s+held\s+because/g)?.length, 1)
   await cluster.run(h4, 'node', 'update', '--label-rm', 'skein.restore-hold', id)
   const joined = await rejoin()
   t.match(joined, { code: 0, stdout: /^This node joined a swarm as a worker.\s*$/, stderr: id })

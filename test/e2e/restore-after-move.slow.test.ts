@@ -34,8 +34,9 @@ await t.test('tasks wait until their volumes are settled on the new node', async
   for (const name of names) await shop.inside(name, 'echo after > /data/rows')
   await skein('swarm', 'leave', '--force')
   await skein('cluster', 'restore', file, '--advertise-addr', h1.address)
-  for (const { Hostname: name = '' } of await cluster.rows(h1, 'node', 'ls'))
-    if (name !== 'h1') await skein('node', 'update', '--label-rm', 'skein.restore-hold', name)
+  const h2 = (): Promise<string> => skein('node', 'inspect', 'h2')
+  await until(async () => (await h2()).includes('skein.restore-hold'), 60_000, h2)
+  await skein('node', 'update', '--label-rm', 'skein.restore-hold', 'h2')
   for (const name of names) {
     const volume = await until(
       async () => {

@@ -159,7 +159,7 @@ export class FakeAgent {
     this.nodeId = nodeId
   }
 
-  connect(): void {
+  connect(hello: InitOf<typeof v1.Hello> = {}): void {
     const [ours, theirs] = duplexPair<ManagerMessage, AgentMessage>()
     this.#stream = ours
     this.ended = undefined
@@ -169,7 +169,7 @@ export class FakeAgent {
     })
     this.world.dispatcher.session({ nodeId: this.nodeId, address: '127.0.0.1:1' }, theirs)
     const description = aDescription(this.nodeId)
-    this.send({ hello: { description, protocol: 1, takesPatches: true } })
+    this.send({ hello: { description, protocol: 1, takesPatches: true, ...hello } })
     this.#beat(ours)
   }
 

@@ -1,16 +1,19 @@
-// Ends the wait of a restored cluster's volumes for the nodes to report their copies.
+// Ends the wait of a restored cluster's volumes for the nodes to report their copies, and that
+// of its network storage for them to stop their newer containers.
+import type { Node } from '../../../proto/index.ts'
 import { INVENTORY_WAIT_MS } from '../../../services/model/restored-copy.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import { homeNodeIds } from './restore/state.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { isHeldByRestore } from '../../../services/model/restore-hold.ts'
+import { isEngineUp, runsEarlierRelease } from '../../../services/model/node.ts'
+import { isAbsentSurvivor } from '../../../services/model/restore-hold.ts'
 
 export class InventoryWait {
   readonly #deps: LoopDeps
   readonly #listed = new Set<string>()
   /** When each volume's wait ends, in monotonic time. A new leader starts the wait again. */
   readonly #endsMs = new Map<string, number>()
+  #nodeEndsMs = new Map<string, number>()
 
   constructor(deps: LoopDeps) {
     this.#deps = deps
@@ -23,11 +26,38 @@ export class InventoryWait {
 
   reset(): void {
     this.#listed.clear()
+    this.#nodeEndsMs.clear()
     this.#endsMs.clear()
   }
 
   /** @returns when the remaining waits end, in Unix milliseconds */
   async release(writer: LoopWriter): Promise<readonly number[]> {
+    return [...(await this.#releaseNodes(writer)), ...(await this.#releaseVolumes(writer))]
+  }
+
+  async #releaseNodes(writer: LoopWriter): Promise<readonly number[]> {
+    const { store, clock } = this.#deps
+    const nodes = store.view(tx => tx.list('node')).filter(node => node.lostChanges?.mayWrite)
+    const nowMs = clock.monotonic()
+    const endOf = (id: string): number => this.#nodeEndsMs.get(id) ?? nowMs + INVENTORY_WAIT_MS
+    this.#nodeEndsMs = new Map(nodes.filter(mayNeverReport).map(({ id }) => [id, endOf(id)]))
+    const isOver = (node: Node): boolean =>
+      node.description?.settledRestoreMs === node.lostChanges?.untilMs ||
+      (mayNeverReport(node) && endOf(node.id) <= nowMs)
+    await writer.all(nodes.filter(isOver), {
+      subject: ({ id }) => ({ kind: 'node', id }),
+      change(tx, { id }) {
+        const node = tx.get('node', id)
+        if (node?.lostChanges && isOver(node))
+          tx.update('node', { ...node, lostChanges: { ...node.lostChanges, mayWrite: false } })
+      },
+    })
+    return [...this.#nodeEndsMs.values()]
+      .filter(endMs => endMs > nowMs)
+      .map(endMs => clock.now() + Math.ceil(endMs - nowMs))
+  }
+
+  async #releaseVolumes(writer: LoopWriter): Promise<readonly number[]> {
     const { store, clock } = this.#deps
     const waiting = store.view(tx =>
       tx
@@ -37,7 +67,10 @@ export class InventoryWait {
     )
     if (waiting.length === 0) return []
     // A held node cannot report its copies, and may still be writing to them.
-    if (store.view(tx => tx.list('node').some(isHeldByRestore))) return []
+    if (store.view(tx => tx.list('node').some(isAbsentSurvivor))) {
+      this.#endsMs.clear()
+      return []
+    }
     const isComplete = store.view(tx => tx.list('node').every(({ id }) => this.#listed.has(id)))
     const nowMs = clock.monotonic()
     const waits = waiting.map(({ id }) => {
@@ -57,4 +90,8 @@ export class InventoryWait {
     )
     return waits.flatMap(({ leftMs }) => (leftMs > 0 ? clock.now() + leftMs : []))
   }
+}
+
+function mayNeverReport(node: Node): boolean {
+  return node.status?.leftBehind ? !isAbsentSurvivor(node) : runsEarlierRelease(node)
 }

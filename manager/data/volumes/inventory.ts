@@ -10,7 +10,6 @@ import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
 import type { NodeLoopDeps } from './node-orders.ts'
 import { InventoryWait } from './inventory-wait.ts'
-import { isHeldByRestore } from '../../../services/model/restore-hold.ts'
 
 /**
  * How often each engine's volumes are listed. A volume that is created manually between listings is
@@ -38,7 +37,7 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
     if (kind !== 'node') return false
     const [was, is] = [isEngineUp(before), isEngineUp(after)]
     if (was && !is) due.delete(before?.id ?? '')
-    return !after || (is && !was) || (before !== undefined && isHeldByRestore(before))
+    return !after || (is && !was) || after.lostChanges?.mayWrite === true
   }
 
   const work: WriteWork<FoundVolume, void> = {

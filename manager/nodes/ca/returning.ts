@@ -25,7 +25,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { requestDigest } from './expired.ts'
 import { rootsOf } from './rotation.ts'
 import { roleOfSecret } from './token.ts'
-import { isHeldByRestore, restoreHoldRejection } from '../../../services/model/restore-hold.ts'
+import { hasNewerWork, needsRestoreCheck } from '../restore-hold.ts'
 
 /**
  * How long a node must have been without a session before a joining host can take over its ID. The
@@ -67,10 +67,13 @@ export function admit(
   const cluster = tx.cluster()
   const role = cluster.rootCa ? roleOfSecret(cluster.rootCa, claim.tokenSecret) : undefined
   if (role === undefined) return admitByNodeToken(tx, claim, presence)
-  const asNew = (node: Node, reason: string): JoinAdmission => ({
-    role,
-    notice: `This host joined as a new node, without the volumes, labels and containers of node ${nameOf(node)}: ${reason}. If this host is that node, ${takeoverCommands(node.id, roleName(role))}.`,
-  })
+  const asNew = (node: Node, reason: string): JoinAdmission => {
+    if (needsRestoreCheck(node)) requireNoNewerWork(tx, claim)
+    return {
+      role,
+      notice: `This host joined as a new node, without the volumes, labels and containers of node ${nameOf(node)}: ${reason}. If this host is that node, ${takeoverCommands(node.id, roleName(role))}.`,
+    }
+  }
   const presented = presentedIdentity(cluster, claim, presence.nowMs)
   if (claim.rejoin && presented?.clusterId !== cluster.id) {
     throw new StatusError(
@@ -84,8 +87,8 @@ export function admit(
     return asNew(namesake, "the hostname matches, but this host does not have that node's key")
   }
   const node = tx.get('node', presented.nodeId)
-  if (claim.rejoin) requireConsent(cluster, node)
   if (!node) {
+    if (cluster.restores.length > 0) requireNoNewerWork(tx, claim)
     const notice = `This host joined as a new node: node ${presented.nodeId} was removed, or is newer than the backup from which the cluster was restored.`
     return { role, notice }
   }
@@ -105,13 +108,11 @@ export function admit(
 }
 
 /** A host that rejoins without leaving still runs containers, which a restored cluster may stop. */
-function requireConsent({ restores }: Cluster, node: Node | undefined): void {
-  if (node && isHeldByRestore(node))
-    throw new StatusError('FailedPrecondition', restoreHoldRejection(node))
-  if (!node && restores.length > 0)
+function requireNoNewerWork(tx: ReadTx, { rejoin, work }: IssueCertificateRequest): void {
+  if (rejoin && hasNewerWork(tx, work))
     throw new StatusError(
       'FailedPrecondition',
-      'this node was removed or is newer than the restored backup, so it cannot rejoin with its containers; when you no longer need them, remove them with "skein swarm leave --force", then join without --rejoin',
+      'this node was removed, or the restored backup lacks it or its certificate, so it cannot rejoin with its containers; when you no longer need them, remove them with "skein swarm leave --force", then join without --rejoin',
     )
 }
 
@@ -127,7 +128,6 @@ function admitByNodeToken(
       if (!rootCa?.managerSecret) break
       if (!sameSecret(tokenSecret, nodeTokenSecret(rootCa, roleName(role), node))) continue
       if (isUp(node, presence)) throw stillUpError(node)
-      if (claim.rejoin) requireConsent(tx.cluster(), node)
       requireDataOfNode(tx.list('volume'), node.id, volumes?.names)
       return { role, former: node, notice: '' }
     }

@@ -26,7 +26,8 @@ import type { IssuedCertificate } from './issue.ts'
 import { checkJoiningNetwork } from './joining-network.ts'
 import { type JoinAdmission, type NodeConnectivity, admit } from './returning.ts'
 import { rootsOf } from './rotation.ts'
-import { withoutRestoreHold } from '../../../services/model/restore-hold.ts'
+import { asSurvivor, withoutRestoreHold } from '../../../services/model/restore-hold.ts'
+import { requireNoRestoreHold } from '../restore-hold.ts'
 
 /** Rate limit for invalid join tokens from a single address. */
 const INVALID_TOKEN_LIMIT = { times: 10, windowMs: 60_000, keys: 1_000 }
@@ -97,6 +98,7 @@ async function join(
 ): Promise<IssueCertificateResponse> {
   const { store } = deps
   const { cluster, role, former, notice } = store.view(tx => admitJoin(deps, tx, request))
+  if (former && request.rejoin) await requireNoRestoreHold(store, former.id, request.work)
   const warnings = [...store.view(tx => checkJoiningNetwork(tx, request.network, former?.id))]
   const kept = keptAvailability(former, request)
   if (kept)
@@ -134,7 +136,9 @@ async function join(
           NOT_DOWN,
         )
       if (latest)
-        tx.update('node', returnedNode(withoutRestoreHold(latest), node, request), { spec: true })
+        tx.update('node', returnedNode(asSurvivor(withoutRestoreHold(latest)), node, request), {
+          spec: true,
+        })
       else tx.create('node', node)
     },
     { author: nodeId },

@@ -17,6 +17,7 @@ import type { SharedWrites } from '../../state/store/shared-writes.ts'
 import { returnWithinMs } from './node-health.ts'
 import { remarksOf, withMessage } from './node-remarks.ts'
 import { PROTOCOL, type DispatcherSession } from './session.ts'
+import { withoutRestoreHold } from '../../../services/model/restore-hold.ts'
 
 /** Certificate renewals per second during a root CA rotation. */
 const RENEWALS_PER_SECOND = 10
@@ -89,7 +90,7 @@ export function register(
     const { state } = connectedState(description)
     const isSame = node.status?.state === state
     const registered = withMessage(tx, {
-      ...node,
+      ...withoutRestoreHold(node),
       description,
       status: {
         ...remarksOf(node.status, { relayedBy: session.relayedBy }),

@@ -32,7 +32,7 @@ import { type AgentPeer, DispatcherSession } from './session.ts'
 import { keepAgentWaiting, untilAdmitted } from './slow-registration.ts'
 import type { StatusQueue } from './status-queue.ts'
 import type { StreamRendezvous } from './streams.ts'
-import { isHeldByRestore, restoreHoldRejection } from '../../../services/model/restore-hold.ts'
+import { needsRestoreCheck, requireNoRestoreHold } from '../restore-hold.ts'
 
 const HELLO_LIMIT_MS = 5_000
 
@@ -131,9 +131,14 @@ export class SessionHandler {
       session.knownTables = hello.knownTables ?? undefined
       session.instance = hello.instance ?? undefined
       admitSession(this.#limit, session.nodeId)
-      const stored = store.view(tx => tx.get('node', session.nodeId))
-      if (stored && isHeldByRestore(stored))
-        throw new StatusError('FailedPrecondition', restoreHoldRejection(stored))
+      if (needsRestoreCheck(store.view(tx => tx.get('node', session.nodeId)))) {
+        // The report is as long as the node's tables, so ordinary sessions omit it.
+        if (hello.reportsWork && !hello.work)
+          throw new StatusError('Unavailable', "the restored managers need this node's task list", {
+            reason: 'needs-work',
+          })
+        await requireNoRestoreHold(store, session.nodeId, hello.work)
+      }
       const node = await this.#registerPatiently(session, description)
       if (!node || !this.#roster.has(session)) return
       session.open = true

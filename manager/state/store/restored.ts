@@ -14,7 +14,7 @@ import {
 import { StatusError } from '../../../runtime/errors.ts'
 import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './restored-backups.ts'
 import { type StoreState, encodeSnapshot, capture, decodeSnapshot } from './snapshot.ts'
-import { RESTORE_HOLD_LABEL, withoutRestoreHold } from '../../../services/model/restore-hold.ts'
+import { withoutRestoreHold } from '../../../services/model/restore-hold.ts'
 
 /** Why the Git links of a restored cluster are paused. */
 export const RESTORED = 'the cluster was restored from a backup'
@@ -52,7 +52,8 @@ export function restoredState(
   record: RestoreRecord,
 ): Promise<Uint8Array> {
   const nowMs = record.atMs
-  for (const node of tables.of('node').list()) tables.put('node', leftBehind(node, version, nowMs))
+  for (const node of tables.of('node').list())
+    tables.put('node', leftBehind(withoutRestoreHold(node), version, nowMs))
   for (const volume of tables.of('volume').list())
     tables.put('volume', awaitingInventory(withSourcesKept(withLatestSnapshots(volume))))
   for (const cluster of tables.of('cluster').list())
@@ -60,10 +61,7 @@ export function restoredState(
   for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))
   const meta = { version, specVersion: version, createdAtMs: nowMs, updatedAtMs: nowMs }
   const former = tables.of('node').get(self.id)
-  tables.put(
-    'node',
-    former ? returned(withoutRestoreHold(former), { ...self, meta }) : { ...self, meta },
-  )
+  tables.put('node', former ? returned(former, { ...self, meta }) : { ...self, meta })
   return encodeSnapshot(capture(tables, version, events))
 }
 
@@ -106,19 +104,18 @@ function awaitingInventory(volume: Volume): Volume {
 }
 
 function leftBehind(node: Node, version: number, nowMs: number): Node {
-  const { name = '', labels } = node.spec?.annotations ?? {}
-  const annotations = { name, labels: { ...labels, [RESTORE_HOLD_LABEL]: 'true' } }
+  const wasManager = node.spec?.role === NodeRole.MANAGER
   return {
     ...node,
     meta: node.meta && {
       ...node.meta,
       version,
-      specVersion: version,
+      specVersion: wasManager ? version : node.meta.specVersion,
       updatedAtMs: nowMs,
     },
-    spec: node.spec && { ...node.spec, annotations, role: NodeRole.WORKER },
+    spec: node.spec && { ...node.spec, role: NodeRole.WORKER },
     manager: null,
-    lostChanges: { afterVersion: version, untilMs: nowMs },
+    lostChanges: { afterVersion: version, untilMs: nowMs, mayWrite: true },
     // The daemon may have stopped since the backup, or the former managers may renew its lease.
     description: node.description && { ...node.description, leaseSuspended: true },
     status: {

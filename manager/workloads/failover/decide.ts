@@ -96,7 +96,11 @@ export function decideFailover(input: FailoverInput): FailoverDecision {
   const capturedAtMs = Math.min(...chosen.map(({ sources }) => sources[0]?.capturedAtMs ?? 0))
   const lostMs = Math.max(0, outageStartMs(input) - capturedAtMs)
   const risk =
-    fenceRisk(input) || (set ? '' : setRisk(members)) || ageRisk(input, lostMs) || tornRisk(chosen)
+    fenceRisk(input) ||
+    restoreRisk(input) ||
+    (set ? '' : setRisk(members)) ||
+    ageRisk(input, lostMs) ||
+    tornRisk(chosen)
   if (risk !== '' && mode !== 'forced') return { do: 'block', obstacle: risk, isForcible: true }
   return { do: 'restore', members: chosen, capturedAtMs, lostMs }
 }
@@ -176,6 +180,13 @@ function fenceRisk({ members, home, tasks, mode }: FailoverInput): string {
   return home.status?.fenced
     ? ''
     : `containers on ${host} may keep running for up to a minute after the node is lost`
+}
+
+function restoreRisk({ members }: FailoverInput): string {
+  const waiting = members.find(({ volume }) => volume.awaitsInventory)
+  return waiting
+    ? `the cluster was restored from a backup, and another node may be writing to a newer copy of volume ${nameIn(waiting)}`
+    : ''
 }
 
 function setRisk(members: readonly FailoverMember[]): string {

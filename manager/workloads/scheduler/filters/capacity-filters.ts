@@ -27,7 +27,7 @@ import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { localDataFilter } from './local-data.ts'
 import { drillFilter, drillInputs } from './drill.ts'
 import { mountsRemoteVolume } from '../../../data/unfenced.ts'
-import { restoredCopyFilter } from './restored-copy.ts'
+import { restoredCopyFilter, restoredWriterFilter } from './restored-copy.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -70,6 +70,7 @@ const KINDS: readonly Kind[] = [
   { create: restoredCopyFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
   { create: unfencedWriterFilter, isAlone: mountsRemoteVolume },
+  { create: restoredWriterFilter, isAlone: mountsRemoteVolume },
   {
     create: (task, view) => localDataFilter(task, view, maxReplicas(task)),
     // The rows above cover tasks with named volumes or host paths.

@@ -36,7 +36,11 @@ t.test('backups after the restore of a cluster', async t => {
   )
 
   t.ok(tables.of('volume').get('used')?.awaitsInventory)
-  t.same(tables.of('node').get('n1')?.lostChanges, { afterVersion: state.version, untilMs: nowMs })
+  t.same(tables.of('node').get('n1')?.lostChanges, {
+    afterVersion: state.version,
+    untilMs: nowMs,
+    mayWrite: true,
+  })
   const schedule = tables.of('cluster').list()[0]?.backup
   t.equal(schedule?.runId, '')
   t.equal(schedule && nextBackupMs(schedule), nowMs + HOUR_MS)

@@ -1,5 +1,5 @@
-// Goal: a restored cluster leaves a surviving node as it is until the user releases it, and never
-// deletes or hides a copy of a volume that may be newer than the backup.
+// Goal: a restored cluster holds only the nodes that have newer work, starts no second writer
+// beside them, and never deletes or hides a copy of a volume that may be newer than the backup.
 // Method: restore a snapshot, and run the leader's loops with fake agents in virtual time.
 import t, { type Test } from 'tap'
 import { settleVolume } from '../../../../manager/api/volume/volume.ts'
@@ -7,12 +7,16 @@ import { addFound } from '../../../../manager/data/volumes/discovery.ts'
 import { readRestorable, restoredState } from '../../../../manager/state/store/restored.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../manager/state/store/snapshot.ts'
 import { make } from '../../../../proto/codec.ts'
-import { NodeState, v1 } from '../../../../proto/index.ts'
+import { MountType, NodeState, type NodeWorkInit, v1 } from '../../../../proto/index.ts'
 import { INVENTORY_WAIT_MS } from '../../../../services/model/restored-copy.ts'
 import { copyConflictFinding } from '../../../../services/status/backups.ts'
 import { nodeFindings } from '../../../../services/status/nodes.ts'
 import { aDirectoryWorld, VOLUME } from '../../data/paths/directory-world.ts'
-import { aNode, aService, SECOND, tablesAt } from '../../world.ts'
+import { aDescription, aNode, aService, SECOND, tablesAt } from '../../world.ts'
+
+t.setTimeout(240 * SECOND)
+const PAST_WAIT_MS = INVENTORY_WAIT_MS + 40 * SECOND
+const NEWER = { taskIds: ['newer'] }
 
 /** Restores on n2, which has the volume. The backup still plans to delete an old copy on n3. */
 async function restored(t: Test) {
@@ -38,50 +42,99 @@ async function restored(t: Test) {
   const node = (id: string) => w.store.view(tx => tx.resolve('node', id))
   const release = (id: string) =>
     w.store.update(tx => tx.update('node', { ...node(id), spec: aNode(id).spec }))
-  return { p, w, atMs, node, release }
+  const connect = async (id: string, work?: NodeWorkInit) => {
+    w.agent(id).connect(work ? { reportsWork: true, work } : {})
+    await w.run(5 * SECOND)
+    return node(id).status?.state === NodeState.NODE_READY
+  }
+  const held = () =>
+    w.store
+      .view(tx => nodeFindings(tx, { nowMs: 0, oneSuffices: false }))
+      .filter(([, findings]) => JSON.stringify(findings).includes('--label-rm skein.restore-hold'))
+      .map(([{ id }]) => id)
+  return { p, w, atMs, node, release, connect, held }
 }
 
-t.test('a surviving node gets no assignments and no traffic until it is released', async t => {
-  const { p, w, node, release } = await restored(t)
-  const connect = async () => {
-    p.connect('n3')
-    await w.run(5 * SECOND)
-    const isPeer = tablesAt(w.agent('n2')).peers.has('n3')
-    return [node('n3').status?.state, tablesAt(w.agent('n3')).networks.size > 0, isPeer]
-  }
-  t.same(await connect(), [NodeState.DOWN, false, false])
-  const findings = w.store.view(tx => nodeFindings(tx, { nowMs: 0, oneSuffices: false }))
-  t.match(findings.find(([{ id }]) => id === 'n3')?.[1], [
-    { remedy: 'skein node update --label-rm skein.restore-hold n3' },
-  ])
-  t.same(node('n2').spec?.annotations?.labels, {})
-  await release('n3')
-  t.same(await connect(), [NodeState.NODE_READY, true, true])
+for (const work of [NEWER, { endpoints: { newer: 'n1' } }, undefined])
+  t.test(`a node that reports ${JSON.stringify(work)} is held until it is released`, async t => {
+    const { w, release, connect, held } = await restored(t)
+    const attempt = async () => [
+      await connect('n3', work),
+      tablesAt(w.agent('n2')).peers.has('n3'),
+      held(),
+    ]
+    t.same(await attempt(), [false, false, ['n3']])
+    await release('n3')
+    t.same(await attempt(), [true, true, []])
+  })
+
+t.test('nodes without newer work connect, even after their tasks were replaced', async t => {
+  const { w, connect, held } = await restored(t)
+  await w.run(PAST_WAIT_MS)
+  t.same(held(), [])
+  const tasks = ['n1', 'n3'].flatMap(id => [...w.agent(id).tasks.values()])
+  t.equal(tasks.length, 1)
+  const endpoints = Object.fromEntries(tasks.map(({ id, nodeId }) => [id, nodeId]))
+  for (const id of ['n1', 'n3'])
+    t.ok(await connect(id, { taskIds: [...w.agent(id).tasks.keys()], endpoints }))
+})
+
+t.test('a node that only uses a newer task follows the node that runs it', async t => {
+  const { node, release, connect } = await restored(t)
+  const user = { endpoints: { newer: 'n1' } }
+  t.same([await connect('n1', NEWER), await connect('n3', user)], [false, false])
+  await release('n1')
+  t.same([await connect('n1', NEWER), await connect('n3', user)], [true, true])
+  t.same(node('n3').spec?.annotations?.labels, {})
 })
 
 t.test('no task starts on a volume while a held node may be writing to a newer copy', async t => {
-  const { p, w, release } = await restored(t)
-  await w.run(2 * INVENTORY_WAIT_MS)
+  const { p, w, release, connect } = await restored(t)
+  await connect('n3', NEWER)
+  await w.run(PAST_WAIT_MS)
+  await release('n3')
+  await w.run(PAST_WAIT_MS)
   t.match(p.where('db'), [/held/])
-  for (const id of ['n1', 'n3']) await release(id)
-  await w.run(INVENTORY_WAIT_MS + 15 * SECOND)
+  await connect('n3', NEWER)
+  await w.run(PAST_WAIT_MS)
   t.same(p.mounted('db'), ['n2 /app/data'])
 })
 
+for (const volumeExclusive of [false, true])
+  t.test(`no second writer starts on a plugin volume (exclusive: ${volumeExclusive})`, async t => {
+    const { w, atMs, release, connect } = await restored(t)
+    const mount = { type: MountType.VOLUME, source: 'share', target: '/data', volumeDriver: 'nas' }
+    const engine = { version: '28.5.2', plugins: [{ type: 'Volume', name: 'nas' }] }
+    w.agent('n2').send({ description: { ...aDescription('n2'), engine } })
+    const container = { image: 'app', mounts: [{ ...mount, volumeExclusive }] }
+    await w.create(aService('files', { task: { container } }))
+    const isPlacedAfter = async (ms: number) => {
+      await w.run(ms)
+      return w.store.view(tx => tx.list('task').some(it => it.serviceName === 'files' && it.nodeId))
+    }
+    t.notOk(await isPlacedAfter(30 * SECOND), 'before the node is known to have survived')
+    await connect('n3', NEWER)
+    t.notOk(await isPlacedAfter(PAST_WAIT_MS), 'while it is held')
+    await release('n3')
+    await connect('n3', NEWER)
+    t.notOk(await isPlacedAfter(PAST_WAIT_MS), 'while its container stops')
+    w.agent('n3').send({ description: { ...aDescription('n3'), settledRestoreMs: atMs } })
+    t.ok(await isPlacedAfter(15 * SECOND), 'although n1 never returns')
+  })
+
 for (const isSettled of [false, true])
   t.test(`a copy found after the ${isSettled ? 'choice' : 'wait'} is kept and named`, async t => {
-    const { p, w, atMs, node, release } = await restored(t)
+    const { p, w, atMs, node, connect } = await restored(t)
     const choose = () => p.during(settleVolume(p.deps, { id: VOLUME, nodeId: 'n2' }))
     const finding = () => copyConflictFinding(p.volume(), new Map([['n3', node('n3')]]), atMs)
-    for (const id of ['n1', 'n3']) await release(id)
     if (isSettled) await choose()
-    await w.run(2 * INVENTORY_WAIT_MS)
-    p.connect('n3')
+    await w.run(PAST_WAIT_MS)
     const orders = new Set<string | undefined>()
     w.agent('n3').onStream = ({ volume }) => void (volume && orders.add(volume.kind))
+    t.ok(await connect('n3', {}))
     const found = { nodeId: 'n3', volume: { Name: VOLUME } }
     await w.store.update(tx => addFound(tx, found, p.deps.random))
-    await w.run(2 * INVENTORY_WAIT_MS)
+    await w.run(PAST_WAIT_MS)
     t.same(p.mounted('db'), ['n2 /app/data'])
     t.same([...orders], [])
     t.match(finding(), { message: 'copy on n3', remedy: 'skein volume settle' })

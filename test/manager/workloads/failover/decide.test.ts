@@ -81,6 +81,7 @@ t.test('only a forced failover accepts a risk', async t => {
   const risks: readonly (readonly [Partial<FailoverInput>, RegExp])[] = [
     [{ home: aHome({ fenced: false, unattended: true }) }, /daemon on h1 exited/],
     [{ home: aHome({}, ['earlier']) }, /h1 has not confirmed/],
+    [{ members: [aMember('db', [1], { awaitsInventory: true })] }, /newer copy/],
     [{ home: undefined }, /node was removed/],
     [{ members: [aMember('db', [11])] }, /11m0s old .* \(limit: 10m0s\)/],
     [{ members: [aMember('db'), aMember('log', [2])] }, /not taken at the same point in time/],

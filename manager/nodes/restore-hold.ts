@@ -1,0 +1,51 @@
+// Decides whether a node that outlived its managers may connect to the restored ones.
+// @see docs/design/dispatcher.md#after-a-restore
+import { type Node, type NodeWork, TaskState } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import {
+  isHeldByRestore,
+  restoreHoldRejection,
+  withRestoreHold,
+} from '../../services/model/restore-hold.ts'
+import type { ReadTx, Store } from '../state/store/types.ts'
+
+/** Whether the node has neither connected nor been released since a restore. */
+export function needsRestoreCheck(node: Node | undefined): boolean {
+  return node?.status?.leftBehind === true && (!node.status.survived || isHeldByRestore(node))
+}
+
+/** @param work unset if the agent cannot report it */
+export function hasNewerWork(tx: ReadTx, work: NodeWork | null | undefined): boolean {
+  if (!work) return true
+  const isNewer = (id: string): boolean => tx.get('task', id)?.status?.state !== TaskState.RUNNING
+  // The tasks of a node that has connected or was removed can no longer be protected.
+  const isAbsent = (id: string): boolean => {
+    const node = tx.get('node', id)
+    if (node) return node.status?.leftBehind === true
+    return !tx.cluster().revoked.some(({ nodeId }) => nodeId === id)
+  }
+  return (
+    work.taskIds.some(isNewer) ||
+    Object.entries(work.endpoints).some(([id, nodeId]) => isNewer(id) && isAbsent(nodeId))
+  )
+}
+
+/** @throws StatusError FailedPrecondition if the node is held, once the hold is stored */
+export async function requireNoRestoreHold(
+  store: Pick<Store, 'view' | 'update'>,
+  nodeId: string,
+  work: NodeWork | null | undefined,
+): Promise<void> {
+  const node = store.view(tx => tx.get('node', nodeId))
+  if (!node || !needsRestoreCheck(node) || !store.view(tx => hasNewerWork(tx, work))) return
+  if (!isHeldByRestore(node))
+    await store.update(
+      tx => {
+        const latest = tx.get('node', nodeId)
+        if (latest && needsRestoreCheck(latest))
+          tx.update('node', withRestoreHold(latest), { spec: true })
+      },
+      { author: nodeId },
+    )
+  throw new StatusError('FailedPrecondition', restoreHoldRejection(node))
+}
