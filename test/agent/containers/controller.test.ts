@@ -265,9 +265,9 @@ for (const [policy, error, expected] of [
     await controller.prepare(new AbortController().signal)
     for (const made of held.values()) made.state = { ...made.state, Status: 'exited', Error: error }
     t.match(await controller.observe(), { isSetAside: true, container: { state: 'exited' } })
-    t.notOk(files.includes('/tmpfs/t1/0'))
+    t.notOk(files.includes('/tmpfs/t1/lease'))
     await controller.reinstate()
-    t.ok(files.includes('/tmpfs/t1/0'))
+    t.ok(files.includes('/tmpfs/t1/lease'))
     t.equal((await controller.observe()).container?.state, expected)
   })
 

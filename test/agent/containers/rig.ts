@@ -95,8 +95,10 @@ export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' })
     files: {
       writeToDisk: async (_id: string, given: readonly { target: string }[]) =>
         given.map(({ target }, index) => ({ source: `/state/files/t1/${index}`, target })),
-      write: async (_id: string, given: readonly { target: string }[]) =>
-        given.map(({ target }) => ({ source: '/tmpfs/t1/0', target })),
+      writeNamed: async (id: string, name: string, { target }: { target: string }) => ({
+        source: `/tmpfs/${id}/${name}`,
+        target,
+      }),
       grant: async () => undefined,
       has: () => true,
       isLost: async () => reboot.lost,

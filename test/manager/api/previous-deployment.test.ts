@@ -79,7 +79,7 @@ t.test('a running stack can always be updated', async t => {
   const deploy = await aCluster(running)
   await deploy()
   running.push(aContainer())
-  await t.resolves(deploy({ ...VOLUME, target: '/other' }))
+  await t.resolves(deploy({ ...VOLUME, volumeNoCopy: true }))
 })
 
 t.test('a stopped container counts if its engine would start it again', async t => {
