@@ -8,6 +8,7 @@ import { routesInForce } from './routes/in-force.ts'
 import { allClaims, type RouteClaim, type RoutedWorkload } from './routes/claims.ts'
 import { trafficHandovers } from './routes/retiring.ts'
 import { routeId } from '../../services/routes/identity.ts'
+import { pendingMoves } from './routes/moves.ts'
 
 /**
  * Returns the workloads that have routes in force. While a rollout holds back a service's new
@@ -17,14 +18,15 @@ export function routedWorkloads(tx: ReadTx): readonly RoutedWorkload[] {
   const found: RoutedWorkload[] = []
   let claims: readonly RouteClaim[] | undefined
   const handovers = trafficHandovers(tx)
+  const moves = pendingMoves(tx)
   for (const service of tx.list('service')) {
-    if (service.retiring) continue
-    const own = routesInForce(tx, service, () => (claims ??= allClaims(tx)))
+    const own = service.retiring ? [] : routesInForce(tx, service, () => (claims ??= allClaims(tx)))
     // A retiring service serves these routes even while the successor's rollout is held.
     const inherited = handovers.flatMap(each => (each.to.id === service.id ? each.routes : []))
     const routes = [
       ...own,
       ...inherited.filter(route => !own.some(it => routeId(it) === routeId(route))),
+      ...moves.flatMap(({ from, route }) => (from.id === service.id ? route : [])),
     ]
     const { id, owner } = service
     if (routes.length > 0) found.push({ kind: 'service', id, name: nameOf(service), owner, routes })

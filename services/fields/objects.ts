@@ -27,6 +27,7 @@ import {
   VOLUME_SPEC,
 } from './specs.ts'
 import { LABEL_HASHES } from './label-hashes.ts'
+import { ROUTE } from './routes.ts'
 
 /** A repository URL may contain a user name and password. */
 export const REPOSITORY: FieldPolicy<string> = {
@@ -128,6 +129,12 @@ export const SERVICE = message<P.Service>({
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
   ...status('formerAliases'),
+  movingRoutes: list(
+    message<P.MovingRoute>({
+      ...status('successorId handedOver'),
+      ...each('route declared', ROUTE),
+    }),
+  ),
   // They are derived from the environment.
   reservedNames: secret<readonly string[]>([]),
   // The digest covers the environment, and the victims may belong to other stacks.

@@ -32,30 +32,29 @@ const USERS = list<string>(
   userName,
 )
 
-export const ROUTES = list(
-  message<P.WebRoute>({
-    ...plain('host path match port h2c stripPath redirectHost tls allowHttp'),
-    ...plain('allow stickyCookie fromLabels closed backendTls'),
-    cors: message<P.CorsPolicy>(plain('origins methods headers expose credentials maxAgeSeconds')),
-    rewrites: list(message<P.PathRewrite>(plain('prefix exact target keepsRest status'))),
-    middlewares: list<string>({
-      references(reference) {
-        const { stack } = parseMiddlewareReference(reference)
-        return stack === undefined ? [] : [{ kind: 'stack', name: stack }]
-      },
-    }),
-    ...each('requestHeaders responseHeaders', HEADERS),
-    certificate: list(
-      message<P.RouteSecret>({
-        secretId: { references: id => [{ kind: 'secret', id }] },
-        ...plain('secretName'),
-      }),
-    ),
-    basicAuth: message<P.BasicAuth>({ users: USERS, ...plain('realm') }),
-    forwardAuth: {
-      ...message<P.ForwardAuth>(plain('service port path responseHeaders inStack cookies')),
-      references: ({ service, inStack }) => (inStack ? [] : [{ kind: 'service', name: service }]),
+export const ROUTE = message<P.WebRoute>({
+  ...plain('host path match port h2c stripPath redirectHost tls allowHttp'),
+  ...plain('allow stickyCookie fromLabels closed backendTls'),
+  cors: message<P.CorsPolicy>(plain('origins methods headers expose credentials maxAgeSeconds')),
+  rewrites: list(message<P.PathRewrite>(plain('prefix exact target keepsRest status'))),
+  middlewares: list<string>({
+    references(reference) {
+      const { stack } = parseMiddlewareReference(reference)
+      return stack === undefined ? [] : [{ kind: 'stack', name: stack }]
     },
   }),
-  routeId,
-)
+  ...each('requestHeaders responseHeaders', HEADERS),
+  certificate: list(
+    message<P.RouteSecret>({
+      secretId: { references: id => [{ kind: 'secret', id }] },
+      ...plain('secretName'),
+    }),
+  ),
+  basicAuth: message<P.BasicAuth>({ users: USERS, ...plain('realm') }),
+  forwardAuth: {
+    ...message<P.ForwardAuth>(plain('service port path responseHeaders inStack cookies')),
+    references: ({ service, inStack }) => (inStack ? [] : [{ kind: 'service', name: service }]),
+  },
+})
+
+export const ROUTES = list(ROUTE, routeId)

@@ -7,6 +7,7 @@ import { withoutBindVolumes } from './bound-volume.ts'
 import { nodeMatches } from './task-constraints.ts'
 import { hasRoutePorts } from '../routes/servers.ts'
 import { hasFailedToListen } from './listening.ts'
+import { hasMovedPort, taskRoutes } from '../routes/moving.ts'
 
 /**
  * Whether a task differs from its service's current spec and must be replaced. A placement change
@@ -17,13 +18,13 @@ import { hasFailedToListen } from './listening.ts'
  * ignored.
  */
 export function isDirty(task: Task, service: Service, node?: Node): boolean {
-  if (task.specVersion === (service.meta?.specVersion ?? 0)) return false
+  if (task.specVersion === (service.meta?.specVersion ?? 0)) return hasMovedPort(task, service)
   // A resumed update tries again, with its current limit and failure action.
   if (hasFailedToListen(task)) return true
   const [have, want] = [task.spec, service.spec?.task]
   if (!have || !want) return false
   if (!equal(task.endpoint?.spec ?? null, service.spec?.endpoint ?? null)) return true
-  if (!hasRoutePorts(task, service.spec?.routes ?? [])) return true
+  if (!hasRoutePorts(task, taskRoutes(service))) return true
   const state = observedState(task)
   const hasRun = Boolean(task.status?.runningAtMs)
   const pulled = hasRun || (state >= TaskState.READY && state <= TaskState.RUNNING)

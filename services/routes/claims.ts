@@ -2,13 +2,14 @@
 import type { RouteSecret, Service, WebRoute } from '../../proto/index.ts'
 import { isRolloutHeld } from '../model/rollout.ts'
 import { outgoingRoutes } from './working.ts'
+import { taskRoutes } from './moving.ts'
 
 /**
  * Returns the routes that a service may serve: those of its spec, of an outgoing revision and,
  * while a rollout holds back the spec, of the previous revision.
  */
 export function claimedRoutes(service: Service): readonly WebRoute[] {
-  const routes = [...(service.spec?.routes ?? []), ...outgoingRoutes(service)]
+  const routes = [...taskRoutes(service), ...outgoingRoutes(service)]
   return isRolloutHeld(service) ? [...routes, ...(service.previousSpec?.routes ?? [])] : routes
 }
 

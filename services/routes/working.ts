@@ -45,7 +45,8 @@ export function outgoingRoutes(service: Service): readonly WebRoute[] {
     })
 }
 
-function withRulesOf(route: WebRoute, wider: WebRoute): WebRoute {
+/** Adds the access rules of `wider`, each of which replaces a rule of the same kind. */
+export function withRulesOf(route: WebRoute, wider: WebRoute): WebRoute {
   return {
     ...route,
     allow: wider.allow.length > 0 ? wider.allow : route.allow,

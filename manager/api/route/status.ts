@@ -16,6 +16,8 @@ import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { type RouteBackends, authFailure, backendsOf, pathProblems } from './backends.ts'
 import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
+import { routeMoveText } from '../../nodes/routes/moves.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 
 export const FORWARD_AUTH_FEATURE = 'forward auth'
 
@@ -30,7 +32,7 @@ export interface RouteSurroundings {
 }
 
 export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute): RouteStatus {
-  const { entry, workload, peers } = resolved
+  const { entry, workload, peers, move } = resolved
   const route = entry.route ?? resolved.route
   const { failure, warnings = [], ...backends } = backendsOf(around.tx, resolved)
   const certificate = certificateOf(around, route)
@@ -58,6 +60,9 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     problems: [
       ...failures.flatMap(each => each?.problem ?? []),
       ...warnings,
+      ...(move
+        ? [{ part: 'tasks', reason: routeMoveText(move), next: `skein why ${nameOf(move.to)}` }]
+        : []),
       ...sharedMiddlewareWarnings(around.tx, around.tx.get(workload.kind, workload.id)).map(
         reason => ({ part: 'route', reason, next: '' }),
       ),

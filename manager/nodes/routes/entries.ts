@@ -6,14 +6,15 @@ import { routeId } from '../../../services/routes/identity.ts'
 import { routedWorkloads } from '../routed-workloads.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { authFallbackResolver } from './auth-fallbacks.ts'
-import { areRivals, type RoutedWorkload } from './claims.ts'
+import { areRivals, type RoutedWorkload, serviceClaim } from './claims.ts'
 import { authResolver } from './forward-auth.ts'
 import { middlewareResolver } from './middlewares.ts'
 import { trafficHandovers } from './retiring.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
-import { withBackendOf } from '../../../services/routes/working.ts'
+import { withBackendOf, withRulesOf } from '../../../services/routes/working.ts'
 import { otherProtocolOf } from './in-force.ts'
+import { pendingMoves, type RouteMove } from './moves.ts'
 
 /** A route as one workload declares it. */
 interface Declaration {
@@ -21,10 +22,14 @@ interface Declaration {
   readonly route: WebRoute
 }
 
+type RouteRules = Pick<RouteEntry, 'route' | 'authOwnerId'>
+
 export interface ResolvedRoute extends Declaration {
   readonly entry: RouteEntry
   /** The other containers that declare the route and share its requests. */
   readonly peers: readonly RoutedWorkload[]
+  /** Set if the workload serves the route only until another service can take over. */
+  readonly move?: RouteMove
 }
 
 /** Returns the cluster's routes. A route whose references cannot be resolved is closed. */
@@ -37,15 +42,23 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
   const withAuthOwner = authResolver(tx, workloads)
   const withFallbacks = authFallbackResolver(tx)
   const handovers = trafficHandovers(tx)
+  const moves = new Map(pendingMoves(tx).map(move => [routeId(move.route), move]))
+  const resolve = ({ workload, route: given }: Declaration): RouteRules => {
+    const { route, authStack } = withMiddlewares(given, workload.owner)
+    return withAuthOwner({ ...route, certificate: [] }, workload, authStack)
+  }
   return [...groupBy(declarations, ({ route }) => routeId(route))].flatMap(([id, all]) => {
-    const [first, ...others] = all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
+    const move = moves.get(id)
+    const [first, ...others] = move
+      ? [{ workload: serviceClaim(tx, move.from), route: move.route }]
+      : all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
     if (!first) return []
     const { workload } = first
     const peers = others
       .map(other => other.workload)
       .filter(other => other.id !== workload.id && !areRivals(workload, other))
-    const { route, authStack } = withMiddlewares(first.route, workload.owner)
-    const otherProtocol = otherProtocolOf(tx, workload.id, route)
+    const asked = move && resolve({ workload: serviceClaim(tx, move.to), route: move.declared })
+    const otherProtocol = otherProtocolOf(tx, workload.id, first.route)
     const entry = {
       id,
       ownerId: workload.id,
@@ -54,14 +67,21 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       stackCreatedAtMs: stackCreatedAtMs(tx, workload),
       peerIds: peers.map(peer => peer.id).sort(),
       ...(otherProtocol && { otherProtocol }),
-      ...withAuthOwner({ ...route, certificate: [] }, workload, authStack),
+      ...restricted(resolve(first), asked),
     }
     const handover = handovers.find(
       ({ to, routes }) => to.id === workload.id && routes.some(each => routeId(each) === id),
     )
-    const resolved = { ...first, entry: withFallbacks(entry), peers }
+    const resolved = { ...first, entry: withFallbacks(entry), peers, ...(move && { move }) }
     return [handover ? servedBy(handover.from, resolved) : resolved]
   })
+}
+
+/** A moving route keeps its access rules, and gets those that its successor declares. */
+function restricted(own: RouteRules, asked: RouteRules | undefined): RouteRules {
+  if (!own.route || !asked?.route) return own
+  const { authOwnerId } = asked.route.forwardAuth ? asked : own
+  return { route: withRulesOf(own.route, asked.route), authOwnerId }
 }
 
 /** No current reader of the stack's logs has a later cutoff. See logCutoffs(). */

@@ -91,7 +91,7 @@ function isUpdated({ watch }: Service, { specVersion }: Task): boolean {
 }
 
 /** An outgoing route is not reserved, so it yields to whatever a workload has claimed since. */
-function unclaimed(
+export function unclaimed(
   tx: ReadTx,
   service: Service,
   route: WebRoute,

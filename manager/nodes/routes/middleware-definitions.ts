@@ -10,6 +10,7 @@ import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { trafficSpec } from '../../../services/routes/working.ts'
 import { trafficHandovers } from './retiring.ts'
+import { pendingMoves } from './moves.ts'
 
 export interface MiddlewareDefinition {
   readonly owner: string
@@ -33,7 +34,7 @@ export function middlewareDefinitions(
     sections.set(spec, section)
     for (const [name, options] of section) addTo(found, name, { owner: owner(), options })
   }
-  const successors = new Set(trafficHandovers(tx).map(({ to }) => to.id))
+  const successors = new Set([...trafficHandovers(tx), ...pendingMoves(tx)].map(({ to }) => to.id))
   for (const service of tx.list('service'))
     if (!service.retiring)
       add(specOf(service) ?? (successors.has(service.id) ? service.spec : null), () =>

@@ -29,6 +29,7 @@ import { SocketHistory } from './inherited-sockets.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 import type { SlotKey, TaskSlot } from './slots.ts'
 import { withLastNode } from '../../data/slot-data.ts'
+import { hasMovedPort, taskRoutes } from '../../../services/routes/moving.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 
@@ -153,7 +154,7 @@ export class PlanDraft {
   /** Whether the task is outdated and must be replaced by a task with its slot's current spec. */
   isDirty(task: Task): boolean {
     const service = this.serviceOf(task)
-    if (task.specVersion === service.meta?.specVersion) return false
+    if (task.specVersion === service.meta?.specVersion) return hasMovedPort(task, service)
     // A program that new files have broken may not load the earlier ones without a restart.
     const known =
       this.#isDirty.get(task) ??
@@ -200,7 +201,7 @@ export class PlanDraft {
       spec: this.#withLogDriver(spec),
       oneOffSource: service.oneOff?.source ?? null,
       serviceLabels: labelsForTask(service),
-      routePorts: routePortsOf(service.spec?.routes ?? []),
+      routePorts: routePortsOf(taskRoutes(service)),
       endpoint: {
         spec: service.spec?.endpoint ?? null,
         ports: [],

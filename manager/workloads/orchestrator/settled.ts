@@ -5,6 +5,7 @@ import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { isStopped } from './slots.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isDrainedFor } from '../../../services/model/node.ts'
+import { hasMovedPort } from '../../../services/routes/moving.ts'
 
 /** The empty plan, used for a service that needs no changes. */
 export const NO_CHANGES: ReconcilePlan = {
@@ -38,6 +39,7 @@ export function isSettled(input: ReconcileInput): boolean {
     if (filled.has(task.slot) || task.specVersion !== meta?.specVersion) return false
     if (!isUndisturbed(task, nodes.get(task.nodeId)) || !input.mayStay(task)) return false
     if (service.keptVolumes && !task.storage?.keepsVolumes) return false
+    if (hasMovedPort(task, service)) return false
     filled.add(task.slot)
   }
   const replicas = desiredReplicas(spec, service.scaling)

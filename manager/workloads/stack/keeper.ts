@@ -9,6 +9,7 @@ import { advanceRemoval } from './removal.ts'
 import { removeRetired } from './retiring.ts'
 import { trafficHandovers } from '../../nodes/routes/retiring.ts'
 import { releasePredecessors } from './takeover.ts'
+import { advanceMovedRoutes } from './moved-routes.ts'
 
 const DEBOUNCE_MS = 50
 /** A successor that has crashed before becomes ready by running for long enough. */
@@ -21,13 +22,14 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
   const { store, clock } = deps
   /** Whether any stack has resources pending removal. If not, task changes are ignored. */
   let isWaiting = false
-  /** The services that a retiring service is waiting for. */
+  /** The services that a retiring service is waiting for, and both sides of a moving route. */
   let successors: ReadonlySet<string> = new Set()
   return new Reconciler(deps, {
     name: 'stacks',
     debounceMs: DEBOUNCE_MS,
     notice: change =>
       change.kind === 'stack' ||
+      (change.kind === 'service' && (successors.size > 0 || !!change.after?.movingRoutes.length)) ||
       (isWaiting && mayFree(change)) ||
       (change.kind === 'task' && successors.has(change.after?.serviceId ?? '')),
     reset: () => {
@@ -40,7 +42,19 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
           .filter(hasPredecessors)
           .map(({ id }) => id),
       )
-      successors = new Set([...heirs, ...store.view(trafficHandovers).map(({ to }) => to.id)])
+      const moving = store.view(tx => tx.list('service').filter(it => it.movingRoutes.length > 0))
+      successors = new Set([
+        ...heirs,
+        ...moving.flatMap(({ id, movingRoutes }) => [
+          id,
+          ...movingRoutes.map(it => it.successorId),
+        ]),
+        ...store.view(trafficHandovers).map(({ to }) => to.id),
+      ])
+      await writer.all(moving, {
+        subject: ({ id }) => ({ kind: 'service', id }),
+        change: (tx, { id }) => advanceMovedRoutes(tx, id, clock.now()),
+      })
       let used: InUse | undefined
       const work: WriteWork<Stack, void> = {
         subject: ({ id }) => ({ kind: 'stack', id }),

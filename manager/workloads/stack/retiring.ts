@@ -34,6 +34,7 @@ import { storedOwner } from '../../state/owner.ts'
 import { isServer } from './data-checks.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
 import { canTakeOver, closestSuccessor, hasServingTask, successorsOf } from './takeover.ts'
+import { routeMoves } from '../../nodes/routes/moves.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
@@ -132,7 +133,11 @@ function handOver(tx: Tx, old: Service, nowMs: number): string {
     return ''
   }
   const own = trafficHandovers(tx).filter(({ from }) => from.id === old.id)
-  const late = own.filter(handover => !isReady(tx, handover, nowMs)).map(({ to }) => nameOf(to))
+  const awaited = [
+    ...own.filter(handover => !isSuccessorReady(tx, handover, nowMs)),
+    ...routeMoves(tx, [old]).filter(({ handedOver }) => !handedOver),
+  ]
+  const late = [...new Set(awaited.map(({ to }) => nameOf(to)))]
   if (late.length > 0) return `${namesText(late)} can take over`
   if (exclusiveReason(effectiveService(old).spec) === '')
     for (const handover of own) passOnRevision(tx, handover, nowMs)
@@ -176,19 +181,27 @@ export function retiringWarning(service: Service): string {
 }
 
 /** The successor needs as many working tasks as it replaces, or all of its own. */
-function isReady(tx: ReadTx, { from, to }: TrafficHandover, nowMs: number): boolean {
-  const serving = ({ id }: Service): readonly Task[] =>
-    tx
-      .tasksOfService(id)
-      .filter(task => takesRequests(task) && !isLostNode(tx.get('node', task.nodeId)))
+export function isSuccessorReady(
+  tx: ReadTx,
+  { from, to }: Pick<TrafficHandover, 'from' | 'to'>,
+  nowMs: number,
+): boolean {
   const replicas =
     (to.spec && desiredReplicas(to.spec, to.scaling)) ??
     Math.max(1, tx.tasksOfService(to.id).filter(isDesired).length)
-  const working = serving(to).filter(
+  const working = servingTasks(tx, to).filter(
     task =>
       !isDirty(task, to, tx.get('node', task.nodeId)) && hasWorked(task, nowMs) && listens(task),
   )
-  return !isRolloutHeld(to) && working.length >= Math.min(replicas, serving(from).length || 1)
+  return (
+    !isRolloutHeld(to) && working.length >= Math.min(replicas, servingTasks(tx, from).length || 1)
+  )
+}
+
+export function servingTasks(tx: ReadTx, { id }: Service): readonly Task[] {
+  return tx
+    .tasksOfService(id)
+    .filter(task => takesRequests(task) && !isLostNode(tx.get('node', task.nodeId)))
 }
 
 /** The first task of a service becomes RUNNING in the end, even if its port stays closed. */

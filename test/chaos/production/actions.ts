@@ -19,7 +19,13 @@ import {
 import { greetingOf } from './project.ts'
 import { push, syncCommit } from './push-actions.ts'
 import { releaseBug } from './release-actions.ts'
-import { mistypeImage, mistypePort, removeLabel, scaleDatabase } from './replacement-actions.ts'
+import {
+  mistypeImage,
+  mistypePort,
+  moveRoute,
+  removeLabel,
+  scaleDatabase,
+} from './replacement-actions.ts'
 import type { Site } from './site.ts'
 import { type Team, WAIT } from './team.ts'
 
@@ -196,6 +202,8 @@ const HANDLERS: {
   'mistype-image': mistypeImage,
 
   'mistype-port': mistypePort,
+
+  'move-route': moveRoute,
 
   'scale-database': scaleDatabase,
 

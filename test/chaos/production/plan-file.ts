@@ -9,27 +9,28 @@ type Rules<T> = Readonly<Record<keyof T, Rule>>
 const from = ['laptop', 'teammate', 'node']
 const part = ['code', 'settings', 'environment']
 
-const APP: Rules<Omit<App, 'flaw' | 'buildHangs' | 'autoscaleTo' | 'priority' | 'networkSuffix'>> =
-  {
-    id: 'string',
-    stack: STACKS,
-    name: 'string',
-    program: ['postgres', 'web'],
-    storage: ['none', 'volume', 'relative', 'absolute', 'image'],
-    config: ['none', 'read-only', 'writable', 'site'],
-    image: ['built', 'pulled'],
-    isRoot: 'boolean',
-    replicas: 'number',
-    startSeconds: 'number',
-    hasHealthCheck: 'boolean',
-    hasRoute: 'boolean',
-    port: 'number',
-    protection: ['none', 'backups', 'failover'],
-    network: ['default', 'backend', 'both'],
-    code: [1],
-    settings: [1],
-    environment: [1],
-  }
+const APP: Rules<
+  Omit<App, 'flaw' | 'buildHangs' | 'isRouteMoved' | 'autoscaleTo' | 'priority' | 'networkSuffix'>
+> = {
+  id: 'string',
+  stack: STACKS,
+  name: 'string',
+  program: ['postgres', 'web'],
+  storage: ['none', 'volume', 'relative', 'absolute', 'image'],
+  config: ['none', 'read-only', 'writable', 'site'],
+  image: ['built', 'pulled'],
+  isRoot: 'boolean',
+  replicas: 'number',
+  startSeconds: 'number',
+  hasHealthCheck: 'boolean',
+  hasRoute: 'boolean',
+  port: 'number',
+  protection: ['none', 'backups', 'failover'],
+  network: ['default', 'backend', 'both'],
+  code: [1],
+  settings: [1],
+  environment: [1],
+}
 
 const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>> } = {
   deploy: { from },
@@ -56,6 +57,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'mistype-constraint': {},
   'mistype-image': {},
   'mistype-port': {},
+  'move-route': {},
   'scale-database': {},
   'remove-label': {},
   autoscale: {},

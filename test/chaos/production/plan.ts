@@ -42,6 +42,8 @@ export interface App {
   readonly environment: number
   readonly flaw?: Flaw
   readonly buildHangs?: boolean
+  /** Whether the file gives the route to another service, which crashes. */
+  readonly isRouteMoved?: boolean
   /** The maximum number of replicas, if the application scales by its requests. */
   readonly autoscaleTo?: number
   /** An application with a priority also reserves CPU time. */
@@ -80,6 +82,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'mistype-constraint' }
   | { readonly do: 'mistype-image' }
   | { readonly do: 'mistype-port' }
+  | { readonly do: 'move-route' }
   | { readonly do: 'scale-database' }
   | { readonly do: 'remove-label' }
   | { readonly do: 'autoscale' }

@@ -29,6 +29,13 @@ const declaredNetworksOf = (app: App): readonly string[] =>
 /** @returns the content of each file by its relative path */
 export function projectFiles(apps: readonly App[], registry: string): Map<string, string> {
   const services = Object.fromEntries(apps.map(app => [app.name, serviceSection(app, registry)]))
+  for (const app of apps.filter(each => each.isRouteMoved))
+    services[`${app.name}-front`] = {
+      image: `${registry}/base:1`,
+      entrypoint: ['false'],
+      restart: 'unless-stopped',
+      'x-skein': { routes: [`${hostNameOf(app)}:${containerPortOf(app)}`] },
+    }
   const volumes = apps
     .filter(app => app.storage === 'volume')
     .map(app => [app.id, POLICIES[app.protection]])
@@ -106,7 +113,7 @@ function serviceSection(app: App, registry: string): object {
       ...(app.priority && { resources: { reservations: { cpus: '0.25' } } }),
     }),
     ...unlessEmpty('x-skein', {
-      ...(app.hasRoute && { routes: [hostNameOf(app)] }),
+      ...(app.hasRoute && !app.isRouteMoved && { routes: [hostNameOf(app)] }),
       ...(app.priority && { priority: app.priority }),
       ...(app.autoscaleTo && {
         autoscale: { min: app.replicas, max: app.autoscaleTo, requests: REQUESTS_PER_REPLICA },

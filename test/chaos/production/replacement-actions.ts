@@ -31,6 +31,14 @@ export async function mistypePort({ team, episode, app }: StepContext): Promise<
   return (await route(containerPortOf(app), WAIT)) && !isAccepted
 }
 
+/** Moves a route to a new service that crashes, and moves it back. No request may fail. */
+export async function moveRoute({ team, episode, app }: StepContext): Promise<boolean> {
+  const [apps, moved] = [team.live, team.with(app, { isRouteMoved: true })]
+  const isAccepted = await team.deploy(episode, moved, 'laptop', `--timeout ${UNNOTICED_SECONDS}s`)
+  await sleep(UNNOTICED_SECONDS * 1_000)
+  return (await team.deploy(episode, apps, 'laptop', '--prune')) && !isAccepted
+}
+
 /** Adds a replica and removes it. No second server may start, on the same data or on none. */
 export async function scaleDatabase({ team, app }: StepContext): Promise<boolean> {
   await team.skein(`service scale --timeout ${UNNOTICED_SECONDS}s ${serviceOf(app)}=2`)

@@ -25,6 +25,7 @@ import { isInGap } from './gaps.ts'
 import { isExcused } from './blame.ts'
 import { hasWaited } from '../slot/room.ts'
 import { LOOP_FROM } from '../../../../services/model/crash.ts'
+import { hasMovedPort } from '../../../../services/routes/moving.ts'
 
 /**
  * How long an agent has to replace the files in a running container. After this timeout, the task
@@ -64,6 +65,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   // A task that was stopped before it ran reveals nothing about the new version.
   const made = slot.tasks
     .filter(task => task.specVersion === version && !overdue.includes(task))
+    .filter(task => !hasMovedPort(task, draft.service))
     .filter(task => isRunnable(task) || isFailure(task) || task.status?.runningAtMs)
     .filter(task => !isExcused(draft, slot, task))
   const refreshable = live.filter(

@@ -22,6 +22,7 @@ import { chooseTurns, type UpdateTurns } from './turns.ts'
 import { completionObstacle, reportWait } from './wait.ts'
 import { type RevisionFailure, revisionFailure } from './verdict.ts'
 import { failsHealthCheck } from '../../../../services/model/group-health.ts'
+import { hasMovedPort } from '../../../../services/routes/moving.ts'
 
 const FILES_RECHECK_MS = 500
 
@@ -47,7 +48,9 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
 function isUpToDate({ service }: PlanDraft, slots: readonly TaskSlot[]): boolean {
   if (isUpdating(service) || service.watch) return false
   const isCurrent = (task: Task): boolean =>
-    task.specVersion === service.meta?.specVersion && task.refreshedAtMs === 0
+    task.specVersion === service.meta?.specVersion &&
+    task.refreshedAtMs === 0 &&
+    !hasMovedPort(task, service)
   return slots.map(wanted).every(live => live.length > 0 && live.every(isCurrent))
 }
 

@@ -1,0 +1,49 @@
+// Pairs the services that have lost a route with those that will take it over.
+// @see docs/design/handover.md#moved-routes
+import type { Service, WebRoute } from '../../../proto/index.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { isRollback } from '../../../services/model/update.ts'
+import { routeId } from '../../../services/routes/identity.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { allClaims, type RouteClaim } from './claims.ts'
+import { unclaimed } from './in-force.ts'
+
+export interface RouteMove {
+  readonly from: Service
+  readonly to: Service
+  /** As `from` has served it, with the TLS settings of `declared`. */
+  readonly route: WebRoute
+  /** The route of `to` that will receive the requests. */
+  readonly declared: WebRoute
+  readonly handedOver: boolean
+  /** True if a rollback of `to` alone has removed `declared`, which the stack still has. */
+  readonly isUndone: boolean
+}
+
+/** Returns the recorded moves, except those whose route has been removed or claimed since. */
+export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly RouteMove[] {
+  let claims: readonly RouteClaim[] | undefined
+  return services.flatMap(from =>
+    from.movingRoutes.flatMap(({ route: old, declared: stored, successorId, handedOver }) => {
+      const to = tx.get('service', successorId)
+      if (!old || !stored || !to || to.retiring) return []
+      const current = to.spec?.routes.find(each => routeId(each) === routeId(stored))
+      const declared = current ?? stored
+      if ((!current && !isRollback(to)) || declared.redirectHost !== '') return []
+      const { tls, certificate, allowHttp } = declared
+      const kept = { ...old, tls, certificate, allowHttp }
+      const isReserved = current && routeId(current) === routeId(old)
+      const route = isReserved ? kept : unclaimed(tx, to, kept, (claims ??= allClaims(tx)))
+      return route ? { from, to, route, declared, handedOver, isUndone: !current } : []
+    }),
+  )
+}
+
+/** Returns the moves whose requests still go to the previous service. */
+export function pendingMoves(tx: ReadTx): readonly RouteMove[] {
+  return routeMoves(tx).filter(({ handedOver }) => !handedOver)
+}
+
+export function routeMoveText({ from, to }: RouteMove): string {
+  return `service ${nameOf(from)} keeps serving it until ${nameOf(to)} can take over`
+}
