@@ -93,7 +93,6 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
   if (alert.code === 'git-deploy-failed' && apps.some(({ id }) => episode.denied.has(id)))
     return true
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
-  if (step?.do === 'move-route' && alert.name.endsWith('-front')) return true
   if (!apps.some(({ id }) => id === step?.app)) return false
   if (step?.do.startsWith('mistype-') || step?.do === 'scale-database') return true
   if (step?.do === 'release-bug' || step?.do === 'move-route') return true
