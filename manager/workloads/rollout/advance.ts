@@ -15,7 +15,7 @@ import { isRunnable, observedState } from '../../../services/model/task.ts'
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
-import { unmetCondition } from './dependencies.ts'
+import { fallenDependencies, unmetCondition } from './dependencies.ts'
 import {
   downNodeText,
   type HookKind,
@@ -118,6 +118,7 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
   const unmet = awaited
     .filter(each => !rollout.restart || isRestarting(find(each.service), nodes))
     .flatMap(each => unmetCondition(each, find(each.service), nodes) ?? [])
+  if (unmet.length === 0) unmet.push(...fallenDependencies(awaited, find, rollout.startedAtMs))
   if (unmet.length === 0) {
     const names = awaited.map(each => each.service)
     const durationMs = Math.floor((nowMs - rollout.sinceMs) / 1_000) * 1_000

@@ -9,9 +9,16 @@ import {
 } from '../../../proto/index.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
-import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { lastHolder } from '../../../services/model/restart.ts'
+import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
+import { isRollback, isUpdating } from '../../../services/model/update.ts'
+import {
+  hasFailedRevision,
+  hasFallenBack,
+  slotName,
+} from '../../../services/model/working-revision.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import type { ServiceTasks } from './input.ts'
+import type { RolloutInput, ServiceTasks } from './input.ts'
 
 /**
  * Returns the reason why a dependency is not met, or undefined if it is met. Only tasks of the
@@ -43,20 +50,73 @@ export function unmetCondition(
   const iteration = service.jobStatus?.iteration ?? 0
   const isOld = (task: Task): boolean =>
     task.jobIteration !== iteration || isDirty(task, service, nodes.get(task.nodeId))
-  const present = tasks.filter(task => task.desiredState < TaskState.REMOVE && !isOld(task))
+  const isChanging = isBeingReplaced(found, isOld)
+  // The history may hold tasks from an earlier deploy of the same spec.
+  const isHistory = (task: Task): boolean =>
+    isChanging &&
+    !isDesired(task) &&
+    (task.specVersion < (service.meta?.specVersion ?? 0) ||
+      observedState(task) === TaskState.SHUTDOWN)
+  const present = tasks.filter(
+    task => task.desiredState < TaskState.REMOVE && !isOld(task) && !isHistory(task),
+  )
   const reached = (state: TaskState): boolean => present.some(task => observedState(task) === state)
   if (condition === DependencyCondition.DEPENDENCY_COMPLETED) {
     const ended = present.filter(task => observedState(task) === TaskState.COMPLETE)
     const slots = new Set(ended.map(task => task.slot || task.nodeId))
     if (slots.size >= (wanted ?? 1)) return undefined
   } else if (condition === DependencyCondition.DEPENDENCY_STARTED) {
-    if (present.some(hasStarted)) return undefined
+    // With start-first, connections reach the old task until the new one has taken over.
+    const held = new Set(
+      tasks.filter(task => isChanging && isRunnable(task) && isOld(task)).map(slotName),
+    )
+    if (present.some(task => hasStarted(task) && !held.has(slotName(task)))) return undefined
   } else if (reached(TaskState.RUNNING) || reached(TaskState.COMPLETE)) {
     if (!tasks.some(task => isRunnable(task) && isOld(task))) return undefined
     return unmet(DependencyObstacle.OBSTACLE_UPDATE)
   }
   const last = present.toSorted((a, b) => b.createdOrder - a.createdOrder)[0]
   return unmet(last ? DependencyObstacle.OBSTACLE_TASK : DependencyObstacle.OBSTACLE_NO_TASK, last)
+}
+
+/**
+ * Returns the direct and indirect dependencies that the same deploy changed, and that have fallen
+ * back since. The waiting revision may not work with their old revisions.
+ * @param startedAtMs when the waiting revision was accepted
+ */
+export function fallenDependencies(
+  dependencies: readonly Dependency[],
+  find: RolloutInput['find'],
+  startedAtMs: number,
+): readonly UnmetDependency[] {
+  const conditions = new Map(dependencies.map(each => [each.service, each.condition]))
+  const fallen: UnmetDependency[] = []
+  for (const [name, condition] of conditions) {
+    const service = find(name)?.service
+    for (const each of service?.spec?.rollout?.dependsOn ?? [])
+      conditions.set(each.service, each.condition)
+    if (!service || service.watch?.startedAtMs !== startedAtMs || !hasFallenBack(service)) continue
+    fallen.push({
+      service: name,
+      condition,
+      obstacle: DependencyObstacle.OBSTACLE_TASK,
+      taskState: TaskState.FAILED,
+      taskError: 'its update has fallen back',
+    })
+  }
+  return fallen
+}
+
+/** Whether an update is in progress, or the orchestrator is about to begin one. */
+function isBeingReplaced(
+  { service, tasks }: ServiceTasks,
+  isOld: (task: Task) => boolean,
+): boolean {
+  if (hasFailedRevision(service)) return false
+  if (isRolloutHeld(service) || isUpdating(service)) return true
+  const last = lastHolder(tasks.toSorted((a, b) => a.createdOrder - b.createdOrder))
+  // A rollback does not run a finished task again.
+  return !isRollback(service) && last !== undefined && isOld(last)
 }
 
 function hasStarted(task: Task): boolean {

@@ -89,7 +89,7 @@ export function troubleFinder(
  * Infinity while it is down.
  * @param startedAtMs when the client's update began
  */
-function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
+export function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
   const tasks = tx.tasksOfService(dependency.id)
   const live = tasks.filter(isDesired)
   if (live.every(task => task.crashCount > CRASHES_MAX)) return 0

@@ -1,10 +1,24 @@
 // A service without routes fails its users through a frontend, such as a reverse proxy.
 // @see docs/design/fallback.md#when-a-revision-fails
-import type { Service } from '../../../../proto/index.ts'
-import { isPaused } from '../../../../services/model/update.ts'
-import { workingService } from '../../../../services/model/working-revision.ts'
+import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { hasCrashed } from '../../../../services/model/crash.ts'
+import { migrationNames } from '../../../../services/model/migrations.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { rolloutOf } from '../../../../services/model/rollout-record.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { isPaused, isUpdating } from '../../../../services/model/update.ts'
+import {
+  hasFailedRevision,
+  isLastResort,
+  workingService,
+} from '../../../../services/model/working-revision.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { dependenciesOf } from './dependencies.ts'
+import { dependenciesOf, troubledUntilMs } from './dependencies.ts'
+
+/** `docker stack deploy` submits the services of one release in separate requests. */
+const SAME_RELEASE_MS = 15_000
+/** Leaves time to notice a client that fails at the very end of its own watch. */
+const NOTICE_MS = 5_000
 
 const isRouted = ({ spec }: Service): boolean => Boolean(spec?.routes.length)
 
@@ -13,7 +27,7 @@ export function frontendsOf(tx: ReadTx, service: Service): readonly Service[] {
   if (isRouted(service)) return []
   const peers = peersOf(tx, service)
   const routed = peers.filter(isRouted)
-  if (routed.length === 0) return []
+  if (routed.length === 0 || isMigration(tx, service)) return []
   // A revision that leaves a client's network also answers for that client's errors.
   const separated = peers.filter(each => !shareNetwork(each, service))
   const working = workingService(service) ?? service
@@ -58,6 +72,67 @@ export function hasLikelierCause(
   return peersOf(tx, service)
     .filter(other => other.watch && !isPaused(other) && isJudged(other))
     .some(other => comesFirst(other) && witnessesOf(other).some(id => own.includes(id)))
+}
+
+/**
+ * Whether an outage explains a frontend's errors, so that they do not count against the service.
+ * A migration serves no requests, and a client that the service has broken is a symptom.
+ */
+export function hasOutageBehind(
+  tx: ReadTx,
+  frontend: Service,
+  service: Service,
+  nowMs: number,
+): boolean {
+  const untilMs = (each: Service): number =>
+    troubledUntilMs(tx, each, service.watch?.startedAtMs ?? 0)
+  const warmAtMs = untilMs(service)
+  const isSymptom = (client: Service): boolean =>
+    uses(tx, client, service) &&
+    tx
+      .tasksOfService(client.id)
+      .filter(task => task.specVersion <= (client.watch?.workingVersion ?? Infinity))
+      .some(task => hasCrashed(task) && appliedAtMs(task) > warmAtMs)
+  return dependenciesOf(tx, frontend).some(
+    each => nowMs <= untilMs(each) && !isMigration(tx, each) && !isSymptom(each),
+  )
+}
+
+/**
+ * Returns when the clients in the service's release last changed their revision, in Unix ms, or 0.
+ * A client that stays on its old revision, or returns to it, may need the service's old one too.
+ */
+export function clientsSettledAtMs(
+  tx: ReadTx,
+  service: Service,
+  frontends: readonly Service[],
+  nowMs: number,
+): number {
+  const startedAtMs = service.watch?.startedAtMs ?? 0
+  const isInRelease = (each: Service): boolean =>
+    isLastResort(each)
+      ? rolloutOf(each).updateStartedAtMs > startedAtMs
+      : Math.abs((each.watch?.startedAtMs ?? Infinity) - startedAtMs) < SAME_RELEASE_MS
+  const returnedAtMs = (task: Task): number =>
+    observedState(task) === TaskState.RUNNING
+      ? Math.max(task.status?.runningAtMs ?? 0, task.refreshedAtMs)
+      : nowMs
+  return peersOf(tx, service)
+    .filter(each => isInRelease(each) && !isMigration(tx, each))
+    .filter(each => frontends.some(({ id }) => id === each.id) || uses(tx, each, service))
+    .flatMap(each => {
+      if (hasFailedRevision(each) || isLastResort(each))
+        return tx.tasksOfService(each.id).filter(isDesired).map(returnedAtMs)
+      if (isUpdating(each)) return nowMs
+      // Only a routed watch is followed, so that two watches cannot prolong each other.
+      const atMs = isRouted(each) ? each.watch?.completedAtMs : rolloutOf(each).updateCompletedAtMs
+      return atMs ? Math.min(nowMs, atMs + NOTICE_MS) : nowMs
+    })
+    .reduce((a, b) => Math.max(a, b), 0)
+}
+
+function isMigration(tx: ReadTx, service: Service): boolean {
+  return migrationNames(peersOf(tx, service).flatMap(({ spec }) => spec ?? [])).has(nameOf(service))
 }
 
 function peersOf(tx: ReadTx, { id, owner }: Service): readonly Service[] {

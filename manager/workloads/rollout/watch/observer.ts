@@ -13,7 +13,7 @@ import { hasCode } from '../../../../runtime/errors.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
-import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { isRolloutHeld, WAIT_LIMIT_MS } from '../../../../services/model/rollout.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
@@ -21,7 +21,7 @@ import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
 import { dependenciesOf, troubleFinder } from './dependencies.ts'
-import { frontendsOf, hasLikelierCause } from './frontends.ts'
+import { clientsSettledAtMs, frontendsOf, hasOutageBehind, hasLikelierCause } from './frontends.ts'
 import {
   WATCH_MS,
   workingService,
@@ -45,6 +45,8 @@ const SAMPLES_MAX = 60
 const WAITING_PAUSE_MS = 15_000
 /** The baseline is stored again when the share of errors that it tolerates changes by this much. */
 const SHARE_STEP = 0.1
+/** Covers a client's wait for its dependencies and its update. A manual canary can take days. */
+const CLIENT_WAIT_MAX_MS = 2 * WAIT_LIMIT_MS
 
 export type WatchEvidence = Partial<
   Pick<RevisionWatch, 'checkedAtMs' | 'excusedAtMs' | 'responses' | 'doubtful' | 'completedAtMs'>
@@ -93,7 +95,17 @@ export class RevisionObserver {
       this.#checkFailures(service, watch, tasks),
       this.#checkResponses(service, watch, tasks),
     ])
-    return { ...failures, ...responses }
+    return { ...this.#outlastClients(service, watch), ...failures, ...responses }
+  }
+
+  #outlastClients(service: Service, { startedAtMs, completedAtMs }: RevisionWatch): WatchEvidence {
+    const nowMs = this.#deps.clock.now()
+    if (this.#frontends.length === 0 || nowMs - startedAtMs > CLIENT_WAIT_MAX_MS) return {}
+    if (completedAtMs === 0 || nowMs - completedAtMs <= LASTING_MS) return {}
+    const atMs = this.#deps.store.view(tx =>
+      clientsSettledAtMs(tx, service, this.#frontends, nowMs),
+    )
+    return atMs > completedAtMs ? { completedAtMs: atMs } : {}
   }
 
   async #checkFailures(
@@ -175,8 +187,9 @@ export class RevisionObserver {
 
   #hasOtherCause(service: Service): boolean {
     const nowMs = this.#deps.clock.now()
-    const startedAtMs = service.watch?.startedAtMs ?? 0
+    if (nowMs <= this.#troubledUntilMs(service)) return true
     const isJudged = (other: Service): boolean =>
+      !isRolloutHeld(other) &&
       toleratedShare(other.watch?.responses ?? NO_RESPONSES) < 1 &&
       isInWindow(
         other,
@@ -185,9 +198,8 @@ export class RevisionObserver {
       )
     return this.#deps.store.view(
       tx =>
-        [service, ...this.#frontends].some(
-          each => nowMs <= (troubleFinder(tx, each, startedAtMs)() ?? 0),
-        ) || hasLikelierCause(tx, service, isJudged),
+        this.#frontends.some(each => hasOutageBehind(tx, each, service, nowMs)) ||
+        hasLikelierCause(tx, service, isJudged),
     )
   }
 
