@@ -15,13 +15,8 @@ export function isAbsentSurvivor({ status }: Node): boolean {
 }
 
 export function asSurvivor(node: Node): Node {
-  const { status, lostChanges } = node
-  if (!status?.leftBehind || !lostChanges) return node
-  return {
-    ...node,
-    status: { ...status, survived: true },
-    lostChanges: { ...lostChanges, mayWrite: true },
-  }
+  const { status } = node
+  return status?.leftBehind ? { ...node, status: { ...status, survived: true } } : node
 }
 
 export function withRestoreHold(node: Node): Node {

@@ -92,6 +92,7 @@ export class InventoryWait {
   }
 }
 
+/** An absent node is awaited until it is removed, because it may only lack the managers' address. */
 function mayNeverReport(node: Node): boolean {
-  return node.status?.leftBehind ? !isAbsentSurvivor(node) : runsEarlierRelease(node)
+  return !node.status?.leftBehind && runsEarlierRelease(node)
 }

@@ -51,6 +51,7 @@ export interface DispatcherTerm {
 /** Handles the messages that agents send during a session, from `hello` to `goodBye`. */
 export class SessionHandler {
   readonly #deps: LoopDeps
+  readonly #registry: Pick<Store, 'view' | 'update'>
   readonly #registrations: SharedWrites
   readonly #roster: SessionRegistry
   readonly #rendezvous: StreamRendezvous
@@ -60,12 +61,13 @@ export class SessionHandler {
 
   constructor(
     deps: LoopDeps,
-    registry: Pick<Store, 'update'>,
+    registry: Pick<Store, 'view' | 'update'>,
     roster: SessionRegistry,
     rendezvous: StreamRendezvous,
     term: () => DispatcherTerm | undefined,
   ) {
     this.#deps = deps
+    this.#registry = registry
     this.#registrations = new SharedWrites(registry, { jointAuthor: 'dispatcher' })
     this.#roster = roster
     this.#rendezvous = rendezvous
@@ -137,7 +139,7 @@ export class SessionHandler {
           throw new StatusError('Unavailable', "the restored managers need this node's task list", {
             reason: 'needs-work',
           })
-        await requireNoRestoreHold(store, session.nodeId, hello.work)
+        await requireNoRestoreHold(this.#registry, session.nodeId, hello.work)
       }
       const node = await this.#registerPatiently(session, description)
       if (!node || !this.#roster.has(session)) return

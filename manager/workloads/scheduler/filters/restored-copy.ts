@@ -34,7 +34,7 @@ export function restoredWriterFilter(task: Task, view: ClusterView): Filter | un
   const host = view.referenceTo(other.node.id)
   return rejecting(
     'exclusive-volume',
-    `a container on ${host} that is newer than the restored backup may be writing to ${storage}; waiting up to ${INVENTORY_WAIT_MS / 60_000} minutes for that node or, if it has survived, until it has connected and stopped such containers (see skein status); if its host is off, run: skein node rm ${host}`,
+    `a container on ${host} that is newer than the restored backup may be writing to ${storage}; waiting until that node has connected and stopped such containers (see skein status); if its host is off, run: skein node rm ${host}`,
   )
 }
 
