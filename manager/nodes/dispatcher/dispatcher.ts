@@ -58,7 +58,7 @@ export class Dispatcher implements LeaderLoop {
    * @param registry stores the node descriptions that agents report; if it rejects a description,
    * the agent's session is closed
    */
-  constructor(deps: LoopDeps, registry: Pick<Store, 'view' | 'update'>) {
+  constructor(deps: LoopDeps, registry: Pick<Store, 'update'>) {
     this.#deps = deps
     this.#roster = new SessionRegistry(deps)
     this.#rendezvous = new StreamRendezvous(deps.clock, deps.registry)

@@ -61,13 +61,16 @@ export class SessionHandler {
 
   constructor(
     deps: LoopDeps,
-    registry: Pick<Store, 'view' | 'update'>,
+    registry: Pick<Store, 'update'>,
     roster: SessionRegistry,
     rendezvous: StreamRendezvous,
     term: () => DispatcherTerm | undefined,
   ) {
     this.#deps = deps
-    this.#registry = registry
+    this.#registry = {
+      view: read => deps.store.view(read),
+      update: (change, options) => registry.update(change, options),
+    }
     this.#registrations = new SharedWrites(registry, { jointAuthor: 'dispatcher' })
     this.#roster = roster
     this.#rendezvous = rendezvous
