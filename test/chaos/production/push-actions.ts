@@ -31,7 +31,12 @@ export async function link(site: Site, gitea: Gitea, team: Team, episode: Episod
   const token = await gitea.createToken()
   let output = ''
   await team.deployWithBuilds(episode, team.live, async () => {
-    output = await site.run(site.manager, `echo ${token} | ${command}`)
+    const { code, stdout, stderr } = await site.attempt(site.manager, `echo ${token} | ${command}`)
+    output = stdout
+    if (code === 0) return true
+    // The dry run that chose the role does not build, which may need the permission too.
+    if (!needsHost(stdout + stderr)) throw new Error(`cannot link ${stack}: ${stderr}`)
+    await site.run(site.manager, `skein git link ${stack} --role admin ${WAIT}`)
     return true
   })
   for (const { address } of site.nodes) await repository.addWebhook(...webhookIn(output, address))
