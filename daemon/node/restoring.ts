@@ -10,7 +10,7 @@ import {
   type RestorableState,
   readRestorable,
   restoredState,
-} from '../../manager/state/store/restored.ts'
+} from '../../manager/data/cluster-restore/state.ts'
 import { type BackupHeader, readBackup } from '../../proto/backup-file.ts'
 import { NodeAvailability } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'

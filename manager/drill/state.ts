@@ -2,7 +2,7 @@
 import type { Cluster, Node, RootCa, VolumeBackup } from '../../proto/index.ts'
 import { mapBackups } from '../../services/model/backup-destinations.ts'
 import { cancelBackups } from '../data/volumes/backup/requests.ts'
-import type { RestorableState } from '../state/store/restored.ts'
+import type { RestorableState } from '../data/cluster-restore/state.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { dnsHookRunName } from '../../services/routes/dns-hook.ts'
 

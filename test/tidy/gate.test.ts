@@ -44,6 +44,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'api/service/replace.ts': 'volume',
     'api/volume/release.ts': 'volume',
     'certificates/acme/dns-hook.ts': 'request',
+    'data/cluster-restore/state.ts': 'volume',
     'data/volumes/move/successors.ts': 'volume',
     'data/volumes/stop-tasks.ts': 'volume,backup',
     'workloads/orchestrator/draft.ts': '',

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { withAttempt, withPin } from '../../../manager/git/attempt.ts'
 import type { GitDeployRequest } from '../../../manager/git/runner.ts'
-import { RESTORED } from '../../../manager/state/store/restored.ts'
+import { RESTORED } from '../../../manager/data/cluster-restore/state.ts'
 import { make } from '../../../proto/codec.ts'
 import { type GitLink, GitState, NodeRole, v1 } from '../../../proto/index.ts'
 import { linkFindings, linkOutcome } from '../../../services/git/link-text.ts'

@@ -3,7 +3,7 @@
 // Method: restore a store snapshot that was taken during a cluster backup.
 import t from 'tap'
 import { decideFailover } from '../../../../manager/workloads/failover/decide.ts'
-import { readRestorable, restoredState } from '../../../../manager/state/store/restored.ts'
+import { readRestorable, restoredState } from '../../../../manager/data/cluster-restore/state.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../manager/state/store/snapshot.ts'
 import { nextBackupMs } from '../../../../manager/data/volumes/backup/schedule.ts'
 import { backupSources } from '../../../../manager/data/volumes/backup/sources.ts'

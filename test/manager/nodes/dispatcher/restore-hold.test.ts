@@ -4,10 +4,17 @@
 import t, { type Test } from 'tap'
 import { settleVolume } from '../../../../manager/api/volume/volume.ts'
 import { addFound } from '../../../../manager/data/volumes/discovery.ts'
-import { readRestorable, restoredState } from '../../../../manager/state/store/restored.ts'
+import { readRestorable, restoredState } from '../../../../manager/data/cluster-restore/state.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../manager/state/store/snapshot.ts'
 import { make } from '../../../../proto/codec.ts'
-import { MountType, NodeState, type NodeWorkInit, v1 } from '../../../../proto/index.ts'
+import {
+  MountType,
+  NodeState,
+  type NodeWorkInit,
+  TaskState,
+  v1,
+  type VolumeLeftover,
+} from '../../../../proto/index.ts'
 import { INVENTORY_WAIT_MS } from '../../../../services/model/restored-copy.ts'
 import { copyConflictFinding } from '../../../../services/status/backups.ts'
 import { nodeFindings } from '../../../../services/status/nodes.ts'
@@ -16,10 +23,14 @@ import { aDescription, aNode, aService, SECOND, tablesAt } from '../../world.ts'
 
 t.setTimeout(240 * SECOND)
 const PAST_WAIT_MS = INVENTORY_WAIT_MS + 40 * SECOND
+const { Kind } = v1.VolumeLeftover
 const NEWER = { taskIds: ['newer'] }
 
 /** Restores on n2, which has the volume. The backup still plans to delete an old copy on n3. */
-async function restored(t: Test) {
+async function restored(
+  t: Test,
+  { kind = Kind.SOURCE as VolumeLeftover['kind'], isStarting = false } = {},
+) {
   const p = await aDirectoryWorld(t)
   const { world: w } = p
   await w.create(aService('web', { endpoint: { ports: [{ target: 80, published: 8080 }] } }))
@@ -28,9 +39,13 @@ async function restored(t: Test) {
   await w.stop()
   await w.store.update(tx => {
     tx.update('cluster', { ...tx.cluster(), rootCa: make(v1.RootCa, {}) })
-    const leftover = make(v1.VolumeLeftover, { nodeId: 'n3', kind: v1.VolumeLeftover.Kind.SOURCE })
+    const leftover = make(v1.VolumeLeftover, { nodeId: 'n3', kind })
     tx.update('volume', { ...p.volume(), leftovers: [leftover] })
-    for (const { id } of p.tasks('db')) tx.delete('task', id)
+    for (const task of p.tasks('db')) {
+      tx.delete('task', task.id)
+      const status = make(v1.TaskStatus, { state: TaskState.ASSIGNED })
+      if (isStarting) tx.create('task', { ...task, id: `${task.id}x`, meta: null, status })
+    }
   })
   const saved = readRestorable(await encodeSnapshot(w.store.captureSnapshot()))
   const atMs = w.clock.now()
@@ -100,6 +115,13 @@ t.test('no task starts on a volume while a held node may be writing to a newer c
   t.same(p.mounted('db'), ['n2 /app/data'])
 })
 
+t.test('a task that was about to start waits like a new one', async t => {
+  const { p, w } = await restored(t, { isStarting: true })
+  t.match(p.where('db'), [/may have moved/])
+  await w.run(PAST_WAIT_MS)
+  t.same(p.mounted('db'), ['n2 /app/data'])
+})
+
 for (const volumeExclusive of [false, true])
   t.test(`no second writer starts on a plugin volume (exclusive: ${volumeExclusive})`, async t => {
     const { w, atMs, release, connect } = await restored(t)
@@ -124,9 +146,13 @@ for (const volumeExclusive of [false, true])
     t.ok(await isPlacedAfter(15 * SECOND), 'once n1 is removed')
   })
 
-for (const isSettled of [false, true])
+for (const [isSettled, kind] of [
+  [false, Kind.SOURCE],
+  [true, Kind.SOURCE],
+  [false, Kind.SUPERSEDED],
+] as const)
   t.test(`a copy found after the ${isSettled ? 'choice' : 'wait'} is kept and named`, async t => {
-    const { p, w, atMs, node, connect } = await restored(t)
+    const { p, w, atMs, node, connect } = await restored(t, { kind })
     const choose = () => p.during(settleVolume(p.deps, { id: VOLUME, nodeId: 'n2' }))
     const finding = () => copyConflictFinding(p.volume(), new Map([['n3', node('n3')]]), atMs)
     if (isSettled) await choose()

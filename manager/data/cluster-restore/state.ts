@@ -8,13 +8,28 @@ import {
   NodeRole,
   NodeState,
   type RestoreRecord,
+  type Task,
+  TaskState,
   v1,
   type Volume,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './restored-backups.ts'
-import { type StoreState, encodeSnapshot, capture, decodeSnapshot } from './snapshot.ts'
+import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './backups.ts'
+import {
+  type StoreState,
+  encodeSnapshot,
+  capture,
+  decodeSnapshot,
+} from '../../state/store/snapshot.ts'
 import { withoutRestoreHold } from '../../../services/model/restore-hold.ts'
+import {
+  holdsResources,
+  isJobTask,
+  isStandalone,
+  observedState,
+} from '../../../services/model/task.ts'
+import { writesData } from '../../../services/model/written-data.ts'
+import { stopTask } from '../../gate/stop.ts'
 
 /** Why the Git links of a restored cluster are paused. */
 export const RESTORED = 'the cluster was restored from a backup'
@@ -56,6 +71,8 @@ export function restoredState(
     tables.put('node', leftBehind(withoutRestoreHold(node), version, nowMs))
   for (const volume of tables.of('volume').list())
     tables.put('volume', awaitingInventory(withSourcesKept(withLatestSnapshots(volume))))
+  for (const task of tables.of('task').list().filter(isStartingWriter))
+    tables.put('task', stopTask(task, { cause: 'volume' }, { nowMs }))
   for (const cluster of tables.of('cluster').list())
     tables.put('cluster', withRestoreRecord(withDelayedBackup(cluster, nowMs), record))
   for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))
@@ -90,10 +107,23 @@ function pausedLink(link: GitLink, nowMs: number): GitLink {
   return { ...link, ...pin, attempt, reports: [], paused: link.paused || message }
 }
 
-/** The data may have moved back to a move's source since the backup. The inventory finds it. */
+/**
+ * Such a task has passed the scheduler, so its node would start it even if the data has another
+ * writer or a newer copy by now. Its replacement waits until that is known.
+ */
+function isStartingWriter(task: Task): boolean {
+  const isStarting = holdsResources(task) && observedState(task) < TaskState.RUNNING
+  return isStarting && writesData(task) && !isStandalone(task) && !isJobTask(task)
+}
+
+/** The data may have moved back to a former home since the backup. The inventory finds it. */
 function withSourcesKept(volume: Volume): Volume {
-  const { SOURCE, KEPT_SOURCE } = v1.VolumeLeftover.Kind
-  const leftovers = volume.leftovers.filter(({ kind }) => kind !== SOURCE && kind !== KEPT_SOURCE)
+  const { SOURCE, KEPT_SOURCE, SUPERSEDED } = v1.VolumeLeftover.Kind
+  // Without a home, the volume would adopt a superseded copy instead of reporting it.
+  const hasHome = volume.copies.some(({ unclaimed }) => !unclaimed)
+  const leftovers = volume.leftovers.filter(
+    ({ kind }) => kind !== SOURCE && kind !== KEPT_SOURCE && !(kind === SUPERSEDED && hasHome),
+  )
   return { ...volume, leftovers }
 }
 
