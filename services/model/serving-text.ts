@@ -41,7 +41,7 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
 
 /** Returns why data keeps a slot on the newest revision, or '' if it does not. */
 export function dataObstacle(service: Service, tasks: readonly Task[]): string {
-  if (!service.watch) return ''
+  if (!service.watch?.workingVersion) return ''
   if (service.watch.migratedSlots.length > 0) return migrationText(service)
   const isStartingOnData = (task: Task): boolean =>
     isDesired(task) &&

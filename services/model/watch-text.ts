@@ -7,13 +7,16 @@ import { isRollback } from './update.ts'
 export function watchText(service: Service, nowMs: number): string {
   const seconds = Math.ceil(((watchEndMs(service) ?? 0) - nowMs) / 1_000)
   if (seconds <= 0) return ''
+  return `the new revision is being watched for another ${seconds}s; if it fails, ${failureEffect(service)}`
+}
+
+function failureEffect(service: Service): string {
+  if (!service.watch?.workingVersion) return 'its routes return to the services that had them'
   const rollsBack =
     !isRollback(service) &&
     service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK
-  const effect = rollsBack
-    ? 'the service is rolled back'
-    : migrationText(service) || `${workingName(service)} is restored`
-  return `the new revision is being watched for another ${seconds}s; if it fails, ${effect}`
+  if (rollsBack) return 'the service is rolled back'
+  return migrationText(service) || `${workingName(service)} is restored`
 }
 
 /** Returns '' unless the data of a slot may no longer fit the working revision. */

@@ -45,6 +45,8 @@ export function pauseFinding(service: Service, tasks: readonly Task[]): Finding 
   if (isLastResort(service))
     return { code, message: `has a rollback ${paused}`, remedy: `${retry} ${resume}`, output }
   const message = `has ${isRollback(service) ? 'a rollback' : 'an update'} ${paused}; ${servingRevisions(service, tasks)}`
+  if (service.watch && !service.watch.workingVersion)
+    return { code, message: `has a revision ${paused}`, remedy: `${retry} ${resume}`, output }
   const obstacle = dataObstacle(service, tasks)
   return obstacle === ''
     ? { code, message, remedy: `${retry} skein service rollback ${name}`, output }

@@ -180,7 +180,7 @@ function failureFinding(
   const paused = pauseFinding(service, reachable)
   if (!hasFailedRevision(service))
     return dataFinding(service, reachable, nowMs) ?? crashFinding(slots, name, nowMs) ?? paused
-  if (!service.watch) {
+  if (!service.watch?.workingVersion) {
     const crash = crashFinding(slots, name, nowMs)
     return crash ? withPausedUpdate(crash, service, reachable) : paused
   }

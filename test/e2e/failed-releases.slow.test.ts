@@ -1,6 +1,7 @@
 // Goal: a release that spans several services leaves the last working revision serving.
-// Method: one real host, with requests through its proxy. A route moves to a service that crashes
-// and then starts slowly, and a database changes its port while its migration does not.
+// Method: one real host, with requests through its proxy. A route moves to a service that crashes,
+// returns errors and then starts slowly, and away from a sole replica that has stopped. A database
+// changes its port while its migration does not.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -48,15 +49,15 @@ t.test('the site keeps working', { timeout: 600_000 }, async t => {
     writeFileSync(file, JSON.stringify({ name: 'shop', services, volumes: { data: {} } }))
     return cluster.run(h1, 'deploy', '--detach', '--prune', file)
   }
-  const get = async () => {
+  const get = async (timeoutS = 8) => {
     await setTimeout(200)
-    const wget = 'timeout 8 busybox wget -Y off -qO- --header Host:shop.test'.split(' ')
+    const wget = `timeout ${timeoutS} busybox wget -Y off -qO- --header Host:shop.test`.split(' ')
     return (await h1.exec([...wget, `http://${h1.address}/cgi-bin/page`])).stdout
   }
-  const responsesUntil = async (text: string) => {
+  const responsesUntil = async (text: string, timeoutS?: number) => {
     const seen = new Set<string>()
     await until(
-      async () => seen.add(await get()).has(text),
+      async () => seen.add(await get(timeoutS)).has(text),
       45_000,
       () => `no response was "${text}", only ${JSON.stringify([...seen])}`,
     )
@@ -70,8 +71,21 @@ t.test('the site keeps working', { timeout: 600_000 }, async t => {
   const during = new Set<string>()
   for (let count = 0; count < 30; count++) during.add(await get())
   t.same([...during], ['api'], 'a service that crashes does not get the route')
+  await deploy({ api, front: { ...server('false'), ...ROUTED } })
+  await responsesUntil('')
+  await responsesUntil('api')
+  t.match((await cluster.skein(h1, 'status')).stdout, /shop_front.*5xx/s, 'one that fails loses it')
   await deploy({ api, front: { ...server('echo front', 15), ...ROUTED } })
   t.same(await responsesUntil('front'), ['api', 'front'], 'a slow one gets it without a gap')
+
+  const stopsFirst = { deploy: { update_config: { order: 'stop-first' } } }
+  await deploy({ sole: { ...server('echo sole'), ...stopsFirst, ...ROUTED } })
+  await responsesUntil('sole')
+  await deploy({
+    sole: { ...TOOLS, ...stopsFirst, command: 'httpd -f -p 81' },
+    next: { ...server('echo next', 15), ...ROUTED },
+  })
+  t.notOk((await responsesUntil('next', 35)).includes(''), 'held requests follow the route')
 
   await deploy(withDatabase(6379))
   await responsesUntil('PONG')

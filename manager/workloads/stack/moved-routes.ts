@@ -1,9 +1,19 @@
 // Keeps a route with its previous service until the service that a deploy gave it to is ready.
 // @see docs/design/handover.md#moved-routes
-import { type MovingRoute, PathMatch, type Service, type WebRoute } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import {
+  type MovingRoute,
+  PathMatch,
+  type Service,
+  v1,
+  type WebRoute,
+} from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { routedPorts } from '../../../services/model/listening.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
+import { isDesired } from '../../../services/model/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { hasFailedRevision, outgoingSpec } from '../../../services/model/working-revision.ts'
 import { matchingHosts } from '../../../services/routes/hosts.ts'
 import { routeId } from '../../../services/routes/identity.ts'
@@ -32,7 +42,9 @@ export function deployMovedRoutes(
   const found = findMoves(tx, new Map(services.map(each => [each.id, each])), served)
   for (const service of services) {
     const watched = routeMoves(tx, [service]).filter(each => each.handedOver && !each.isUndone)
-    storeMoves(tx, service, [...watched, ...found.filter(({ from }) => from === service)], nowMs)
+    // A new spec ends a watch that has no working revision.
+    for (const move of watched) watchSuccessor(tx, move, nowMs)
+    storeMoves(tx, service.id, [...watched, ...found.filter(({ from }) => from === service)], nowMs)
   }
   return routeMoves(tx, partsOf(tx, 'service', stack))
     .filter(({ handedOver }) => !handedOver)
@@ -42,7 +54,7 @@ export function deployMovedRoutes(
 /** Hands over those of the service's moving routes whose successor is ready. */
 export function advanceMovedRoutes(tx: Tx, id: string, nowMs: number): void {
   const service = tx.get('service', id)
-  if (service) storeMoves(tx, service, routeMoves(tx, [service]), nowMs)
+  if (service) storeMoves(tx, id, routeMoves(tx, [service]), nowMs)
 }
 
 function findMoves(
@@ -100,14 +112,43 @@ function narrowed(route: WebRoute, { host, path, match }: WebRoute): WebRoute {
   return { ...part, stripPath: false, rewrites: [...route.rewrites, strip] }
 }
 
-function storeMoves(tx: Tx, service: Service, moves: readonly RouteMove[], nowMs: number): void {
+function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: number): void {
   const movingRoutes = moves.flatMap((move): MovingRoute[] => {
     const { route, declared, to } = move
     const handedOver = isHandedOver(tx, move, nowMs)
-    // A watched revision may still fall back to one that cannot serve the route.
-    return handedOver && !to.watch ? [] : [{ route, declared, successorId: to.id, handedOver }]
+    if (handedOver && hasLeftPort(tx, move)) return []
+    if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
+    const isFinal = handedOver && !tx.get('service', to.id)?.watch
+    return isFinal ? [] : [{ route, declared, successorId: to.id, handedOver }]
   })
-  if (!equal(movingRoutes, service.movingRoutes)) tx.update('service', { ...service, movingRoutes })
+  const service = tx.get('service', id)
+  if (service && !equal(movingRoutes, service.movingRoutes))
+    tx.update('service', { ...service, movingRoutes })
+}
+
+/** A successor is judged by its first minute with the route, even without a working revision. */
+function watchSuccessor(tx: Tx, move: RouteMove, nowMs: number): void {
+  const to = tx.get('service', move.to.id)
+  if (!to || to.watch || isPaused(to) || isRollback(to) || move.from.retiring) return
+  tx.update('service', { ...to, watch: make(v1.RevisionWatch, { startedAtMs: nowMs }) })
+}
+
+/**
+ * Whether a task of the previous service listens only on other ports. It would wait for the route's
+ * port throughout the watch, although the successor may need it.
+ */
+function hasLeftPort(tx: ReadTx, { from, route }: RouteMove): boolean {
+  return tx
+    .tasksOfService(from.id)
+    .filter(isDesired)
+    .some(({ status }) => {
+      const { listeners, exposedPorts = [] } = status?.container ?? {}
+      const open = listeners?.ports ?? []
+      return (
+        open.length > 0 &&
+        !routedPorts([route.port], exposedPorts).some(port => open.includes(port))
+      )
+    })
 }
 
 function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
@@ -117,5 +158,6 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   if (move.isUndone) return false
   if (!serves(from) && serves(to)) return true
   if (hasFailedRevision(to)) return false
-  return move.handedOver || (serves(to) && !outgoingSpec(to) && isSuccessorReady(tx, move, nowMs))
+  if (move.handedOver) return serves(to) || !serves(from)
+  return serves(to) && !outgoingSpec(to) && !isUpdating(to) && isSuccessorReady(tx, move, nowMs)
 }

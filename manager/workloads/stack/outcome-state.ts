@@ -84,6 +84,9 @@ function stackServices(
   const deployed = new Map(stack?.services.map(spec => [specName(spec), spec]))
   const current = new Map(servicesOf(tx, stack?.name ?? '').map(one => [specName(one.spec), one]))
   const services = new Map<string, StackService>()
+  const successorIds = new Set(
+    [...current.values()].flatMap(({ movingRoutes }) => movingRoutes.map(it => it.successorId)),
+  )
   for (const name of new Set([...deployed.keys(), ...current.keys()])) {
     const service = current.get(name)
     const volumes = service?.spec ? versionedVolumes(tx, stack?.name ?? '', [service.spec]) : []
@@ -97,6 +100,7 @@ function stackServices(
         .flatMap(hook => tx.byName('service', hook))
         .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),
+      takesOverRoute: successorIds.has(service?.id ?? ''),
       excuses: service && excusesOf(tx, service, atMs),
     })
   }

@@ -58,6 +58,8 @@ export interface StackService {
   readonly hookTasks?: readonly Task[]
   /** The state of the files that deploys copied into the service's volumes. */
   readonly files?: readonly SeedHistory[]
+  /** True if a route is moving to the service, whose watch may begin only with the handover. */
+  readonly takesOverRoute?: boolean
   readonly excuses?: FailureExcuses | undefined
 }
 
@@ -130,6 +132,7 @@ function followWatch(
     currentSpec,
     tasks = [],
     excuses,
+    takesOverRoute,
   } = services.get(before.name) ?? {}
   if (!watched || !service || service.stopped) return settled
   const failed = (result: ServiceResult): ServiceOutcome => ({
@@ -151,7 +154,7 @@ function followWatch(
     const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
     return { ...settled, result: ServiceResult.SERVICE_FAILED, reason }
   }
-  if (!service.watch) return settled
+  if (!service.watch) return takesOverRoute && isInFirstMinute(tasks, nowMs) ? before : settled
   return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
 }
 
@@ -193,7 +196,10 @@ function evaluateService(
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
   if (!isDone) return as(ServiceResult.SERVICE_IN_PROGRESS)
-  const isWatched = service.watch !== null || (atomic && target !== undefined && isAdded(service))
+  const isWatched =
+    service.watch !== null ||
+    found.takesOverRoute ||
+    (atomic && target !== undefined && isAdded(service))
   return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(isWatched && { watched: true }) }
 }
 

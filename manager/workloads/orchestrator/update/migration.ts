@@ -22,12 +22,12 @@ export function withMigrations(input: ReconcileInput): Service {
   const { tasks } = input
   const service = withAdoptedUpdate(input)
   const { watch, workingSpec, rollout } = service
-  if (!watch) return service
+  if (!watch || !workingSpec) return service
   // The working revision has already worked on what an older image writes.
   const older = isRollback(service) && input.hasOlderImage?.() ? service.spec : null
   const isChanged = (task: Task): boolean =>
     task.specVersion > watch.workingVersion &&
-    !hasSameImage(task.spec, workingSpec?.task) &&
+    !hasSameImage(task.spec, workingSpec.task) &&
     !(older && hasSameImage(task.spec, older.task))
   const holders = watch.hookRan ? tasks.filter(task => isDesired(task) && !isChanged(task)) : []
   const held = new Set(holders.map(slotName))

@@ -9,6 +9,8 @@ import {
   v1,
   type WebRouteInit,
 } from '../../../../proto/index.ts'
+import { watchText } from '../../../../services/model/watch-text.ts'
+import { pauseFinding } from '../../../../services/status/updates.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
@@ -41,6 +43,7 @@ t.test('the route stays through further deploys, and moves once it can', async t
   await run(70 * SECOND)
   await deploy(spec('api', 'v2'), GOOD)
   t.same(served(), NEW)
+  await run(70 * SECOND)
   t.same([service('api').movingRoutes, tasks().map(task => task.routePorts)], [[], [[]]])
 })
 
@@ -81,6 +84,29 @@ t.test('the route returns if the new revision fails while it is watched', async 
   t.same(served(), OLD)
 })
 
+for (const deploys of [1, 2])
+  t.test(`the route returns from a new service that fails after ${deploys} deploys`, async t => {
+    const { deploy, served, run, agent, w, service } = await aSite(t)
+    await deploy(ROUTED)
+    const before = w.running(service('api').id)
+    for (let count = 0; count < deploys; count++) await deploy(API, GOOD)
+    t.same(served(), NEW)
+    t.match(watchText(service('front'), w.clock.now()), /its routes return/)
+    agent.outcome = task =>
+      task.spec?.container?.image === 'f1' ? TaskState.FAILED : TaskState.RUNNING
+    for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
+    await run(2 * SECOND)
+    t.same(served(), OLD, 'as soon as it has no task')
+    await run(90 * SECOND)
+    t.same([served(), w.running(service('api').id)], [OLD, before])
+    t.match(pauseFinding(service('front'), [])?.remedy, /skein service resume front$/)
+    const states = w.store.view(tx => tx.list('revision')).flatMap(it => it.outcome?.state ?? [])
+    t.ok(states.includes(DeployState.DEPLOY_FAILED))
+    await deploy(API, spec('front', 'f2', on(90)))
+    await run(90 * SECOND)
+    t.same([served(), service('api').movingRoutes], [{ 'a.test': 'f2:90' }, []])
+  })
+
 t.test('swapped routes move independently', async t => {
   const { deploy, served } = await aSite(t)
   const b = { host: 'b.test' }
@@ -116,6 +142,8 @@ t.test(
     await deploy(ROUTED)
     const usual = agent.outcome
     agent.outcome = task => (task.routePorts.length > 1 ? TaskState.STARTING : usual(task))
+    agent.details = task =>
+      task.routePorts.includes(81) ? { container: { listeners: { ports: [81] } } } : {}
     const api = spec('api', 'v2', on(81, { host: 'b.test' }))
     await deploy(api, BAD)
     t.match(served(), OLD)
