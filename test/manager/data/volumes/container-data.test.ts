@@ -164,3 +164,22 @@ t.test('a container with --rm is not stopped for the check, which would remove i
   const { move, actions } = await aStoppingBox(t, '/app/state', { engineConfig })
   t.same([await move(), actions], ['', []])
 })
+
+for (const lost of ['leader', 'node'])
+  for (const file of ['/app/state', '/tmp/x'])
+    t.test(`the ${lost} is lost while a stopping container writes ${file}`, async t => {
+      const { w, move, hooks, actions, task, container, home } = await aStoppingBox(t, file)
+      hooks.onStop = () => void (lost === 'leader' ? w.stop() : w.agent(home).cut())
+      await move()
+      await w.run(60 * SECOND)
+      t.same([task().id, actions], [container.taskId, ['stop']], 'it is not replaced unchecked')
+
+      hooks.onStop = () => undefined
+      if (lost === 'leader') for (const loop of w.parts.loops) loop.start()
+      for (const agent of w.agents.values())
+        if (lost === 'leader' || agent === w.agent(home)) agent.connect()
+      await w.run(60 * SECOND)
+      const hasMoved = task().nodeId !== home
+      t.ok(hasMoved ? task().engine?.start : actions.at(-1) === 'restart', 'it runs again')
+      if (file === '/app/state') t.equal(task().id, container.taskId, 'with its file')
+    })
