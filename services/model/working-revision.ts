@@ -83,6 +83,12 @@ export function servesErrors(service: Service): boolean {
   return hasBadResponses(service) && Boolean(service.spec?.routes.length)
 }
 
+/** Returns the spec version after which the service's tasks return mostly errors, or Infinity. */
+export function lastGoodVersion(service: Service | undefined): number {
+  const hasFailed = service?.watch && servesErrors(service) && hasFailedRevision(service)
+  return hasFailed ? service.watch.workingVersion : Infinity
+}
+
 export function slotName({ slot, nodeId }: Pick<Task, 'slot' | 'nodeId'>): string {
   return String(slot || nodeId)
 }

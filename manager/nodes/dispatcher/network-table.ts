@@ -40,6 +40,7 @@ import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
 import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
 import { aliasesOn } from './aliases.ts'
+import { lastGoodVersion } from '../../../services/model/working-revision.ts'
 import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
 /**
@@ -160,7 +161,7 @@ function endpointOf(
     serviceId: ownerId(task),
     names: namesOf(task, node),
     aliases: isTakingOver ? [] : (attachment?.aliases ?? []),
-    ...availabilityOf(task, network, node),
+    ...availabilityOf(tx, task, network, node),
     ports: network.spec?.ingress ? (task.endpoint?.ports ?? []).filter(isMeshPort) : [],
     project: projectOfTask(task),
     namedNetworks: task.networks.filter(({ networkId }) => hasNames(tx, networkId)).length,
@@ -177,13 +178,18 @@ function hasNames(tx: ReadTx, networkId: string): boolean {
 }
 
 function availabilityOf(
+  tx: ReadTx,
   task: Task,
   network: Network,
   node: Node | undefined,
 ): Pick<EndpointEntry, 'weight' | 'state'> {
   const state = endpointState(task, node)
-  if (task.routeHold && network.spec?.ingress && state === EndpointState.ENDPOINT_READY)
-    return { weight: 1, state: EndpointState.ENDPOINT_UNREPLACED }
+  if (network.spec?.ingress && state === EndpointState.ENDPOINT_READY) {
+    if (task.routeHold) return { weight: 1, state: EndpointState.ENDPOINT_UNREPLACED }
+    // The members of a group fall back one at a time, so failing ones may run for minutes.
+    const isFailing = task.specVersion > lastGoodVersion(tx.get('service', task.serviceId))
+    return { weight: isFailing ? 0 : 1, state }
+  }
   if (state !== EndpointState.ENDPOINT_STARTING) return { weight: 1, state }
   if (network.spec?.ingress) return { weight: isExpectedSoon(task, node) ? 1 : 0, state }
   // Clustered programs look up their peers and themselves before they listen.

@@ -16,6 +16,7 @@ import { namedAttachments } from './aliases.ts'
 import { EndpointRows } from './endpoint-rows.ts'
 import { endpointAt, hasSameFrame, tableOf } from './network-table.ts'
 import { peersOf } from './peers.ts'
+import { lastGoodVersion } from '../../../services/model/working-revision.ts'
 import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
 /**
@@ -61,7 +62,7 @@ export class NetworkTables {
   notice(tx: ReadTx, change: StoreChange): Iterable<string> {
     if (change.kind === 'task') return this.#noticeTask(change.before, change.after)
     if (change.kind === 'network') return this.#noticeNetwork(change.before, change.after)
-    if (change.kind === 'service') return this.#noticeService(change.before, change.after)
+    if (change.kind === 'service') return this.#noticeService(tx, change.before, change.after)
     if (change.kind === 'node') return this.#noticeNode(tx, change.before, change.after)
     return []
   }
@@ -167,7 +168,11 @@ export class NetworkTables {
     return [id]
   }
 
-  #noticeService(before: Service | undefined, after: Service | undefined): Iterable<string> {
+  #noticeService(
+    tx: ReadTx,
+    before: Service | undefined,
+    after: Service | undefined,
+  ): Iterable<string> {
     if (before)
       for (const networkId of networksOf(before)) this.#services.remove(networkId, before.id)
     if (after) this.#joinService(after)
@@ -175,6 +180,8 @@ export class NetworkTables {
     if ([before, after].some(service => service && publishesMeshPorts(service)))
       for (const id of this.#ingress) networks.add(id)
     for (const id of networks) this.#outdate(id)
+    if (lastGoodVersion(before) !== lastGoodVersion(after))
+      this.#outdateTasks(tx.tasksOfService((after ?? before)?.id ?? ''), networks)
     return networks
   }
 
@@ -190,12 +197,18 @@ export class NetworkTables {
     const id = (after ?? before)?.id ?? ''
     const networks = new Set(moved ? this.neededBy(id) : NONE)
     for (const networkId of networks) this.#outdate(networkId)
-    for (const task of tx.tasksOnNode(id).filter(each => moved || isFallbackTask(each)))
-      for (const { networkId, address } of hasEndpoints(task) ? task.networks : []) {
+    const tasks = tx.tasksOnNode(id).filter(each => moved || isFallbackTask(each))
+    this.#outdateTasks(tasks, networks)
+    return networks
+  }
+
+  /** Also adds the tasks' networks to `networks`. */
+  #outdateTasks(tasks: readonly Task[], networks: Set<string>): void {
+    for (const task of tasks.filter(hasEndpoints))
+      for (const { networkId, address } of task.networks) {
         networks.add(networkId)
         this.#outdate(networkId, address)
       }
-    return networks
   }
 
   /**
@@ -254,6 +267,7 @@ function isSameEndpoint(before: Task, after: Task): boolean {
     isStopHeld(before) === isStopHeld(after) &&
     isFallbackTask(before) === isFallbackTask(after) &&
     before.nodeId === after.nodeId &&
+    before.specVersion === after.specVersion &&
     before.serviceName === after.serviceName &&
     awaitsContainer(before) === awaitsContainer(after) &&
     isServing(before) === isServing(after) &&

@@ -49,6 +49,8 @@ export function serversOf(
   other: RouteEntry['otherProtocol'],
 ): ReadonlyMap<string, HaproxyServer> {
   const servers = new Map<string, HaproxyServer>()
+  const standby: NamedServer[] = []
+  let hasPreferred = false
   for (const endpoint of endpoints) {
     const protocol = protocolOptions(other?.taskIds.includes(endpoint.taskId) ? other : route)
     const port = serverPort(route, endpoint) ?? 0
@@ -58,7 +60,12 @@ export function serversOf(
     const named = known.get(key) ?? serverOf(endpoint, port, protocol)
     known.set(key, named)
     servers.set(...named)
+    if (endpoint.state !== EndpointState.ENDPOINT_READY) continue
+    if (endpoint.weight > 0) hasPreferred = true
+    else standby.push(named)
   }
+  if (hasPreferred)
+    for (const [name, server] of standby) servers.set(name, { ...server, isReady: false })
   return withLastResort(servers, endpoints)
 }
 
