@@ -11,6 +11,7 @@ import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import { servingNodes } from '../../nodes/routed-workloads.ts'
 import type { Store } from '../../state/store/types.ts'
 import { addInterval, NO_RESPONSES, responsesByTask, type TaskResponses } from './responses.ts'
+import { mayBeUnreachable } from './watch/excuses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
 
@@ -97,14 +98,18 @@ export class ResponseSampler {
   }
 
   async #collect(): Promise<void> {
-    const { store } = this.#deps
+    const { store, clock } = this.#deps
     const nodes = store.view(servingNodes).filter(node => node.description?.proxy?.running)
     const { samples } = await sampleCounters(
       this.#deps,
       nodes.map(node => node.id),
       this.#ids,
     )
-    const tasks = store.view(tx => this.#ids.flatMap(id => tx.tasksOfService(id)))
+    const tasks = store.view(tx =>
+      this.#ids
+        .flatMap(id => tx.tasksOfService(id))
+        .filter(task => !mayBeUnreachable(task, tx.get('node', task.nodeId), clock.now())),
+    )
     const isCanary = new Map(tasks.map(task => [task.id, this.#isNew(task)]))
     const warm = new Map(tasks.filter(this.#isWarm).map(task => [task.id, this.#isNew(task)]))
     this.#counters = new Map([...samples].map(([nodeId, { counters }]) => [nodeId, counters]))

@@ -4,16 +4,22 @@ import { UpdateOrder } from '../../../../proto/index.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, isDesired } from '../../../../services/model/task.ts'
-import { servesErrors } from '../../../../services/model/working-revision.ts'
+import { mayFailRevision, servesErrors } from '../../../../services/model/working-revision.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
+import { isPaused } from '../../../../services/model/update.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { WAITING } from './wait.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { awaitGroup } from '../slot/group.ts'
+import { LASTING_MS } from '../../rollout/watch/error-rate.ts'
+import { runTimeMs } from '../../rollout/working.ts'
+import { isOfNewRevision } from './blame.ts'
 
 const RECHECK_MS = 500
+/** With few requests, or errors that the working revision also has, there is never a verdict. */
+const VERDICT_WAIT_MS = 2 * LASTING_MS
 
 /** Returns the gate's last check. Each gap that it permits counts against the later ones. */
 export function gapKeeper(
@@ -36,9 +42,21 @@ export function gapKeeper(
     // A task that returns mostly errors is kept only for a member that is about to return.
     if (servesErrors(draft.service)) return wait?.waitsFor === '' ? wait : undefined
     if (wait) return wait
+    if (awaitsVerdict(draft)) return { waitsFor: '' }
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
     return free-- > 0 ? undefined : { waitsFor: '' }
   }
+}
+
+/** While the first new tasks return mostly errors, the old ones are the only ones that work. */
+function awaitsVerdict(draft: PlanDraft): boolean {
+  const { service, nowMs } = draft
+  if (!service.watch?.doubtful || isPaused(service) || !mayFailRevision(service)) return false
+  const updated = draft.tasks.filter(task => isRunning(task) && isOfNewRevision(draft, task))
+  if (updated.length === 0 || updated.some(task => runTimeMs(task, nowMs) >= VERDICT_WAIT_MS))
+    return false
+  draft.due(nowMs + RECHECK_MS)
+  return true
 }
 
 export function parallelismOf({ updateConfig }: PlanDraft): number {

@@ -3,6 +3,7 @@
 import { type Node, type RevisionWatch, type Task, TaskState } from '../../../../proto/index.ts'
 import { appliedAtMs, createdAtMs, observedState } from '../../../../services/model/task.ts'
 import { isShortageVictim } from '../../../../services/model/crash.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
 
 /** The exit codes of a command that is not executable, or was not found. */
 const NOT_EXECUTED: readonly number[] = [126, 127]
@@ -23,13 +24,22 @@ export function blameFor(task: Task, context: FailureContext): FailureBlame {
   const { watch, node } = context
   if (isShortageVictim(task)) return 'excused'
   const atMs = appliedAtMs(task)
-  // Only the node's latest change is stored, so it stands for the earlier ones too.
-  const changedAtMs = node?.status?.sinceMs ?? 0
-  if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + NODE_REPORT_MS) return 'excused'
+  if (hasNodeChanged(task, node, atMs)) return 'excused'
   if (observedState(task) === TaskState.REJECTED) return 'revision'
   if (NOT_EXECUTED.includes(task.status?.container?.exitCode ?? 0)) return 'revision'
   if (watch && atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs ? 'excused' : 'revision'
   const untilMs = context.troubledUntilMs()
   if (untilMs === undefined) return 'revision'
   return atMs <= untilMs ? 'excused' : 'unchecked'
+}
+
+/** Whether the task may be gone with its node. Proxies count failures to reach it as its errors. */
+export function mayBeUnreachable(task: Task, node: Node | undefined, nowMs: number): boolean {
+  return node !== undefined && (!isEngineUp(node) || hasNodeChanged(task, node, nowMs))
+}
+
+/** Only the node's latest change is stored, so it stands for the earlier ones too. */
+function hasNodeChanged(task: Task, node: Node | undefined, atMs: number): boolean {
+  const changedAtMs = node?.status?.sinceMs ?? 0
+  return createdAtMs(task) < changedAtMs && atMs < changedAtMs + NODE_REPORT_MS
 }

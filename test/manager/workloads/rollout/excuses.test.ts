@@ -2,7 +2,14 @@
 // Method: run the leader's loops in virtual time, with in-memory agents and proxies.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { NodeState, TaskState, UpdateState, v1 } from '../../../../proto/index.ts'
+import {
+  MountType,
+  NodeState,
+  TaskState,
+  UpdateOrder,
+  UpdateState,
+  v1,
+} from '../../../../proto/index.ts'
 import { errorFrame } from '../../../../proto/status.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
@@ -133,8 +140,8 @@ for (const isDown of [true, false])
     t.equal(state() === UpdateState.UPDATE_PAUSED, !isDown)
   })
 
-async function aRoutedSite(t: Test) {
-  const site = await aSite(t)
+async function aRoutedSite(t: Test, nodes?: string[]) {
+  const site = await aSite(t, nodes)
   const ingress = { annotations: { name: 'ingress' }, driver: 'overlay', ingress: true }
   await site.w.store.update(tx =>
     tx.create('network', make(v1.Network, { id: 'ingress', spec: ingress })),
@@ -201,6 +208,66 @@ for (const [seconds, expected] of [
     }
     t.equal(state(), expected)
   })
+
+const ROUTES = [{ host: 'shop.example.com', path: '/', port: 80 }]
+
+t.test('errors while its only node is down do not fail a release', async t => {
+  const { w, release, service, state } = await aRoutedSite(t, ['n1', 'n2'])
+  const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+  const deploy = (image: string) =>
+    release('web', image, null, {
+      replicated: { replicas: 1 },
+      task: { container: { image, mounts }, placement: { constraints: ['node.id==n2'] } },
+      routes: ROUTES,
+    })
+  await deploy('web:1')
+  let downAtMs = Infinity
+  await runProxies(w, () => {
+    const status_5xx = Math.max(0, Math.floor((w.clock.now() - downAtMs) / 200))
+    const tasks = w.tasks(service('web').id).filter(it => it.status?.state === TaskState.RUNNING)
+    return [{ tasks: tasks.map(({ id }) => ({ taskId: id, counters: { status_5xx } })) }]
+  })
+  await deploy('web:2')
+  downAtMs = w.clock.now()
+  w.agent('n2').cut()
+  await w.run(45 * SECOND)
+  t.equal(state(), UpdateState.UPDATE_COMPLETED)
+})
+
+for (const [errors, expected, kept] of [
+  [Infinity, UpdateState.UPDATE_PAUSED, 2],
+  [3, UpdateState.UPDATE_COMPLETED, 0],
+] as const)
+  t.test(
+    `a stop-first update whose first task returns ${errors} errors and nothing else`,
+    async t => {
+      const { w, deploy, release, service, state } = await aRoutedSite(t)
+      const update = {
+        parallelism: 1,
+        monitorMs: 5 * SECOND,
+        delayMs: 4 * SECOND,
+        order: UpdateOrder.STOP_FIRST,
+      }
+      const spec = { replicated: { replicas: 3 }, routes: ROUTES, update }
+      await release('web', 'web:1', null, spec)
+      const running = () => w.running(service('web').id)
+      const old = new Set(running().map(({ id }) => id))
+      await runProxies(w, () => {
+        const tasks = running().map(({ id, spec, status }) => {
+          const total = Math.floor((w.clock.now() - (status?.runningAtMs ?? 0)) / SECOND)
+          const isNew = spec?.container?.image === 'web:2'
+          return {
+            taskId: id,
+            counters: isNew ? { status_5xx: Math.min(total, errors) } : { status_2xx: total },
+          }
+        })
+        return [{ tasks }]
+      })
+      await deploy('web', 'web:2', null, spec)
+      await w.run(70 * SECOND)
+      t.same([state(), running().filter(({ id }) => old.has(id)).length], [expected, kept])
+    },
+  )
 
 for (const reason of ['node-memory', 'oom'])
   for (const rollout of [null, { canary: { tasks: 1, bakeMs: 60 * SECOND } }])
