@@ -155,8 +155,19 @@ class DetachedSupervisor implements HaproxySupervisor {
     const argv = ['nice', ...niceArguments(haproxy)]
     const { code, stdout, stderr } = await commands.run(argv, undefined, START_TIMEOUT_MS)
     if (code !== 0) throw await startFailure(commands, stdout + stderr)
-    const master = hostPrograms && (await this.pid())
-    if (master) hostPrograms.release(master)
+    if (hostPrograms) hostPrograms.release(await this.#awaitMaster())
+  }
+
+  /** The command may exit before the master has written its PID file and executed itself again. */
+  async #awaitMaster(): Promise<number> {
+    const { clock } = this.#deps
+    const deadline = clock.monotonic() + START_TIMEOUT_MS
+    while (clock.monotonic() < deadline) {
+      const pid = await this.pid()
+      if (pid !== undefined) return pid
+      await sleep(clock, POLL_MS)
+    }
+    throw new StatusError('Internal', 'HAProxy exited immediately after starting')
   }
 
   async startChecker(argv: readonly string[]): Promise<void> {
