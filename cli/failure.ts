@@ -120,7 +120,7 @@ export function unlessMissing<T>(response: Promise<T>): Promise<T | undefined> {
  */
 const REMEDY: Partial<Record<Code, string>> = {
   Unavailable: 'try again in a moment, or check the managers with: skein manager status',
-  Aborted: 'the object was modified concurrently; run the command again',
+  Aborted: 'another change or a leader election interfered; check the result, then try again',
   DeadlineExceeded: 'try again, or check the managers with: skein manager status',
   PermissionDenied: 'run the command on a manager, or as a user with the required permission',
 }
