@@ -131,7 +131,7 @@ export const SERVICE = message<P.Service>({
   ...status('formerAliases'),
   movingRoutes: list(
     message<P.MovingRoute>({
-      ...status('successorId handedOver'),
+      ...status('successorId handedOver lastVersion'),
       ...each('route declared', ROUTE),
     }),
   ),

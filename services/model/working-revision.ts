@@ -19,7 +19,8 @@ export const NO_WATCH = { workingSpec: null, watch: null } as const
 /** Returns the watch for another attempt. What is known about the data and the baseline stays. */
 export function restartedWatch(watch: RevisionWatch, nowMs: number): RevisionWatch {
   const responses = watch.responses && { ...watch.responses, total: 0, errors: 0 }
-  return { ...watch, startedAtMs: nowMs, completedAtMs: 0, responses, doubtful: false }
+  const evidence = { responses, doubtful: false, failedSuccessor: '' }
+  return { ...watch, ...evidence, startedAtMs: nowMs, completedAtMs: 0 }
 }
 
 /** Returns every spec that the service runs or may return to. What they refer to must be kept. */
@@ -73,14 +74,14 @@ export function isMigrated({ watch }: Service, slot: Pick<Task, 'slot' | 'nodeId
 
 const setOf = memoized((names: readonly string[]): ReadonlySet<string> => new Set(names))
 
-/** Whether responses have failed the newest revision, so that all of its slots return. */
-export function hasBadResponses({ watch }: Service): boolean {
-  return Boolean(watch?.responses?.errors)
+/** Whether the newest revision has failed although its tasks run, so that all slots return. */
+export function hasFailedAsWhole({ watch }: Service): boolean {
+  return Boolean(watch?.responses?.errors || watch?.failedSuccessor)
 }
 
 /** Whether the failing responses were its own. A frontend's errors do not make a task unhealthy. */
-export function servesErrors(service: Service): boolean {
-  return hasBadResponses(service) && Boolean(service.spec?.routes.length)
+export function servesErrors({ spec, watch }: Service): boolean {
+  return Boolean(watch?.responses?.errors && spec?.routes.length)
 }
 
 /** Returns the spec version after which the service's tasks return mostly errors, or Infinity. */

@@ -1,11 +1,17 @@
 // The routes that a service keeps serving until another service of its stack can take over.
 // @see docs/design/handover.md#moved-routes
 import type { Service, Task, WebRoute } from '../../proto/index.ts'
+import { isLastResort } from '../model/working-revision.ts'
 
 /** Returns the routes on whose ports the service's tasks must be reachable. */
-export function taskRoutes({ spec, movingRoutes }: Service): readonly WebRoute[] {
+export function taskRoutes(service: Service): readonly WebRoute[] {
+  const { spec, meta, movingRoutes } = service
   const own = spec?.routes ?? []
-  return movingRoutes.length === 0 ? own : own.concat(movingRoutes.flatMap(it => it.route ?? []))
+  if (movingRoutes.length === 0) return own
+  const served = movingRoutes.filter(
+    ({ lastVersion }) => !lastVersion || lastVersion === meta?.specVersion || isLastResort(service),
+  )
+  return own.concat(served.flatMap(it => it.route ?? []))
 }
 
 /** Whether a task of the service's spec has the port of a route that has moved away since. */

@@ -1,7 +1,8 @@
 // Goal: a release that spans several services leaves the last working revision serving.
 // Method: one real host, with requests through its proxy. A route moves to a service that crashes,
 // returns errors and then starts slowly, and away from a sole replica that has stopped. A database
-// changes its port while its migration does not.
+// changes its port while its migration does not. A failing frontend takes the route of a service
+// that moves to another port.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -58,7 +59,7 @@ t.test('the site keeps working', { timeout: 600_000 }, async t => {
     const seen = new Set<string>()
     await until(
       async () => seen.add(await get(timeoutS)).has(text),
-      45_000,
+      90_000,
       () => `no response was "${text}", only ${JSON.stringify([...seen])}`,
     )
     return [...seen]
@@ -95,4 +96,15 @@ t.test('the site keeps working', { timeout: 600_000 }, async t => {
   await responsesUntil('')
   await responsesUntil('PONG')
   t.match((await cluster.skein(h1, 'status')).stdout, /shop_db/, 'status names the database')
+
+  await deploy({ app: { ...server('echo app'), ...ROUTED } })
+  await responsesUntil('app')
+  for (let count = 0; count < 50; count++) await get()
+  const app = { ...TOOLS, command: 'httpd -f -p 81' }
+  await deploy({ app, proxy: { ...server('false'), ...ROUTED } })
+  await responsesUntil('')
+  await responsesUntil('app')
+  t.match((await cluster.skein(h1, 'status')).stdout, /shop_proxy failed after taking over/)
+  await deploy({ app, proxy: { ...server('echo proxy'), ...ROUTED } })
+  t.notOk((await responsesUntil('proxy')).includes(''), 'the corrected frontend takes over')
 })

@@ -16,6 +16,8 @@ export interface RouteMove {
   /** The route of `to` that will receive the requests. */
   readonly declared: WebRoute
   readonly handedOver: boolean
+  /** Once a newer revision of `from` has left the route's port, the last version that has it. */
+  readonly lastVersion: number
   /** True if a rollback of `to` alone has removed `declared`, which the stack still has. */
   readonly isUndone: boolean
 }
@@ -24,7 +26,8 @@ export interface RouteMove {
 export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly RouteMove[] {
   let claims: readonly RouteClaim[] | undefined
   return services.flatMap(from =>
-    from.movingRoutes.flatMap(({ route: old, declared: stored, successorId, handedOver }) => {
+    from.movingRoutes.flatMap(moving => {
+      const { route: old, declared: stored, successorId, handedOver, lastVersion } = moving
       const to = tx.get('service', successorId)
       if (!old || !stored || !to || to.retiring) return []
       const current = to.spec?.routes.find(each => routeId(each) === routeId(stored))
@@ -34,7 +37,7 @@ export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly 
       const kept = { ...old, tls, certificate, allowHttp }
       const isReserved = current && routeId(current) === routeId(old)
       const route = isReserved ? kept : unclaimed(tx, to, kept, (claims ??= allClaims(tx)))
-      return route ? { from, to, route, declared, handedOver, isUndone: !current } : []
+      return route ? { from, to, route, declared, handedOver, lastVersion, isUndone: !current } : []
     }),
   )
 }

@@ -10,9 +10,7 @@ import {
 } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { routedPorts } from '../../../services/model/listening.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
-import { isDesired } from '../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { hasFailedRevision, outgoingSpec } from '../../../services/model/working-revision.ts'
 import { matchingHosts } from '../../../services/routes/hosts.ts'
@@ -24,6 +22,9 @@ import { type RouteMove, routeMoves, routeMoveText } from '../../nodes/routes/mo
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { partsOf } from './labels.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
+import { canServeAgain, hasLeftPort, recallRevision } from './returning-routes.ts'
+
+const NOT_BEGUN = { handedOver: false, lastVersion: 0, isUndone: false } as const
 
 /**
  * Records the routes whose requests a deploy gives to another service of the stack. Call this once
@@ -80,7 +81,7 @@ function findMoves(
       effectiveService(from).spec?.routes.some(each => routeId(each) === id)
     if (!old.move && (isRemoved || isRenamed)) return []
     const route = narrowed(old.route, address)
-    return { from, to, route, declared: next.route, handedOver: false, isUndone: false }
+    return { from, to, route, declared: next.route, ...NOT_BEGUN }
   })
 }
 
@@ -114,12 +115,18 @@ function narrowed(route: WebRoute, { host, path, match }: WebRoute): WebRoute {
 
 function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: number): void {
   const movingRoutes = moves.flatMap((move): MovingRoute[] => {
-    const { route, declared, to } = move
+    const { route, declared, from, to } = move
+    const stored = { route, declared, successorId: to.id, lastVersion: move.lastVersion }
+    if (move.lastVersion > 0 && (move.isUndone || hasFailedRevision(to)))
+      return recallRevision(tx, move) ? [{ ...stored, handedOver: !canServeAgain(tx, move) }] : []
     const handedOver = isHandedOver(tx, move, nowMs)
-    if (handedOver && hasLeftPort(tx, move)) return []
+    if (handedOver && move.lastVersion === 0 && hasLeftPort(tx, move)) {
+      stored.lastVersion = from.watch?.workingVersion ?? 0
+      if (stored.lastVersion === 0) return []
+    }
     if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
     const isFinal = handedOver && !tx.get('service', to.id)?.watch
-    return isFinal ? [] : [{ route, declared, successorId: to.id, handedOver }]
+    return isFinal ? [] : [{ ...stored, handedOver }]
   })
   const service = tx.get('service', id)
   if (service && !equal(movingRoutes, service.movingRoutes))
@@ -133,24 +140,6 @@ function watchSuccessor(tx: Tx, move: RouteMove, nowMs: number): void {
   tx.update('service', { ...to, watch: make(v1.RevisionWatch, { startedAtMs: nowMs }) })
 }
 
-/**
- * Whether a task of the previous service listens only on other ports. It would wait for the route's
- * port throughout the watch, although the successor may need it.
- */
-function hasLeftPort(tx: ReadTx, { from, route }: RouteMove): boolean {
-  return tx
-    .tasksOfService(from.id)
-    .filter(isDesired)
-    .some(({ status }) => {
-      const { listeners, exposedPorts = [] } = status?.container ?? {}
-      const open = listeners?.ports ?? []
-      return (
-        open.length > 0 &&
-        !routedPorts([route.port], exposedPorts).some(port => open.includes(port))
-      )
-    })
-}
-
 function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   const { from, to } = move
   const serves = (service: Service): boolean =>
@@ -158,6 +147,6 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   if (move.isUndone) return false
   if (!serves(from) && serves(to)) return true
   if (hasFailedRevision(to)) return false
-  if (move.handedOver) return serves(to) || !serves(from)
+  if (move.handedOver) return serves(to) || !serves(from) || !canServeAgain(tx, move)
   return serves(to) && !outgoingSpec(to) && !isUpdating(to) && isSuccessorReady(tx, move, nowMs)
 }

@@ -11,7 +11,7 @@ import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import { appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import {
-  hasBadResponses,
+  hasFailedAsWhole,
   hasFailedRevision,
   isMigrated,
   mayReturn,
@@ -114,7 +114,7 @@ function afterFailure(view: SlotView): Choice {
   const isOld = (task: Task): boolean => runs(draft, task, working)
   if (isOld(last) || live.some(task => isOld(task) && canStay(draft, task))) return 'working'
   const isFailing =
-    hasBadResponses(draft.service) || slot.tasks.some(task => isCrash(draft, slot, task))
+    hasFailedAsWhole(draft.service) || slot.tasks.some(task => isCrash(draft, slot, task))
   const works = (task: Task): boolean => !isOld(task) && isRunning(task) && !isFailing
   if (isStartingOnData(last) || (live.some(works) && !isStopped(last)))
     return runs(draft, last, draft.service) ? 'new' : 'working'

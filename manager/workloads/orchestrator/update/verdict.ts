@@ -42,6 +42,9 @@ export function revisionFailure(
   if (nowMs >= (watchEndMs(service) ?? Infinity) && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
+  const { failedSuccessor } = service.watch
+  if (failedSuccessor)
+    return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
   const source = service.spec?.routes.length ? 'the new tasks' : 'the services in front of it'
   if (errors > 0)

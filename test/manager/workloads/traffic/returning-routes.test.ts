@@ -1,0 +1,114 @@
+// Goal: a moved route returns from a failed successor, even if the same deploy has moved its
+// previous service to another port, as when a reverse proxy is put in front of an application.
+// Method: run the leader's loops with an in-memory agent, on which each image listens on one port.
+import t, { type Test } from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import {
+  MountType,
+  type ServiceSpecInit,
+  type Task,
+  TaskState,
+  UpdateFailureAction,
+  UpdateOrder,
+  v1,
+} from '../../../../proto/index.ts'
+import { MONITOR_MS } from '../../../../services/spec/default-monitor.ts'
+import { pauseFinding } from '../../../../services/status/updates.ts'
+import { caller } from '../../api/fixture.ts'
+import { SECOND } from '../../world.ts'
+import { aSite, spec } from './site.ts'
+
+const PORTS: Record<string, number> = { v1: 80, v2: 81, f1: 90, f2: 90 }
+const STOPS_FIRST = { update: { monitorMs: MONITOR_MS, order: UpdateOrder.STOP_FIRST } }
+const ROLLS_BACK = {
+  update: { monitorMs: MONITOR_MS, failureAction: UpdateFailureAction.FAILURE_ROLLBACK },
+}
+
+const on = (port: number, host = 'a.test') => ({ routes: [{ host, port }] })
+const imageOf = (task: Task): string => task.spec?.container?.image ?? ''
+
+interface Variant {
+  readonly api?: ServiceSpecInit
+  /** If set, the successor exists before the move. */
+  readonly front?: ServiceSpecInit
+}
+
+async function afterMove(t: Test, { api, front }: Variant = {}) {
+  const site = await aSite(t)
+  const { agent, deploy, served, w, service, run } = site
+  let crashing = ''
+  agent.details = task => ({ container: { listeners: { ports: [PORTS[imageOf(task)] ?? 1] } } })
+  agent.outcome = task => {
+    if (imageOf(task) === crashing) return TaskState.FAILED
+    const listens = task.routePorts.every(port => port === PORTS[imageOf(task)])
+    return listens ? TaskState.RUNNING : TaskState.STARTING
+  }
+  const release = async (image: string) => {
+    await deploy(spec('api', 'v2', api), spec('front', image, { ...front, ...on(90) }))
+    await run(15 * SECOND)
+  }
+  const volume = make(v1.CreateVolumeRequest, { spec: { annotations: { name: 'data' } } })
+  await site.control.createVolume(volume, caller)
+  await deploy(spec('api', 'v1', { ...api, ...on(80) }), ...(front ? [spec('front', 'f0')] : []))
+  await release('f1')
+  t.same([served()['a.test'], new Set(site.images('api'))], ['f1:90', new Set(['v2'])])
+
+  /** Returns every backend that the route has had since the crash. */
+  const crash = async () => {
+    crashing = 'f1'
+    for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
+    await run(SECOND)
+    const seen = new Set<string>()
+    for (let step = 0; step < 160; step++) {
+      await run(SECOND / 4)
+      for (const backend of served()['a.test']?.split(',') ?? []) seen.add(backend)
+    }
+    return [...seen].filter(Boolean)
+  }
+  return { ...site, release, crash }
+}
+
+const VARIANTS: Record<string, Variant> = {
+  'default settings': {},
+  'stop-first updates': { api: STOPS_FIRST },
+  'another route on the new port': { api: { ...on(81, 'b.test'), replicated: { replicas: 3 } } },
+  'a previous service that rolls back': { api: ROLLS_BACK },
+  'a successor that falls back': { front: {} },
+  'a successor that rolls back': { front: ROLLS_BACK },
+}
+
+for (const [name, variant] of Object.entries(VARIANTS))
+  t.test(`the route returns, and moves with the fix: ${name}`, async t => {
+    const { crash, release, served, run, images, w } = await afterMove(t, variant)
+    t.same(await crash(), ['v1:80'])
+    await run(140 * SECOND)
+    t.match(served()['a.test'], /^(v1:80,?)+$/)
+    await release('f2')
+    await run(140 * SECOND)
+    t.same([served()['a.test'], new Set(images('api'))], ['f2:90', new Set(['v2'])])
+    for (const { watch, movingRoutes } of w.store.view(tx => tx.list('service')))
+      t.same([watch, movingRoutes], [null, []])
+  })
+
+t.test('status names the successor, even if the deploy was repeated', async t => {
+  const { crash, release, service } = await afterMove(t)
+  await release('f1')
+  await crash()
+  t.match(pauseFinding(service('api'), [])?.message, /front failed after taking over its route/)
+})
+
+t.test('a new image that has run on the data stays', async t => {
+  const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+  const { crash, w, service } = await afterMove(t, { api: { task: { container: { mounts } } } })
+  const before = w.running(service('api').id)
+  t.same(await crash(), [])
+  t.same([w.running(service('api').id), pauseFinding(service('api'), [])], [before, undefined])
+})
+
+t.test('a successor that works leaves the tasks alone', async t => {
+  const { run, w, service } = await afterMove(t)
+  const ids = () => w.running(service('api').id).map(({ id }) => id)
+  const before = ids()
+  await run(140 * SECOND)
+  t.same([ids(), service('api').movingRoutes], [before, []])
+})
