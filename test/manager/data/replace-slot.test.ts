@@ -95,3 +95,23 @@ for (const mount of ['data:/data', '/srv/db:/data'])
     await t.rejects(replace(), /other services, replicas or containers use/)
     t.notMatch(p.where('db')[0], ADVICE)
   })
+
+for (const source of Object.keys(SOURCES))
+  t.test(`the watched revision, and not the previous one, initializes ${source}`, async t => {
+    const db = (state: string) => service('db', [`${source}:/data`], `environment: [S=${state}]`)
+    const { p, replace, home } = await deployed(t, db('new'))
+    await p.deploy(db('existing') + VOLUMES)
+    await p.world.run(15_000)
+    await p.lose(home)
+    await p.world.run(30_000)
+    t.ok(p.world.store.view(tx => tx.list('service')[0]?.watch))
+    await replace()
+    await p.settle()
+    const started = p.world.store
+      .view(tx => tx.list('task'))
+      .filter(({ nodeId }) => nodeId !== '' && nodeId !== home)
+    t.same(
+      started.map(({ spec }) => spec?.container?.env),
+      [['S=existing']],
+    )
+  })

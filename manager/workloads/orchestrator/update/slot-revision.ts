@@ -151,7 +151,15 @@ function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
     networks: old.networks,
     status: last.status && { ...last.status, state: TaskState.PENDING },
   }
-  return draft.situation.roomFor(withKeptVolumes(probe, working), live) !== 'none'
+  if (draft.situation.roomFor(withKeptVolumes(probe, working), live) === 'none') return false
+  return !hasOutdatedError(draft, last)
+}
+
+/** Whatever has made room for the working revision may have made room for the pending task too. */
+function hasOutdatedError(draft: PlanDraft, task: Task): boolean {
+  if (observedState(task) !== TaskState.PENDING) return false
+  // Like the working revision, it is judged by the last check of its host paths.
+  return draft.situation.roomFor({ ...task, meta: null }, []) === 'soon'
 }
 
 function cannotBePrepared(task: Task): boolean {
