@@ -17,6 +17,7 @@ import {
   mayReturn,
   workingService,
 } from '../../../../services/model/working-revision.ts'
+import { pathsOfTask } from '../../../data/paths/task-paths.ts'
 import { type NewTask, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
 import { awaitsFence, awaitsReturn, awaitsUnfencedWriter } from '../slot/lost-node.ts'
 import { hasWaited } from '../slot/room.ts'
@@ -152,14 +153,17 @@ function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
     status: last.status && { ...last.status, state: TaskState.PENDING },
   }
   if (draft.situation.roomFor(withKeptVolumes(probe, working), live) === 'none') return false
-  return !hasOutdatedError(draft, last)
+  return !hasOutdatedError(draft, last, old)
 }
 
 /** Whatever has made room for the working revision may have made room for the pending task too. */
-function hasOutdatedError(draft: PlanDraft, task: Task): boolean {
+function hasOutdatedError(draft: PlanDraft, task: Task, old: Task): boolean {
   if (observedState(task) !== TaskState.PENDING) return false
-  // Like the working revision, it is judged by the last check of its host paths.
-  return draft.situation.roomFor({ ...task, meta: null }, []) === 'soon'
+  // A task without `meta` waits for no check of its host paths. Shared paths delay both revisions,
+  // whereas the check of an added path may wait for a lost node.
+  const shared = new Set(pathsOfTask(old).map(({ path }) => path))
+  const meta = pathsOfTask(task).every(({ path }) => shared.has(path)) ? null : task.meta
+  return draft.situation.roomFor({ ...task, meta }, []) === 'soon'
 }
 
 function cannotBePrepared(task: Task): boolean {
