@@ -34,11 +34,12 @@ t.test('etcd is maintained as the manual describes', { timeout: LIMIT_MS }, asyn
         await stack.untilNode(host, 'Down')
       },
     },
-  }).finally(async () => {
+  }).catch(async error => {
     // The page's own output does not show why a member fails to join.
     for (const command of ['service ps', 'why']) {
       const { stdout, stderr } = await stack.cluster.skein(h1, ...command.split(' '), 'kv_etcd3')
       t.comment(stdout + stderr)
     }
+    throw error
   })
 })
