@@ -190,20 +190,16 @@ function shown(line: string, { stdout }: RunResult): string {
 /** Checks that every key in Swarm's JSON is also in Skein's JSON, with a value of the same type. */
 export async function compareShapes(t: Test, swarm: Docker, skein: Docker): Promise<void> {
   for (const [make, show, input] of SHAPES) {
-    const shapes: string[][] = []
     for (const docker of [swarm, skein]) {
       const made = await docker(make, input)
       t.equal(made.code, 0, `${make}: ${made.stderr}`)
-      const task = show.includes('TASK') ? await docker('service ps -q --no-trunc one') : made
-      const shown = await docker(show.replace('TASK', task.stdout.trim()))
-      shapes.push(shapeOf(JSON.parse(shown.stdout) as unknown, '', OPEN))
     }
-    const [theirs = [], ours = []] = shapes
-    const missing = theirs.filter(path => !ours.includes(path))
-    t.same(
-      missing.filter(path => !Object.keys(MISSING).some(known => path.startsWith(known))),
-      [],
-      `${make} – ${show}`,
+    // Swarm allocates subnets and addresses after it has responded, and shows nulls until then.
+    let missing: readonly string[] = []
+    await until(
+      async () => (missing = await missingKeys(swarm, skein, show)).length === 0,
+      10_000,
+      () => `${make} – ${show} lacks ${missing.join(', ')}`,
     )
   }
   const labels = await Promise.all([swarm, skein].map(swarmLabels))
@@ -215,6 +211,17 @@ export async function compareShapes(t: Test, swarm: Docker, skein: Docker): Prom
     'network rm shape',
   ])
     for (const docker of [swarm, skein]) await docker(line)
+}
+
+async function missingKeys(swarm: Docker, skein: Docker, show: string): Promise<readonly string[]> {
+  const keysOf = async (docker: Docker): Promise<readonly string[]> => {
+    const task = show.includes('TASK') ? (await docker('service ps -q --no-trunc one')).stdout : ''
+    const { stdout } = await docker(show.replace('TASK', task.trim()))
+    return shapeOf(JSON.parse(stdout) as unknown, '', OPEN)
+  }
+  const [theirs, ours] = [await keysOf(swarm), await keysOf(skein)]
+  const isIntended = (path: string): boolean => Object.keys(MISSING).some(it => path.startsWith(it))
+  return theirs.filter(path => !ours.includes(path) && !isIntended(path))
 }
 
 /**
