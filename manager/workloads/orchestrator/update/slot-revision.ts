@@ -30,7 +30,7 @@ import {
   type TaskSlot,
   wanted,
 } from '../slots.ts'
-import { writesData } from '../../../../services/model/written-data.ts'
+import { hasRunOnOtherData, writesData } from '../../../../services/model/written-data.ts'
 import { isCrash } from './blame.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 
@@ -138,6 +138,7 @@ function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
   if (awaitsUnfencedWriter(draft, slot, last) || awaitsFence(draft, slot)) return false
   const old = slot.tasks.findLast(task => task.nodeId !== '' && runs(draft, task, working))
   if (!old || !(old.status?.runningAtMs || isFailure(old))) return false
+  if (slot.tasks.some(task => byAge(old, task) < 0 && hasRunOnOtherData(task, old))) return false
   if (!willBeReplaced(old, slot.tasks) || !hasWaited(draft, last)) return false
   // The update may have stopped the old task because the new one fits only afterwards.
   const isEarly = !isStopped(old) || draft.nowMs < appliedAtMs(old) + RETURN_DELAY_MS
