@@ -15,7 +15,8 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { caller } from '../manager/api/fixture.ts'
-import { type FakeAgent, SECOND, World } from '../manager/world.ts'
+import type { FakeAgent } from '../manager/fake-agent.ts'
+import { SECOND, World } from '../manager/world.ts'
 
 export interface RecordedChange {
   readonly name: string

@@ -15,7 +15,8 @@ import { fixWording } from '../../web/model/fixes.ts'
 import { started } from '../cli/started.ts'
 import { bench, caller } from '../manager/api/fixture.ts'
 import { mounting, volumeOn } from '../manager/workloads/scheduler/data-world.ts'
-import { aDescription, aNode, aService, aTask, aTaskSpec } from '../manager/world.ts'
+import { aDescription } from '../manager/fake-agent.ts'
+import { aNode, aService, aTask, aTaskSpec } from '../manager/world.ts'
 
 const constrained = (constraint: string) =>
   aService('app', { task: aTaskSpec({ placement: { constraints: [constraint] } }) })

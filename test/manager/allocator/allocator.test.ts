@@ -5,16 +5,8 @@ import t from 'tap'
 import { idleGateways } from '../../../manager/allocator/gateways.ts'
 import { findPortConflict } from '../../../manager/allocator/ports.ts'
 import { EndpointMode, PublishMode, TaskState } from '../../../proto/index.ts'
-import {
-  aDescription,
-  aNetwork,
-  aNode,
-  aService,
-  aTask,
-  aTaskSpec,
-  SECOND,
-  World,
-} from '../world.ts'
+import { aDescription } from '../fake-agent.ts'
+import { aNetwork, aNode, aService, aTask, aTaskSpec, SECOND, World } from '../world.ts'
 
 t.test('a slot keeps its fixed address across updates and node loss', async t => {
   const w = new World()

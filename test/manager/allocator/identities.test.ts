@@ -14,7 +14,8 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { isRunnable } from '../../../services/model/task.ts'
-import { aNetwork, aService, aWorld, SECOND, type SpecInit, tablesAt } from '../world.ts'
+import { tablesAt } from '../fake-agent.ts'
+import { aNetwork, aService, aWorld, SECOND, type SpecInit } from '../world.ts'
 
 const NETWORK = 'network-blue'
 const volume = (source: string) => ({ type: MountType.VOLUME, source, target: '/data' })

@@ -22,7 +22,8 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
 import { caller } from '../api/fixture.ts'
-import { aDescription, aNode, aService, settle } from '../world.ts'
+import { aDescription } from '../fake-agent.ts'
+import { aNode, aService, settle } from '../world.ts'
 
 const FLOATING = '192.0.2.50'
 const SIGNER = { protocol: 'cfssl', url: 'https://ca.test/sign' }

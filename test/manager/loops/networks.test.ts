@@ -2,7 +2,8 @@
 // Method: use an in-memory store, virtual time, and in-memory agents that follow their assignments.
 import t from 'tap'
 import { NodeAvailability } from '../../../proto/index.ts'
-import { aNetwork, aService, aTaskSpec, aWorld, SECOND, tablesAt } from '../world.ts'
+import { tablesAt } from '../fake-agent.ts'
+import { aNetwork, aService, aTaskSpec, aWorld, SECOND } from '../world.ts'
 
 t.test(
   "a drained task stops once every node on its network has the replacement's endpoint",

@@ -2,7 +2,8 @@
 // Method: use an in-memory store, virtual time, and in-memory agents that follow their assignments.
 import t from 'tap'
 import { NodeState, TaskState } from '../../../proto/index.ts'
-import { aDescription, aService, aWorld, SECOND } from '../world.ts'
+import { aDescription } from '../fake-agent.ts'
+import { aService, aWorld, SECOND } from '../world.ts'
 
 t.test('the tasks of an unresponsive node run elsewhere within nine seconds', async t => {
   const w = await aWorld(t, ['n1', 'n2', 'n3'])

@@ -14,17 +14,8 @@ import {
   UpdateState,
   v1,
 } from '../../../proto/index.ts'
-import {
-  aNetwork,
-  aNode,
-  aService,
-  aTaskSpec,
-  aWorld,
-  type FakeAgent,
-  SECOND,
-  tablesAt,
-  type World,
-} from '../world.ts'
+import { type FakeAgent, tablesAt } from '../fake-agent.ts'
+import { aNetwork, aNode, aService, aTaskSpec, aWorld, SECOND, type World } from '../world.ts'
 
 async function change(
   w: World,

@@ -9,7 +9,8 @@ import { LOG_FORMAT, PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { World } from '../../sim/cluster.ts'
 import { bench } from '../api/fixture.ts'
-import { aDescription, aNode, aService, SECOND } from '../world.ts'
+import { aDescription } from '../fake-agent.ts'
+import { aNode, aService, SECOND } from '../world.ts'
 
 /** A cluster in format 4, whose second manager was last seen with release 0.2. */
 async function withOldManager(answer: () => ManagerFacts) {

@@ -20,7 +20,8 @@ import type { Clock } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { MemoryLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
-import { aDescription, aNode, aService, aTask } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask } from '../../world.ts'
 
 export const NODES = ['n1', 'n2', 'n3']
 /** The address of every node's proxy. */

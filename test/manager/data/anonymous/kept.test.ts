@@ -13,7 +13,8 @@ import {
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
-import { SECOND, aDescription } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { SECOND } from '../../world.ts'
 import { volumeCluster } from './volume-cluster.ts'
 import { requireRenewalSupport } from '../../../../services/compose/request/request.ts'
 

@@ -13,7 +13,8 @@ import { aDirectoryWorld, DB, type DirectoryWorld, VOLUME } from '../paths/direc
 import { NODES, service } from '../paths/path-world.ts'
 import { copyConflictFinding } from '../../../../services/status/backups.ts'
 import { aSpec } from '../../api/fixture.ts'
-import { aDescription, type FakeAgent, SECOND } from '../../world.ts'
+import { aDescription, type FakeAgent } from '../../fake-agent.ts'
+import { SECOND } from '../../world.ts'
 import { volumeCluster } from '../anonymous/volume-cluster.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 

@@ -25,7 +25,8 @@ import { deployRequest } from '../../../../services/compose/request/request.ts'
 import type { ComposeOptions, FoundPath, Stack } from '../../../../services/compose/stack.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { PATHS_ROUTE } from '../../../../services/model/paths-request.ts'
-import { type FakeAgent, SECOND, World } from '../../world.ts'
+import type { FakeAgent } from '../../fake-agent.ts'
+import { SECOND, World } from '../../world.ts'
 
 export const NODES = ['n1', 'n2', 'n3']
 

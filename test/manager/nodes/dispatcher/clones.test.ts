@@ -4,7 +4,8 @@ import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { type AgentMessage, type ManagerMessage, NodeState, v1 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
-import { aDescription, SECOND, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { SECOND, World } from '../../world.ts'
 
 const HOUR = 3_600 * SECOND
 

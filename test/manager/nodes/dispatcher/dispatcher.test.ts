@@ -14,7 +14,8 @@ import {
 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
-import { aDescription, aNode, aService, aTask, SECOND, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask, SECOND, World } from '../../world.ts'
 
 t.test('reported states only advance, and the managers keep their own timestamps', async t => {
   const service = aService('web')

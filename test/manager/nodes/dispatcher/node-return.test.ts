@@ -12,7 +12,8 @@ import {
 } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
-import { aDescription, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { World } from '../../world.ts'
 
 async function setUp(t: Test) {
   const w = new World()

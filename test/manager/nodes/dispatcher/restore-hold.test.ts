@@ -19,7 +19,8 @@ import { INVENTORY_WAIT_MS } from '../../../../services/model/restored-copy.ts'
 import { copyConflictFinding } from '../../../../services/status/backups.ts'
 import { nodeFindings } from '../../../../services/status/nodes.ts'
 import { aDirectoryWorld, VOLUME } from '../../data/paths/directory-world.ts'
-import { aDescription, aNode, aService, SECOND, tablesAt } from '../../world.ts'
+import { aDescription, tablesAt } from '../../fake-agent.ts'
+import { aNode, aService, SECOND } from '../../world.ts'
 
 t.setTimeout(240 * SECOND)
 const PAST_WAIT_MS = INVENTORY_WAIT_MS + 40 * SECOND

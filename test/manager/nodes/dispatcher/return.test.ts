@@ -9,7 +9,8 @@ import { sleep } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type AgentMessage, type ManagerMessage, v1 } from '../../../../proto/index.ts'
-import { aDescription, SECOND, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { SECOND, World } from '../../world.ts'
 
 const NODES = Array.from({ length: 60 }, (_, n) => `n${n}`)
 

@@ -20,7 +20,8 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { encodedParts } from '../../../../proto/parts.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { NO_ROUTES } from '../../../../services/routes/table.ts'
-import { aDescription, aNode, aService, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, World } from '../../world.ts'
 
 const MESSAGES = codec(v1.ManagerMessage)
 const encode = (message: object): Buffer => Buffer.from(MESSAGES.encode(message as ManagerMessage))

@@ -9,7 +9,8 @@ import { type InitOf, make } from '../../../../proto/codec.ts'
 import { type AgentMessage, type ManagerMessage, NodeState, v1 } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
-import { aDescription, SECOND, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { SECOND, World } from '../../world.ts'
 
 async function world(t: Test): Promise<World> {
   const w = new World()

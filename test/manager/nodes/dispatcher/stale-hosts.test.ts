@@ -17,7 +17,8 @@ import { caller } from '../../api/fixture.ts'
 import { aCluster } from '../../workloads/rollout/cluster.ts'
 import { shutdownDelayText } from '../../../../services/model/task-shutdown.ts'
 import { isDesired, isServing } from '../../../../services/model/task.ts'
-import { aNode, aService, aTaskSpec, aWorld, SECOND, type SpecInit, tablesAt } from '../../world.ts'
+import { tablesAt } from '../../fake-agent.ts'
+import { aNode, aService, aTaskSpec, aWorld, SECOND, type SpecInit } from '../../world.ts'
 
 const HOST = '127.0.0.1:2377'
 const placement = { constraints: ['node.hostname!=n3'] }

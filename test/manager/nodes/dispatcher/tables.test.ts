@@ -10,15 +10,8 @@ import {
 } from '../../../../agent/tables/tables.ts'
 import { EndpointState, TaskState } from '../../../../proto/index.ts'
 import { networkUses } from '../../../../services/net/usage.ts'
-import {
-  aNetwork,
-  aService,
-  aTaskSpec,
-  SECOND,
-  StallingClock,
-  World,
-  type FakeAgent,
-} from '../../world.ts'
+import type { FakeAgent } from '../../fake-agent.ts'
+import { aNetwork, aService, aTaskSpec, SECOND, StallingClock, World } from '../../world.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const RESTARTS = 17

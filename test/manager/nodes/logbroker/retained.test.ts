@@ -15,7 +15,8 @@ import { duplexPair } from '../../../../runtime/duplex.ts'
 import { cutoffMs } from '../../../../services/logs/cutoffs.ts'
 import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
 import { aSpec, aTask, bench, caller } from '../../api/fixture.ts'
-import { aDescription, aWorld } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aWorld } from '../../world.ts'
 
 t.test('a node that was down receives a purge when it returns', async t => {
   const w = await aWorld(t, ['n1', 'n2'])

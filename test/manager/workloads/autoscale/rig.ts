@@ -10,7 +10,8 @@ import {
 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
-import { aDescription, SECOND, settle } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { SECOND, settle } from '../../world.ts'
 import { aCluster } from '../rollout/cluster.ts'
 
 export const RANGE = { min: 2, max: 10, requests: 20 }

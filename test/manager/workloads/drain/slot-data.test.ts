@@ -15,7 +15,8 @@ import { isDesired, isServing, taskName } from '../../../../services/model/task.
 import { isDataGivenUp } from '../../../../manager/data/slot-data.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
-import { SECOND, aDescription } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { SECOND } from '../../world.ts'
 import { LOCAL } from './cluster.ts'
 
 const { ACTIVE, DRAIN, PAUSE } = NodeAvailability

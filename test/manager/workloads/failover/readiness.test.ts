@@ -14,7 +14,8 @@ import { SimClock } from '../../../../runtime/clock.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { advance } from '../../../agent/builders.ts'
-import { aDescription, aNode, aService, aTask } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask } from '../../world.ts'
 import { LOCAL, mounting } from '../drain/cluster.ts'
 
 type TaskInit = InitOf<typeof v1.TaskSpec>

@@ -18,7 +18,8 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { expandTask } from '../../../../services/template/expand.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { aSpec } from '../../api/fixture.ts'
-import { aDescription, aNode, aWorld, SECOND } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aWorld, SECOND } from '../../world.ts'
 import { drainCluster, LOCAL } from '../drain/cluster.ts'
 
 const { ONE_OFF_READY, ONE_OFF_RUNNING, ONE_OFF_EXITED, ONE_OFF_FAILED } = OneOffStage

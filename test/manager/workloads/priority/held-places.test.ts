@@ -11,7 +11,8 @@ import {
 } from '../../../../proto/index.ts'
 import { stopTask } from '../../../../manager/gate/stop.ts'
 import { isDesired } from '../../../../services/model/task.ts'
-import { aDescription, aNode, type SpecInit } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, type SpecInit } from '../../world.ts'
 import { anElectingWorld, type ElectingWorld, GIB, sized } from './world.ts'
 
 async function contested(t: Test, spec: SpecInit = {}) {

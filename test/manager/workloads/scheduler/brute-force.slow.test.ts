@@ -19,7 +19,8 @@ import {
   PlacementStrategy,
   TaskState,
 } from '../../../../proto/index.ts'
-import { aDescription, aNode, aService, aTask, aTaskSpec } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 
 const CPU = 1e9
 const RUNS = 10_000

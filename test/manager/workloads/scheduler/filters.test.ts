@@ -8,7 +8,8 @@ import { SchedulerNodeInfo, PlacedTask } from '../../../../manager/workloads/sch
 import { rankingKey } from '../../../../manager/workloads/scheduler/ranking.ts'
 import type { TaskSpecInit } from '../../../../proto/index.ts'
 import { MountType, PublishMode } from '../../../../proto/index.ts'
-import { aDescription, aNode, aService, aTask, aTaskSpec } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 
 type Description = ReturnType<typeof aDescription>
 

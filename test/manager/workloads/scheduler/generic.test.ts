@@ -12,7 +12,8 @@ import type { GenericResource, Node, Task, TaskSpecInit } from '../../../../prot
 import { TaskState, v1 } from '../../../../proto/index.ts'
 import { claimGeneric, genericAmount } from '../../../../services/resource/generic.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
-import { aDescription, aNode, aService, aTask, aTaskSpec } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 
 const named = (kind: string, names: readonly string[]): GenericResource => ({
   kind,

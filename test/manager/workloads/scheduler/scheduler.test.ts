@@ -25,7 +25,8 @@ import {
 import { SimClock } from '../../../../runtime/clock.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
-import { aDescription, aNode, aService, aTask, aTaskSpec } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 
 async function storeOf(
   nodes: readonly Node[],

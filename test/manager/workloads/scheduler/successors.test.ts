@@ -22,7 +22,8 @@ import {
   v1,
   VolumeLocality,
 } from '../../../../proto/index.ts'
-import { aDescription, aNode, aTask, type SpecInit, World } from '../../world.ts'
+import { aDescription } from '../../fake-agent.ts'
+import { aNode, aTask, type SpecInit, World } from '../../world.ts'
 import { GIB, sized } from '../priority/world.ts'
 import { mounting, volumeOn } from './data-world.ts'
 import { make } from '../../../../proto/codec.ts'

@@ -13,7 +13,8 @@ import {
 import { seededRandom } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { caller } from '../../api/fixture.ts'
-import { SECOND, tablesAt } from '../../world.ts'
+import { tablesAt } from '../../fake-agent.ts'
+import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
 
 t.setTimeout(120_000)

@@ -7,7 +7,8 @@ import { EndpointState, type ServiceSpecInit, TaskState, v1 } from '../../../../
 import { meshMembers } from '../../../../services/net/ingress.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
-import { SECOND, settle, tablesAt } from '../../world.ts'
+import { tablesAt } from '../../fake-agent.ts'
+import { SECOND, settle } from '../../world.ts'
 import { aCluster } from '../rollout/cluster.ts'
 
 const STEP_MS = 250

@@ -13,7 +13,8 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
-import { SECOND, tablesAt } from '../../world.ts'
+import { tablesAt } from '../../fake-agent.ts'
+import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
 import { retirementFinding } from '../../../../services/status/updates.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
