@@ -181,6 +181,15 @@ export class World {
     for (const loop of this.parts.loops.toReversed()) await loop.stop()
   }
 
+  /** Restarts the loops, as an election does, and reconnects the agents that are not silent. */
+  async reelect(leaderlessMs = 0): Promise<void> {
+    await this.stop()
+    await this.run(leaderlessMs)
+    for (const loop of this.parts.loops) loop.start()
+    await this.run(100)
+    for (const agent of this.agents.values()) if (!agent.silent) agent.connect()
+  }
+
   connect(id: string): FakeAgent {
     const agent = new FakeAgent(this, id)
     this.agents.set(id, agent)
