@@ -12,14 +12,21 @@ import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
-import { hasFailedRevision, outgoingSpec } from '../../../services/model/working-revision.ts'
+import {
+  hasFailedRevision,
+  outgoingSpec,
+  WATCH_MS,
+  watchEndMs,
+} from '../../../services/model/working-revision.ts'
 import { matchingHosts } from '../../../services/routes/hosts.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { bestMatch } from '../../../services/routes/lookup.ts'
+import { awaitsSuccessorUntilMs } from '../../../services/routes/moving.ts'
 import { allClaims } from '../../nodes/routes/claims.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import { type RouteMove, routeMoves, routeMoveText } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { runTimeMs } from '../rollout/working.ts'
 import { partsOf } from './labels.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
 import { canServeAgain, hasLeftPort, recallRevision } from './returning-routes.ts'
@@ -125,12 +132,23 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
       if (stored.lastVersion === 0) return []
     }
     if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
-    const isFinal = handedOver && !tx.get('service', to.id)?.watch
+    const isFinal = handedOver && hasPassedWatch(tx, to.id, nowMs)
     return isFinal ? [] : [{ ...stored, handedOver }]
   })
   const service = tx.get('service', id)
   if (service && !equal(movingRoutes, service.movingRoutes))
     tx.update('service', { ...service, movingRoutes })
+}
+
+/** A watch that only waits for another does not count, because two services may swap routes. */
+function hasPassedWatch(tx: ReadTx, id: string, nowMs: number): boolean {
+  const service = tx.get('service', id)
+  if (!service?.watch) return true
+  return (
+    awaitsSuccessorUntilMs(service) > 0 &&
+    nowMs >= (watchEndMs(service) ?? Infinity) &&
+    servingTasks(tx, service).some(task => runTimeMs(task, nowMs) >= WATCH_MS)
+  )
 }
 
 /** A successor is judged by its first minute with the route, even without a working revision. */
@@ -148,5 +166,8 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   if (!serves(from) && serves(to)) return true
   if (hasFailedRevision(to)) return false
   if (move.handedOver) return serves(to) || !serves(from) || !canServeAgain(tx, move)
+  // Services that swap routes and leave their ports would wait for each other.
+  if (!serves(from) && hasLeftPort(tx, move))
+    return routeMoves(tx, [to]).some(each => hasLeftPort(tx, each))
   return serves(to) && !outgoingSpec(to) && !isUpdating(to) && isSuccessorReady(tx, move, nowMs)
 }

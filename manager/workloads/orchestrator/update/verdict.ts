@@ -15,6 +15,7 @@ import {
   watchConfig,
   mayFailRevision,
 } from '../../../../services/model/working-revision.ts'
+import { awaitsSuccessorUntilMs } from '../../../../services/routes/moving.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import { onLostNode, type PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
@@ -39,7 +40,8 @@ export function revisionFailure(
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
   if (!service.watch || !mayFailRevision(service)) return undefined
-  if (nowMs >= (watchEndMs(service) ?? Infinity) && !isUnproven(draft)) return undefined
+  const endMs = Math.max(watchEndMs(service) ?? Infinity, awaitsSuccessorUntilMs(service))
+  if (nowMs >= endMs && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
   const { failedSuccessor } = service.watch
@@ -113,7 +115,8 @@ function failureText(task: Task): string {
 
 function isWatched({ service }: PlanDraft): boolean {
   const config = watchConfig(service)
-  return config !== null && mayFailRevision(service) && hasDefaultMonitor(config)
+  if (config === null || !mayFailRevision(service)) return false
+  return hasDefaultMonitor(config) || awaitsSuccessorUntilMs(service) > 0
 }
 
 /** Starts the last minute of the watch when the update has completed, and ends the watch. */
@@ -137,11 +140,12 @@ export function advanceWatch(draft: PlanDraft): void {
     completedAtMs = nowMs
   }
   completedAtMs = Math.max(completedAtMs, restartAfterExcuseMs(draft))
-  const lacksProof = isUnproven(draft)
+  const lacksProof = isWatched(draft) && isUnproven(draft)
   if (lacksProof) completedAtMs = Math.max(completedAtMs, runningSinceMs(draft))
   if (completedAtMs !== watch.completedAtMs)
     draft.setService({ ...service, watch: { ...watch, completedAtMs } })
-  if (nowMs < completedAtMs + WATCH_MS) draft.due(completedAtMs + WATCH_MS)
+  const endMs = Math.max(completedAtMs + WATCH_MS, awaitsSuccessorUntilMs(service))
+  if (nowMs < endMs) draft.due(endMs)
   // A node that returns resumes a global update, whose excused failures must stay excused.
   else if (!isUpdating(service) && !lacksProof) draft.setService({ ...service, ...NO_WATCH })
 }

@@ -18,7 +18,7 @@ import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
 
-const PORTS: Record<string, number> = { v1: 80, v2: 81, f1: 90, f2: 90 }
+const PORTS: Record<string, number> = { v1: 80, v2: 81, f1: 90, f2: 90, f3: 91 }
 const STOPS_FIRST = { update: { monitorMs: MONITOR_MS, order: UpdateOrder.STOP_FIRST } }
 const ROLLS_BACK = {
   update: { monitorMs: MONITOR_MS, failureAction: UpdateFailureAction.FAILURE_ROLLBACK },
@@ -54,12 +54,13 @@ async function afterMove(t: Test, { api, front }: Variant = {}) {
   t.same([served()['a.test'], new Set(site.images('api'))], ['f1:90', new Set(['v2'])])
 
   /** Returns every backend that the route has had since the crash. */
-  const crash = async () => {
-    crashing = 'f1'
+  const crash = async (electionStep = -1, leaderlessMs = 0) => {
+    crashing = service('front').spec?.task?.container?.image ?? ''
     for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
     await run(SECOND)
     const seen = new Set<string>()
-    for (let step = 0; step < 160; step++) {
+    for (let step = 0; step < 240; step++) {
+      if (step === electionStep) await w.reelect(leaderlessMs)
       await run(SECOND / 4)
       for (const backend of served()['a.test']?.split(',') ?? []) seen.add(backend)
     }
@@ -73,6 +74,7 @@ const VARIANTS: Record<string, Variant> = {
   'stop-first updates': { api: STOPS_FIRST },
   'another route on the new port': { api: { ...on(81, 'b.test'), replicated: { replicas: 3 } } },
   'a previous service that rolls back': { api: ROLLS_BACK },
+  'a previous service with a short monitor': { api: { update: { monitorMs: 2 * SECOND } } },
   'a successor that falls back': { front: {} },
   'a successor that rolls back': { front: ROLLS_BACK },
 }
@@ -89,6 +91,73 @@ for (const [name, variant] of Object.entries(VARIANTS))
     for (const { watch, movingRoutes } of w.store.view(tx => tx.list('service')))
       t.same([watch, movingRoutes], [null, []])
   })
+
+for (const step of [0, 16, 24, 48])
+  t.test(`the route returns despite an election ${1 + step / 4} s after the crash`, async t => {
+    const { crash, run, served } = await afterMove(t)
+    t.same(await crash(step), ['v1:80'])
+    await run(140 * SECOND)
+    t.match(served()['a.test'], /^(v1:80,?)+$/)
+  })
+
+t.test('an election does not end the watch of a moved route', async t => {
+  const { crash, run, w } = await afterMove(t)
+  await w.reelect()
+  await run(SECOND)
+  t.same(await crash(), ['v1:80'])
+})
+
+t.test('the route returns from a successor that fails just before quorum is lost', async t => {
+  const { crash } = await afterMove(t)
+  t.same(await crash(0, 90 * SECOND), ['v1:80'])
+})
+
+t.test('the route returns from a successor whose first crash has prolonged its watch', async t => {
+  const { crash, run, w, agent, service } = await afterMove(t)
+  for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
+  await run(55 * SECOND)
+  t.same(await crash(), ['v1:80'])
+})
+
+t.test('a successor that never starts again does not prolong the watch for ever', async t => {
+  const { w, agent, service } = await afterMove(t)
+  agent.hangs = true
+  for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
+  await w.run(540 * SECOND)
+  t.ok(service('api').workingSpec)
+  await w.run(120 * SECOND)
+  t.equal(service('api').watch, null)
+})
+
+async function afterSwap(t: Test, settings: ServiceSpecInit) {
+  const site = await afterMove(t, { api: on(81, 'b.test') })
+  await site.run(140 * SECOND)
+  await site.deploy(
+    spec('api', 'v1', { ...settings, ...on(80) }),
+    spec('front', 'f3', { ...settings, ...on(91, 'b.test') }),
+  )
+  await site.run(15 * SECOND)
+  return site
+}
+
+t.test('services that swap routes and ports do not wait for each other', async t => {
+  const { run, served, w } = await afterSwap(t, STOPS_FIRST)
+  t.same(served(), { 'a.test': 'v1:80', 'b.test': 'f3:91' })
+  await run(140 * SECOND)
+  for (const { watch, movingRoutes } of w.store.view(tx => tx.list('service')))
+    t.same([watch, movingRoutes], [null, []])
+})
+
+t.test('both swapped routes return if one service fails', async t => {
+  const { crash, served } = await afterSwap(t, STOPS_FIRST)
+  await crash()
+  t.same(served(), { 'a.test': 'f1:90', 'b.test': 'v2:81' })
+})
+
+t.test('a swap takes no route from tasks that still serve', async t => {
+  const { served } = await afterSwap(t, {})
+  t.same(served(), { 'a.test': 'f1:90', 'b.test': 'v2:81' })
+})
 
 t.test('status names the successor, even if the deploy was repeated', async t => {
   const { crash, release, service } = await afterMove(t)
