@@ -335,10 +335,12 @@ export class MemoryKeeper {
     const { totalBytes, usedBytes } = hostMemory(files)
     let otherBytes = usedBytes
     const users = containers.map(container => {
-      const bytes = this.#usedBytes(container)
-      otherBytes -= bytes
-      const freedBytes = victims.findLast(kill => isIn(kill, container))?.bytes ?? 0
-      return { name: taskName(container.task), bytes: bytes + freedBytes }
+      const victim = victims.findLast(kill => isIn(kill, container))
+      const isExiting = victim && this.#kills.isExiting(victim)
+      const [ownBytes, victimBytes] = [this.#usedBytes(container), victim?.bytes ?? 0]
+      otherBytes -= ownBytes
+      const bytes = isExiting ? Math.max(ownBytes, victimBytes) : ownBytes + victimBytes
+      return { name: taskName(container.task), bytes }
     })
     for (const kill of victims)
       if (!containers.some(each => isIn(kill, each)))

@@ -63,6 +63,11 @@ export class KillLog {
     return this.#kills
   }
 
+  /** The kernel logs a kill first, so the victim's cgroup may still be charged for its memory. */
+  isExiting({ pid }: OomKill): boolean {
+    return /^State:\t[^ZX]/m.test(this.#deps.files.read(`/proc/${pid}/status`) ?? '')
+  }
+
   add(kill: OomKill): void {
     this.#kills = [...this.#kills.slice(1 - MAX_KILLS), kill]
   }

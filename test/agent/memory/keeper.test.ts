@@ -179,6 +179,17 @@ for (const version of [1, 2] as const) {
   })
 }
 
+t.test('a victim that is still releasing its memory counts once', async t => {
+  for (const [state, mib] of Object.entries({ R: 330, D: 330, Z: 580 })) {
+    const { w, start, kill, texts, memory } = aHost(2)
+    start(aTask('leak'), 2, 250)
+    texts.set('/proc/9/status', `Name:\tleak\nState:\t${state}\n`)
+    kill('leak', 330)
+    await w.run(100)
+    t.same(memory.condition?.users[0], { name: 'leak.1', bytes: mib * MIB }, state)
+  }
+})
+
 t.test("reports the host's own processes, but not old kills or other cgroups' limits", async t => {
   const { w, kill, memory, group } = aHost(2)
   kill('old', 700, '', 1_000)
