@@ -76,7 +76,8 @@ function isGone(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
  * counted from the task history
  * - the last task of a slot that has no live task, because it shows that the slot is done
  * - during an update, the slot's first updated task, because it is used to count update failures
- * - the task that last ran in a slot that waits for a node, because the slot holds its place
+ * - the task that last ran in a slot, because it tells an outage from a service that never worked
+ * - the task that last stopped in a slot that waits for a node, because the slot holds its place
  * - the completed tasks of a job's current run, because they mark their slots as done
  */
 function surplus(service: Service, tasks: readonly Task[], historyLimit: number): readonly Task[] {
@@ -95,12 +96,15 @@ function surplus(service: Service, tasks: readonly Task[], historyLimit: number)
     const ours = updating ? slot.find(task => task.specVersion === version) : undefined
     const last = slot.some(awaitsNode) ? lastStopped(slot) : undefined
     const failures = attempts > 0 ? ended.filter(isFailure).slice(-attempts - 1) : []
+    const evidence = [ours, slot.findLast(hasRun), ...failures]
     const isNeeded = (task: Task): boolean =>
-      task === ours || failures.includes(task) || (task === last && needsCapacity(task))
+      evidence.includes(task) || (task === last && needsCapacity(task))
     surplus.push(...ended.slice(0, ended.length - keep).filter(task => !isNeeded(task)))
   }
   return surplus
 }
+
+const hasRun = (task: Task | undefined): boolean => Boolean(task?.status?.runningAtMs)
 
 function isCompletedJobTask({ spec }: Service, task: Task): boolean {
   return spec !== null && isJob(spec) && observedState(task) === TaskState.COMPLETE
@@ -122,6 +126,8 @@ const DEBOUNCE_MS = 50
 export function reaper(deps: LoopDeps): LeaderLoop {
   const { clock, registry } = deps
   const dirty = new Set<string>()
+  /** The services with stopped tasks. In the others, a task that starts makes none obsolete. */
+  const withHistory = new Set<string>()
   /**
    * The specs of removed services. They are retained until the tasks have been stopped, because
    * they determine how long to drain connections.
@@ -135,7 +141,11 @@ export function reaper(deps: LoopDeps): LeaderLoop {
     } else if (change.kind === 'service' && change.before?.watch && !change.after?.watch)
       dirty.add(change.before.id)
     else if (change.kind === 'node' && !change.after) loop.reset()
-    else if (change.kind === 'task' && change.after && mayBeReaped(change.before, change.after))
+    else if (
+      change.kind === 'task' &&
+      change.after &&
+      mayBeReaped(change.before, change.after, withHistory.has(change.after.serviceId))
+    )
       dirty.add(change.after.serviceId)
     else if (change.kind === 'cluster') loop.reset()
     else return false
@@ -145,7 +155,11 @@ export function reaper(deps: LoopDeps): LeaderLoop {
   const work: WriteWork<string, Reaped> = {
     subject: id => ({ kind: 'service', id }),
     maxChanges: CHANGES_MAX,
-    change: (tx, id, load) => reapService(tx, id, clock.now(), lastSpecs.get(id), load),
+    change: (tx, id, load) => {
+      if (tx.get('service', id) && tx.tasksOfService(id).some(isStopped)) withHistory.add(id)
+      else withHistory.delete(id)
+      return reapService(tx, id, clock.now(), lastSpecs.get(id), load)
+    },
   }
 
   const pass = async (writer: LoopWriter): Promise<undefined> => {
@@ -169,9 +183,10 @@ export function reaper(deps: LoopDeps): LeaderLoop {
   return loop
 }
 
-function mayBeReaped(before: Task | undefined, task: Task): boolean {
+function mayBeReaped(before: Task | undefined, task: Task, hasHistory: boolean): boolean {
   const endsHold = before && awaitsNode(before) && !awaitsNode(task) && needsCapacity(task)
-  return !isDesired(task) || isStopped(task) || endsHold === true
+  const hasStarted = hasRun(task) && !hasRun(before) && hasHistory
+  return !isDesired(task) || isStopped(task) || endsHold === true || hasStarted
 }
 
 interface Reaped {

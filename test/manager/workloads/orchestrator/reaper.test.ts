@@ -54,6 +54,18 @@ t.test(
   },
 )
 
+t.test('retains the task that last ran in a slot until another has run', async t => {
+  const service = aService('db')
+  const ran = () => aTask(service, { ...ended, status: { ...ended.status, runningAtMs: 1 } })
+  const history = [ran(), ran(), aTask(service, ended), aTask(service, ended)]
+  const deleted = (state: TaskState, runningAtMs: number) => {
+    const tasks = [...history, aTask(service, { status: { state, runningAtMs } })]
+    return reap({ service, tasks, ...world, historyLimit: 1 }).delete.map(x => tasks.indexOf(x))
+  }
+  t.same(deleted(TaskState.STARTING, 0), [0, 2])
+  t.same(deleted(TaskState.RUNNING, 2), [0, 1, 2])
+})
+
 t.test('a removed service: running tasks get the state REMOVE, the others are deleted', async t => {
   const service = aService('web')
   const tasks = [
