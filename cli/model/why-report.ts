@@ -10,7 +10,8 @@ import { failedTask, servingText } from '../../services/model/serving-text.ts'
 import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
 import { isTerminal, observedState, stateName, taskName } from '../../services/model/task.ts'
 import { pauseText } from '../../services/model/update.ts'
-import { hasFallenBack, watchEndMs } from '../../services/model/working-revision.ts'
+import { hasFallenBack } from '../../services/model/working-revision.ts'
+import { watchLimitMs } from '../../services/routes/moving.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
 import type { Api } from '../connection.ts'
 import { unlessMissing } from '../failure.ts'
@@ -90,7 +91,7 @@ export async function whyServiceReport(
     service,
     tasks.filter(task => !names.isLost(task.nodeId)),
   )
-  const [cause, watchEnd] = [failedTask(service, tasks), watchEndMs(service)]
+  const [cause, watchEnd] = [failedTask(service, tasks), watchLimitMs(service)]
   return {
     Service: {
       ID: service.id,

@@ -2,19 +2,21 @@
 import type { Service, Task } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { appliedAtMs } from '../../services/model/task.ts'
-import { WATCH_MS, watchEndMs } from '../../services/model/working-revision.ts'
+import { WATCH_MS } from '../../services/model/working-revision.ts'
+import { watchLimitMs } from '../../services/routes/moving.ts'
 
 /** Returns the notice that the watch continues, or '' if none of the services is watched. */
 export function watchNotice(services: readonly Service[], nowMs: number): string {
-  const watched = services.filter(service => watchEndMs(service) !== undefined)
+  const watched = services.filter(service => watchLimitMs(service) !== undefined)
   if (watched.length === 0) return ''
-  const endMs = Math.max(...watched.map(service => watchEndMs(service) ?? 0))
-  return watchText(watched.map(displayName).join(', '), endMs - nowMs)
+  // The client's clock may differ from the leader's.
+  const leftMs = (service: Service): number =>
+    (watchLimitMs(service) ?? 0) - Math.max(nowMs, service.watch?.completedAtMs ?? 0)
+  return watchText(watched.map(displayName).join(', '), Math.max(...watched.map(leftMs)))
 }
 
 export function watchText(names: string, leftMs = WATCH_MS): string {
-  // The client's clock may differ from the leader's.
-  const seconds = Math.max(1, Math.ceil(Math.min(leftMs, WATCH_MS) / 1_000))
+  const seconds = Math.max(1, Math.ceil(leftMs / 1_000))
   return `the managers keep watching ${names} for crashes and 5xx responses for up to ${seconds}s`
 }
 

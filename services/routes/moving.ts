@@ -2,7 +2,7 @@
 // @see docs/design/handover.md#moved-routes
 import type { Service, Task, WebRoute } from '../../proto/index.ts'
 import { WAIT_LIMIT_MS } from '../model/rollout.ts'
-import { isLastResort } from '../model/working-revision.ts'
+import { isLastResort, watchEndMs } from '../model/working-revision.ts'
 
 /** Returns the routes on whose ports the service's tasks must be reachable. */
 export function taskRoutes(service: Service): readonly WebRoute[] {
@@ -28,4 +28,10 @@ export function awaitsSuccessorUntilMs({ watch, movingRoutes }: Service): number
   if (!watch?.workingVersion) return 0
   const isNeeded = movingRoutes.some(({ lastVersion }) => lastVersion === watch.workingVersion)
   return isNeeded ? watch.completedAtMs + WAIT_LIMIT_MS : 0
+}
+
+/** Returns watchEndMs(), or the later time until which the watch may wait for a successor. */
+export function watchLimitMs(service: Service): number | undefined {
+  const endMs = watchEndMs(service)
+  return endMs && Math.max(endMs, awaitsSuccessorUntilMs(service))
 }

@@ -11,11 +11,10 @@ import { isPaused, isUpdating } from '../../../../services/model/update.ts'
 import {
   NO_WATCH,
   WATCH_MS,
-  watchEndMs,
   watchConfig,
   mayFailRevision,
 } from '../../../../services/model/working-revision.ts'
-import { awaitsSuccessorUntilMs } from '../../../../services/routes/moving.ts'
+import { awaitsSuccessorUntilMs, watchLimitMs } from '../../../../services/routes/moving.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import { onLostNode, type PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
@@ -40,7 +39,7 @@ export function revisionFailure(
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
   if (!service.watch || !mayFailRevision(service)) return undefined
-  const endMs = Math.max(watchEndMs(service) ?? Infinity, awaitsSuccessorUntilMs(service))
+  const endMs = watchLimitMs(service) ?? Infinity
   if (nowMs >= endMs && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }

@@ -2,6 +2,8 @@
 // previous service to another port, as when a reverse proxy is put in front of an application.
 // Method: run the leader's loops with an in-memory agent, on which each image listens on one port.
 import t, { type Test } from 'tap'
+import { watchNotice } from '../../../../cli/wait/watch.ts'
+import { watchText } from '../../../../services/model/watch-text.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
   MountType,
@@ -125,6 +127,11 @@ t.test('a successor that never starts again does not prolong the watch for ever'
   for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
   await w.run(540 * SECOND)
   t.ok(service('api').workingSpec)
+  t.match(
+    watchText(service('api'), w.clock.now()),
+    /watched for up to \d+s.*revision 1 is restored/,
+  )
+  t.match(watchNotice([service('api')], w.clock.now() - 500 * SECOND), /for up to 5\d\ds/)
   await w.run(120 * SECOND)
   t.equal(service('api').watch, null)
 })
