@@ -2,7 +2,7 @@
 // order, and that loses no request when tasks, routes and daemons change.
 // Method: three managers with HAProxy 2.6 and 3.0, pebble as the authority, and clients on the
 // outside host. `npm run load -- --https` applies the same load for longer.
-import { appendFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { mixedHaproxies } from '../lab/haproxy.ts'
@@ -70,8 +70,8 @@ t.test('three nodes make one order, although the leader is killed', async t => {
   const restartedMs = performance.now()
   await untilServed(lab, `https://${PUBLIC_SITE}/`, publicRoot, { limitMs: 90_000 })
   log(`served ${Math.round(performance.now() - restartedMs)} ms after the restart`)
-  const invalid = pebble.output().match(/.*invalid.*/gi) ?? []
-  t.equal(pebble.orders(), 1, ['one order', ...invalid].join('; '))
+  if (!t.equal(pebble.orders(), 1, 'one order'))
+    for (const host of lab.hosts) log(readFileSync(cluster.logFile(host), 'utf8'))
   t.equal(
     await statusOf(lab, { url: `http://${PUBLIC_SITE}/`, node: h3, rootPem: publicRoot }),
     '308',

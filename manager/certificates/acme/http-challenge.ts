@@ -61,6 +61,7 @@ function isRunning({ description }: Node): boolean {
   return description?.proxy?.running === true
 }
 
+/** An installed proxy counts despite a problem, because its agent keeps trying to start it. */
 function isStarting({ description }: Node): boolean {
-  return !description?.proxy?.problem
+  return !description?.proxy?.problem || description.proxy.version !== ''
 }

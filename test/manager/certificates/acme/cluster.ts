@@ -37,8 +37,8 @@ export class AcmeCluster {
   /** Nodes that do not respond to queries, and nodes whose proxy has no challenges yet. */
   readonly unresponsive = new Set<string>()
   readonly lagging = new Set<string>()
-  /** Nodes that have not reported on their proxy yet. */
-  readonly starting = new Set<string>()
+  /** What nodes without a running proxy report about it. */
+  readonly stopped = new Map<string, { version: string; problem: string } | null>()
   /** The environment of each run of the DNS hook. */
   readonly hookRuns: HookEnvironment[] = []
   /** Stands for the hook's program. If it throws, the job fails with the message as its output. */
@@ -62,7 +62,9 @@ export class AcmeCluster {
       const cluster = { id: 'cluster', spec: { proxy: { acme } }, logFormat: LOG_FORMAT }
       tx.create('cluster', make(v1.Cluster, cluster))
       const proxyOf = (id: string) =>
-        this.starting.has(id) ? null : { running: true, addresses: [CLUSTER_ADDRESS] }
+        this.stopped.has(id)
+          ? (this.stopped.get(id) ?? null)
+          : { running: true, addresses: [CLUSTER_ADDRESS] }
       for (const id of NODES)
         tx.create('node', aNode(id, { description: { ...aDescription(id), proxy: proxyOf(id) } }))
       tx.create('service', aService('web', { routes: names.map(host => ({ host, path: '/' })) }))

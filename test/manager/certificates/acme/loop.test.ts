@@ -79,15 +79,20 @@ t.test('validation waits for a slow proxy, but not forever for a dead one', asyn
   t.equal(sim.authority.orders[0]?.status, 'valid')
 })
 
-t.test('validation waits for a proxy that is slow to start', async t => {
-  const sim = new AcmeSimulation(t)
-  sim.cluster.starting.add('n1')
-  await sim.start()
-  await sim.run(15_000)
-  t.equal(sim.authority.orders[0]?.status, 'pending')
-  await sim.run(MINUTE)
-  t.equal(sim.authority.orders[0]?.status, 'valid')
-})
+for (const [what, condition, status] of [
+  ['is slow to start', null, 'pending'],
+  ['has failed to start', { version: '2.6', problem: 'HAProxy exited' }, 'pending'],
+  ['is not installed', { version: '', problem: 'HAProxy is not installed' }, 'valid'],
+] as const)
+  t.test(`after 15 s, an order is ${status} if one proxy ${what}`, async t => {
+    const sim = new AcmeSimulation(t)
+    sim.cluster.stopped.set('n1', condition)
+    await sim.start()
+    await sim.run(15_000)
+    t.equal(sim.authority.orders[0]?.status, status)
+    await sim.run(MINUTE)
+    t.equal(sim.authority.orders[0]?.status, 'valid')
+  })
 
 t.test('no validation is requested while no proxy has the challenge', async t => {
   const sim = new AcmeSimulation(t)
