@@ -10,7 +10,11 @@ export const GENERAL: readonly CommandScenario[] = [
     await c.ok('bash', /__complete/)
     await c.misused('nope', /bash/)
   }),
-  scenario('__complete', c => c.ok('-- node inspect h', /^h2$/m)),
+  scenario('__complete', async c => {
+    await c.ok('-- node ins', /^inspect/m)
+    // Completion gives up on names after half a second, which a busy machine can exceed.
+    await c.until('__complete -- node inspect h', /^h2$/m)
+  }),
   scenario('version', async c => {
     await c.ok('', /Version: +\d+\.\d+/)
     await c.failsWithoutDaemon()
