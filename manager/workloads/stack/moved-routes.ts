@@ -29,7 +29,12 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { runTimeMs } from '../rollout/working.ts'
 import { partsOf } from './labels.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
-import { canServeAgain, hasLeftPort, recallRevision } from './returning-routes.ts'
+import {
+  canServeAgain,
+  hasLeftPort,
+  isSuccessorOverdue,
+  recallRevision,
+} from './returning-routes.ts'
 
 const NOT_BEGUN = { handedOver: false, lastVersion: 0, isUndone: false } as const
 
@@ -133,7 +138,9 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
     }
     if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
     const isFinal = handedOver && hasPassedWatch(tx, to.id, nowMs)
-    return isFinal ? [] : [{ ...stored, handedOver }]
+    if (isFinal) return []
+    if (isSuccessorOverdue(tx, move, nowMs)) recallRevision(tx, move)
+    return [{ ...stored, handedOver }]
   })
   const service = tx.get('service', id)
   if (service && !equal(movingRoutes, service.movingRoutes))

@@ -10,9 +10,12 @@ import {
   isLastResort,
   mayFailRevision,
   mayReturn,
+  WATCH_MS,
 } from '../../../services/model/working-revision.ts'
+import { watchLimitMs } from '../../../services/routes/moving.ts'
 import type { RouteMove } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { servingTasks } from './retiring.ts'
 
 /**
  * Whether a task of the previous service listens only on other ports. It would wait for the route's
@@ -30,6 +33,12 @@ export function hasLeftPort(tx: ReadTx, { from, route }: RouteMove): boolean {
         !routedPorts([route.port], exposedPorts).some(port => open.includes(port))
       )
     })
+}
+
+/** Whether the successor is down in the last minute in which the previous service can fall back. */
+export function isSuccessorOverdue(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
+  const lastMinuteMs = (watchLimitMs(move.from) ?? Infinity) - WATCH_MS
+  return move.lastVersion > 0 && nowMs >= lastMinuteMs && servingTasks(tx, move.to).length === 0
 }
 
 /**

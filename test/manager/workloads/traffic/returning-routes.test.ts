@@ -121,19 +121,57 @@ t.test('the route returns from a successor whose first crash has prolonged its w
   t.same(await crash(), ['v1:80'])
 })
 
-t.test('a successor that never starts again does not prolong the watch for ever', async t => {
-  const { w, agent, service } = await afterMove(t)
-  agent.hangs = true
+/** The successor crashes once, and its next task neither fails nor becomes ready. */
+async function afterStall(t: Test, variant?: Variant) {
+  const site = await afterMove(t, variant)
+  const { w, agent, service } = site
+  const { outcome } = agent
+  agent.outcome = task => (imageOf(task) === 'f1' ? TaskState.STARTING : outcome(task))
   for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
-  await w.run(540 * SECOND)
-  t.ok(service('api').workingSpec)
+  await site.run(480 * SECOND)
+  const recover = () => {
+    for (const task of w.store.view(tx => tx.tasksOfService(service('front').id)))
+      if (task.status?.state === TaskState.STARTING) agent.report(task, TaskState.RUNNING)
+  }
+  return { ...site, recover }
+}
+
+for (const [name, variant] of Object.entries(VARIANTS))
+  t.test(`the route returns from a successor that stays down, with ${name}`, async t => {
+    const { run, served, release } = await afterStall(t, variant)
+    await run(180 * SECOND)
+    t.match(served()['a.test'], /^(v1:80,?)+$/)
+    await release('f2')
+    t.equal(served()['a.test'], 'f2:90', 'a corrected release takes over')
+  })
+
+t.test('a successor that recovers in time keeps the route', async t => {
+  const { w, service, recover, run, served, images } = await afterStall(t)
   t.match(
     watchText(service('api'), w.clock.now()),
     /watched for up to \d+s.*revision 1 is restored/,
   )
-  t.match(watchNotice([service('api')], w.clock.now() - 500 * SECOND), /for up to 5\d\ds/)
-  await w.run(120 * SECOND)
-  t.equal(service('api').watch, null)
+  t.match(watchNotice([service('api')], w.clock.now() - 450 * SECOND), /for up to 5\d\ds/)
+  recover()
+  await run(180 * SECOND)
+  t.same([served()['a.test'], images('api'), service('api').watch], ['f1:90', ['v2'], null])
+})
+
+t.test('a successor that recovers late is watched again', async t => {
+  const { recover, run, served, crash } = await afterStall(t)
+  await run(180 * SECOND)
+  recover()
+  for (let step = 0; step < 120 && served()['a.test'] === 'v1:80'; step++) await run(SECOND)
+  t.equal(served()['a.test'], 'f1:90')
+  await run(20 * SECOND)
+  t.same(await crash(), ['v1:80'])
+})
+
+t.test('a service that cannot fall back does not wait for its successor for ever', async t => {
+  const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+  const { run, service, images } = await afterStall(t, { api: { task: { container: { mounts } } } })
+  await run(180 * SECOND)
+  t.same([images('api'), service('api').watch], [['v2'], null])
 })
 
 async function afterSwap(t: Test, settings: ServiceSpecInit) {
