@@ -89,8 +89,6 @@ async function play(
       const episode = new Episode(step, apps(), Date.now())
       if (step) outcomes.push({ step, isDone: await take(step, teams, { site, episode, oracle }) })
       else await deployAll(plan, teams, { site, episode, oracle })
-      if (!step && plan.apps.some(app => app.hasRoute))
-        oracle.clients.ca = await site.run(site.manager, 'skein certificate authority')
       const violations = await oracle.judge(episode)
       const seconds = Math.round((Date.now() - episode.fromMs) / 1_000)
       const failed = oracle.clients.requests.filter(r => r.error && r.toMs >= episode.fromMs).length
@@ -116,7 +114,7 @@ async function play(
 }
 
 async function deployAll(plan: Plan, teams: readonly Team[], shared: SharedContext): Promise<void> {
-  const { site, episode } = shared
+  const { site, episode, oracle } = shared
   for (const app of plan.apps.filter(({ storage }) => storage === 'absolute'))
     await site.run(site.cluster.lab.host('h3'), `install -d -o 2000 ${absolutePathOf(app)}`)
   const deploys = teams.map(team => {
@@ -125,6 +123,8 @@ async function deployAll(plan: Plan, teams: readonly Team[], shared: SharedConte
   })
   if (plan.hasGroup) deploys.push(deployGroup(shared))
   if ((await Promise.all(deploys)).includes(false)) throw new Error('the first deploy failed')
+  if (plan.apps.some(app => app.hasRoute))
+    oracle.clients.ca = await site.run(site.manager, 'skein certificate authority')
   const pushed = plan.steps.filter(isPush).map(({ app }) => app)
   const linked = teams.filter(team => team.live.some(({ id }) => pushed.includes(id)))
   if (linked.length === 0) return
