@@ -15,6 +15,7 @@ import {
   withoutPreparation,
   withPin,
 } from './attempt.ts'
+import { changedServices } from '../workloads/stack/outcome-state.ts'
 import { requireNoMigration } from './migration.ts'
 import { isLinkToken } from './tokens.ts'
 
@@ -42,7 +43,11 @@ export function callingLink(
  */
 export function recordAttemptDeploy(tx: Tx, link: GitLink, created: number, nowMs: number): void {
   const [stack] = tx.byName('stack', nameOf(link))
-  const revision = created || (stack && revisionsOf(tx, stack.id).at(-1)?.number) || 0
+  const newest = stack && revisionsOf(tx, stack.id).at(-1)
+  // A manual deploy had this commit's content, so a rollback to it returns to the commit.
+  if (link.attempt && newest && !newest.commit && changedServices(tx, newest).length === 0)
+    tx.update('revision', { ...newest, commit: link.attempt.commit })
+  const revision = created || newest?.number || 0
   const change = { state: GitState.GIT_ROLLING_OUT, revision, unchanged: created === 0 }
   tx.update('link', withAttempt(link, { ...change, message: '' }, nowMs))
 }
