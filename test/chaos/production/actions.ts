@@ -91,13 +91,13 @@ const HANDLERS: {
   },
 
   async 'search-logs'(context) {
-    const { team, app, oracle } = context
+    const { site, team, app, oracle } = context
     await perform({ do: 'restart', app: app.id, via: 'cli' }, context)
     const started = oracle.containers.all.filter(
       ({ name, healthy }) => name.startsWith(`${serviceOf(app)}.`) && healthy.length > 0,
     )
     const { code, stdout } = await team.skein(`logs --grep 'starting on' --stack ${team.stack}`)
-    for (const { name, hostname } of started) {
+    for (const { name, hostname } of started.filter(each => !site.pruned.has(each.name))) {
       const evidence = `skein logs lacks the first line of ${name}`
       if (code === 0 && !stdout.includes(`starting on ${hostname}`))
         oracle.report({ check: 'logs-lost', app, evidence })
@@ -160,7 +160,7 @@ const HANDLERS: {
     if ((await team.skein(`stack stop ${WAIT} ${team.stack}`)).code !== 0) return false
     const hasStopped = await oracle.containers.untilStopped(old)
     await site.run(site.manager, 'skein volume prune --all --force')
-    await site.run(node, 'docker system prune --force')
+    await site.pruneEngine(node)
     if (by === 'deploy') return (await team.deploy(episode, team.live, 'laptop')) && hasStopped
     return (await team.skein(`stack start ${WAIT} ${team.stack}`)).code === 0 && hasStopped
   },
@@ -223,7 +223,7 @@ const HANDLERS: {
 
   async prune({ site, oracle, app }) {
     const node = site.cluster.lab.host(oracle.containers.nodeOf(app.id))
-    await site.run(node, 'docker system prune --all --volumes --force')
+    await site.pruneEngine(node, '--all', '--volumes')
     return (await site.attempt(site.manager, 'skein volume prune --all --force')).code === 0
   },
 

@@ -19,6 +19,8 @@ export class Site {
   readonly registry: string
   /** The commands that were run, with comments that show the steps and any errors. */
   readonly journal: string[] = []
+  /** The names of the containers that a user has deleted on an engine, along with their logs. */
+  readonly pruned = new Set<string>()
   /** The commands with their times and complete output. */
   readonly transcript: string[] = []
   /** The manager that users connect to. During a fault, they use one that is not affected. */
@@ -71,6 +73,13 @@ export class Site {
     const { code, stdout, stderr } = await this.attempt(host, script)
     if (code !== 0) throw new Error(`${script} exited with ${code}: ${stderr}${stdout}`)
     return stdout.trim()
+  }
+
+  async pruneEngine(node: Host, ...flags: readonly string[]): Promise<void> {
+    const before = await node.docker('ps', '--all', '--no-trunc', '--format', '{{.ID}} {{.Names}}')
+    const deleted = await this.run(node, ['docker system prune', ...flags, '--force'].join(' '))
+    for (const [, id = '', name = ''] of before.matchAll(/^(\w+) (.+)$/gm))
+      if (deleted.includes(id)) this.pruned.add(name)
   }
 
   /**
