@@ -21,7 +21,7 @@ async function linkedLater(t: Test, image = 'v1', isEdited = false) {
   await s.run(90 * SECOND)
   const commits = async () => {
     const { revisions } = await s.control.listStackRevisions({ name: 'shop' }, caller)
-    return revisions.map(({ commit }) => commit ?? '')
+    return revisions?.map(({ commit }) => commit ?? '')
   }
   return { ...s, commits }
 }
