@@ -165,11 +165,9 @@ t.test('the example stack runs Prometheus and Alertmanager on every manager', as
   await cluster.run(h1, 'node', 'promote', 'h2', 'h3')
   const images = 'PROMETHEUS_IMAGE=prom/prometheus:test ALERTMANAGER_IMAGE=prom/alertmanager:test'
   const stack = join(deploy, 'examples/monitoring.yml')
-  const { code, stderr } = await h1.exec([
-    'bash',
-    '-c',
-    `${images} ${join(deploy, 'skein')} deploy ${stack}`,
-  ])
+  const command = `${images} ${join(deploy, 'skein')} deploy ${stack}`
+  // Two large images are copied to two nodes, while other tests run.
+  const { code, stderr } = await h1.exec(['bash', '-c', command], { timeoutMs: 240_000 })
   t.equal(code, 0, stderr)
   const services = await cluster.rows(h1, 'stack', 'services', 'monitoring')
   t.match(services, [{ Replicas: /^3\/3/ }, { Replicas: /^3\/3/ }])
