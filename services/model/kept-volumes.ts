@@ -61,6 +61,17 @@ export function keptVolumesOf(
   return used.length > 0 ? { ...kept, volumes: Object.fromEntries(used) } : undefined
 }
 
+/** Returns the target and name of each volume that the task wrote to but its slot does not use. */
+export function unusedVolumesOf(
+  service: Service | undefined,
+  task: Task,
+): readonly (readonly [string, string])[] {
+  if (task.storage?.keepsVolumes) return []
+  const kept = keptVolumesOf(service, task, task.spec)
+  const reported = Object.entries(task.status?.anonymousVolumes?.names ?? {})
+  return kept ? reported.filter(([target, name]) => kept.volumes[target] !== name) : []
+}
+
 export function hasKeptVolumes(service: Service): boolean {
   return service.keptVolumes?.slots.some(slot => keptVolumesOf(service, slot)) ?? false
 }

@@ -1,8 +1,8 @@
 import type { Service, Task } from '../../../../proto/index.ts'
-import { hasExplicitMount, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
+import { hasExplicitMount, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
-import { isDesired, taskName } from '../../../../services/model/task.ts'
+import { taskName } from '../../../../services/model/task.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 
 /** Describes each anonymous volume that a slot has had to replace with a new one. */
@@ -39,12 +39,9 @@ export function emitUnusedVolumes(
   for (const detail of unusedVolumes(task, facts)) to.tell(subject, 'volume-lost', { detail })
 }
 
-/** Describes the volumes that a stopping task first wrote to after its slot had adopted others. */
+/** Describes the volumes that a task first wrote to after its slot had adopted others. */
 function unusedVolumes(task: Task, facts: EventContext): readonly string[] {
-  if (task.storage?.keepsVolumes || isDesired(task)) return []
-  const kept = keptVolumesOf(facts.get('service', task.serviceId), task, task.spec)
-  return Object.entries(task.status?.anonymousVolumes?.names ?? {})
-    .filter(([target, name]) => kept && kept.volumes[target] !== name)
+  return unusedVolumesOf(facts.get('service', task.serviceId), task)
     .map(
       ([target, name]) =>
         `two tasks of ${taskName(task)} stored files in ${target}: anonymous volume ${name} was left on ${nodeNameOf(facts, task.nodeId)}`,

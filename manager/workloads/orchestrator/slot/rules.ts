@@ -2,7 +2,7 @@
 // @see docs/design/replacement.md#the-decision
 import { RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
+import { keptVolumesOf, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { exclusiveReason, overlapConflict } from '../../../../services/model/overlap.ts'
 import { byAge, holdsResources, observedState } from '../../../../services/model/task.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
@@ -156,7 +156,10 @@ function noData(member: SlotMember, state: SlotState): Verdict | undefined {
   const { task } = member
   const kept = keptVolumesOf(state.draft.service, task, task.spec)
   const predatesData = kept && !task.storage?.keepsVolumes && !task.status?.anonymousVolumes
-  if (predatesData && !member.cause && !isRunning(task)) return discard(member, state)
+  // What a task has written before it serves must not displace its predecessor's data.
+  const hasOtherData = unusedVolumesOf(state.draft.service, task).length > 0
+  if ((predatesData || hasOtherData) && !member.cause && !isRunning(task))
+    return discard(member, state)
   if (task.desiredState !== TaskState.READY || !holdsResources(task)) return undefined
   // The next successor stays pending instead, and reports why.
   if (awaitsUnfencedWriter(state.draft, state.slot, task)) return discard(member, state)

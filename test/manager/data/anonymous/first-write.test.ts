@@ -1,6 +1,7 @@
 // Goal: a service that no deploy created keeps its anonymous volumes once they have data.
 // Method: run the leader's loops with in-memory agents, which report a volume after a write.
 import t, { type Test } from 'tap'
+import { recordKeptVolumes } from '../../../../manager/state/kept-volumes.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, UpdateOrder, v1 } from '../../../../proto/index.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
@@ -20,6 +21,22 @@ async function created(t: Test, order = UpdateOrder.START_FIRST) {
     agent.details = (each, state) =>
       each.id === first.id && state >= from ? report : details(each, state)
   }
+  /** Stores a task's first write as the dispatcher does, without running the loops. */
+  const write = (id: string): Promise<void> =>
+    w.store.update(tx => {
+      const before = tx.resolve('task', id)
+      const anonymousVolumes = { names: { '/data': volumeOf(before) } }
+      const writer = w.agent(before.nodeId)
+      const { details } = writer
+      writer.details = (each, state) =>
+        each.id === id ? { anonymousVolumes } : details(each, state)
+      const after = {
+        ...before,
+        status: make(v1.TaskStatus, { ...before.status, anonymousVolumes }),
+      }
+      tx.update('task', after)
+      recordKeptVolumes(tx, before, after)
+    })
   const restart = async (): Promise<void> => {
     await w.update(first.serviceId, spec => ({
       ...spec,
@@ -31,7 +48,7 @@ async function created(t: Test, order = UpdateOrder.START_FIRST) {
     t.not(task().id, first.id)
     t.same([data(), cluster.losses()], [original, []])
   }
-  return { ...cluster, first, agent, report, writeAt, restart, expectKept }
+  return { ...cluster, first, agent, report, writeAt, write, restart, expectKept }
 }
 
 t.test('a write restarts nothing, and survives a restart', async t => {
@@ -72,6 +89,32 @@ t.test('a successor that is still starting is exchanged', async t => {
   await c.w.run(30 * SECOND)
   c.expectKept()
 })
+
+for (const isSuccessorFirst of [true, false])
+  t.test(`a successor's write at startup hides no data (first: ${isSuccessorFirst})`, async t => {
+    const c = await created(t)
+    for (const agent of c.w.agents.values())
+      agent.outcome = ({ id, storage }) =>
+        id === c.first.id || storage?.keepsVolumes ? TaskState.RUNNING : TaskState.STARTING
+    await c.restart()
+    const next = c.w.store.view(tx => tx.list('task').find(({ id }) => id !== c.first.id))
+    if (!next) throw new Error('expected a successor')
+    const agent = c.w.agent(next.nodeId)
+    const writers = isSuccessorFirst ? [next, c.first] : [c.first, next]
+    for (const { id } of writers) {
+      await c.write(id)
+      if (isSuccessorFirst) await c.w.run(2 * SECOND)
+    }
+    await c.w.run(2 * SECOND)
+    agent.report(next, TaskState.RUNNING)
+    await c.w.run(30 * SECOND)
+    t.not(c.task().id, c.first.id)
+    t.equal(c.data(), `${c.first.nodeId} ${c.volumeOf(c.first)}`)
+    t.same(
+      c.losses().map(({ message }) => message.includes(c.volumeOf(next))),
+      [true],
+    )
+  })
 
 t.test('a first write after the successor has taken over survives', async t => {
   const c = await created(t)
