@@ -5,6 +5,7 @@ import {
   exactContentOf,
   hasContainerdStore,
   inspectedPlatform,
+  isCopyOf,
   isImage,
   isLooseMatch,
   oldEngineContentOf,
@@ -88,15 +89,17 @@ export async function locateVersion(
   const others = isDoubtful
     ? deps.store.view(tx => otherBuilds(tx, receiver.serviceId, version))
     : []
+  const isOther = (image: InspectedImage): boolean =>
+    others.some(other => isImage(image, other.id, other.content))
   const mayBeCopy =
     isDoubtful && receiver.serviceId && copies.some(({ image }) => isLooseMatch(image, id, content))
-      ? await copyFilter(deps, receiver.serviceId, name, id)
+      ? await copyFilter(deps, receiver.serviceId, name, version, isOther)
       : () => true
   const isTwin = (image: InspectedImage): boolean =>
     isLooseMatch(image, id, content) &&
     (exact.length > 0
       ? !exact.includes(exactContentOf(image))
-      : !mayBeCopy(image) || others.some(other => isImage(image, other.id, other.content)))
+      : !mayBeCopy(image) || isOther(image))
   if (copies.some(({ image }) => isTwin(image))) {
     // A node can have a true copy as well.
     copies = (await findCopies(deps, name, version, image => !isTwin(image))).copies
@@ -112,23 +115,44 @@ export async function locateVersion(
 
 /**
  * Identifies copies of a build that the leader has never seen by the image of its containers. If it
- * has none, only the containerd store explains why a copy has another ID.
+ * has none, only the containerd store explains why a copy has another ID. Matches must agree.
+ * @param isOther whether an image is known to be another revision's build
  */
 async function copyFilter(
   deps: AgentStreamDeps & { readonly store: Store },
   serviceId: string,
   name: string,
-  buildId: string,
+  version: ImageVersion,
+  isOther: (image: InspectedImage) => boolean,
 ): Promise<(image: InspectedImage) => boolean> {
+  const buildId = version.id
   const records = deps.store.view(tx => tx.get('service', serviceId))?.images ?? []
   const isUnpinned = records.some(each => each.reference === name && each.version?.id === buildId)
   const reference = isUnpinned ? name : `${name}@${buildId}`
-  const { images } = await runningImages(deps, serviceId, reference, INSPECTED_NODES)
+  const { images, isComplete } = await runningImages(deps, serviceId, reference, INSPECTED_NODES)
   const used = images.flatMap(({ version }) => (version?.content ? version : []))
-  if (used.length === 0)
-    return () => deps.store.view(tx => tx.list('node')).some(hasContainerdStore)
-  return image =>
-    used.some(({ id, content }) => id === image.Id || content === exactContentOf(image))
+  if (used.length > 0)
+    return image =>
+      used.some(({ id, content }) => id === image.Id || content === exactContentOf(image))
+  const isPlausible =
+    isComplete &&
+    deps.store.view(tx => tx.list('node')).some(hasContainerdStore) &&
+    !(await hasDifferingMatches(deps, name, version, isOther))
+  return () => isPlausible
+}
+
+/** Whether the ready nodes have matches with different health checks. At most one is a copy. */
+async function hasDifferingMatches(
+  deps: AgentStreamDeps & { readonly store: Store },
+  name: string,
+  version: ImageVersion,
+  isOther: (image: InspectedImage) => boolean,
+): Promise<boolean> {
+  const [first] = (await findCopies(deps, name, version, image => !isOther(image))).copies
+  if (!first) return false
+  const differs = (image: InspectedImage): boolean =>
+    !isOther(image) && !isCopyOf(image, first.image) && !isCopyOf(first.image, image)
+  return (await findCopies(deps, name, version, differs)).copies.length > 0
 }
 
 /**

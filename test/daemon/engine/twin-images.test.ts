@@ -121,3 +121,52 @@ t.test('a build that 0.4 deployed is lost before its health check is recorded', 
     t.equal(await s.start('n2'), 'wget')
   }
 })
+
+/** The leader has never seen the original, which 0.4 deployed. */
+async function lostBuild() {
+  const s = await deployed('classic', 'containerd')
+  await s.start('m1')
+  await s.store.update(tx => {
+    tx.update('service', { ...s.service(), images: [] })
+    tx.delete('node', 'n1')
+  })
+  return {
+    ...s,
+    addTwin: (node: 'm1' | 'n2') =>
+      s.engines[node].add(
+        { label: 'v1', architecture: 'amd64', isPulled: false, check: 'wget' },
+        true,
+      ),
+  }
+}
+
+for (const node of ['m1', 'n2'] as const)
+  t.test(`without a container, differing matches of a lost build wait (${node})`, async t => {
+    const s = await lostBuild()
+    s.engines.m1.containers.clear()
+    s.addTwin(node)
+    for (const each of ['n2', 'n3', 'm1'] as const) await t.rejects(s.start(each), WAITS)
+    await s.release('n2', 'wget')
+    t.equal(await s.start('n2'), 'wget', 'a deploy ends the wait')
+  })
+
+t.test('without a container, matches that agree stand in for a lost build', async t => {
+  const s = await lostBuild()
+  s.engines.m1.containers.clear()
+  // An old engine omits the start interval.
+  s.engines.n2.add({ label: 'v1', architecture: 'amd64', isPulled: false, check: 'curl' }, false)
+  t.equal(await s.start('n3'), 'curl')
+})
+
+t.test('a lost build waits for the node of its container to respond', async t => {
+  const s = await lostBuild()
+  s.addTwin('n2')
+  const { m1 } = s.engines
+  const respond = m1.respond.bind(m1)
+  m1.respond = () => {
+    throw new Error('the node is not connected')
+  }
+  await t.rejects(s.start('n2'), WAITS)
+  m1.respond = respond
+  t.equal(await s.start('n2'), 'curl')
+})
