@@ -83,7 +83,7 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
   return {
     code: 'node-down',
     message: isHeld
-      ? 'is held because it may run or use containers that are newer than the restored backup; they keep running without managers'
+      ? 'is held because it may run or use containers that are newer than the restored backup; its containers keep running, cut off from the connected nodes'
       : `is down${message && `: ${message}`}${left}`,
     remedy: `${remedy}; if it is gone for good, run: ${demote}skein node rm ${name}`,
     sinceMs,

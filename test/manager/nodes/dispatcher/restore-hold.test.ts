@@ -84,6 +84,14 @@ for (const work of [NEWER, { endpoints: { newer: 'n1' } }, undefined])
     t.same(await attempt(), [true, true, []])
   })
 
+t.test('status reports that connected nodes cannot reach a held node', async t => {
+  const { w, connect } = await restored(t)
+  t.same([await connect('n3', NEWER), await connect('n1', {})], [false, true])
+  t.notOk(tablesAt(w.agent('n1')).peers.has('n3'))
+  const findings = w.store.view(tx => nodeFindings(tx, { nowMs: 0, oneSuffices: false }))
+  t.match(JSON.stringify(findings), /is held because .*cut off from the connected nodes/)
+})
+
 t.test('nodes without newer work connect, even after their tasks were replaced', async t => {
   const { w, connect, held } = await restored(t)
   await w.run(PAST_WAIT_MS)
