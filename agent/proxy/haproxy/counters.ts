@@ -41,6 +41,7 @@ export class RouteLedger {
   readonly #latest = new WeakMap<ProxyCounts, Streaks>()
   /** The backends that have had a ready server ever since their latest sample. */
   readonly #served = new Set<string>()
+  #waiting: ReadonlyMap<string, number> = new Map()
   #backends: HaproxyPlan['backends'] = new Map()
 
   constructor(clock: Clock) {
@@ -106,6 +107,11 @@ export class RouteLedger {
     }
   }
 
+  /** @param waiting the requests in flight that have not entered their backend yet, by backend */
+  recordWaiting(waiting: ReadonlyMap<string, number>): void {
+    this.#waiting = waiting
+  }
+
   serverDeleted(backend: string, server: string): void {
     this.#rows.get(backend)?.delete(server)
     const route = this.#routeOf(backend)
@@ -154,7 +160,7 @@ export class RouteLedger {
       .reduce((sum, row) => sum + row.inFlight, rows?.get(BACKEND_ROW)?.inFlight ?? 0)
     return {
       routeId,
-      total: { ...total, inFlight },
+      total: { ...total, inFlight: inFlight + (this.#waiting.get(route.backend) ?? 0) },
       surge: route.surge.current(nowMs),
       ...this.#latestOf(route.counts, nowMs),
       tasks: [...route.tasks].map(([taskId, counts]) => ({

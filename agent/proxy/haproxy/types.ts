@@ -22,12 +22,10 @@ export interface HaproxyServer {
 export interface HaproxyBackend {
   /** The route whose requests this backend counts, or '' for a spare backend. */
   readonly routeId: string
-  /** The workload that owns the route. */
+  /** The workload that owns the route. A route moves to another backend when its owner changes. */
   readonly ownerId?: string | undefined
   /** The other containers that share the route. */
   readonly peerIds?: readonly string[]
-  /** The route's stack and policy. Unset if the backend was read back from HAProxy. */
-  readonly accessKey?: string
   /** By server name. A name is never reused for another address, port or set of options. */
   readonly servers: ReadonlyMap<string, HaproxyServer>
 }

@@ -12,7 +12,7 @@ import { deleteServer } from './socket/commands.ts'
 import { HaproxyConnection, type HaproxyConnectionDeps } from './socket/connection.ts'
 import { diffContents, type HaproxyContents } from './socket/diff.ts'
 import { readBackends, readCertificates, readMaps, readWorkerId } from './socket/read-back.ts'
-import { readStats } from './socket/stats.ts'
+import { readStats, readWaiting } from './socket/stats.ts'
 import { steerCommands } from './steer.ts'
 import { CONFIG_FILE, type HaproxyPlan, RUNTIME_SOCKET } from './types.ts'
 
@@ -105,7 +105,11 @@ export class HaproxyWorker {
 
   /** Updates the ledger for the given backends, or for all backends by default. */
   async recordCounters(backends?: readonly string[]): Promise<void> {
-    this.#deps.ledger.record(await this.#connect(connection => readStats(connection, backends)))
+    const { ledger } = this.#deps
+    await this.#connect(async connection => {
+      ledger.record(await readStats(connection, backends))
+      ledger.recordWaiting(await readWaiting(connection))
+    })
   }
 
   /** @throws StatusError if another worker has replaced this one */

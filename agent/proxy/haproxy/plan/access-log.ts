@@ -90,9 +90,7 @@ export interface AccessLogRules {
 
 export function accessLogRules(mode: AccessLogMode, dir: string): AccessLogRules {
   const origin = `be_name,map(${dir}/${ORIGINS_MAP})`
-  // HAProxy loads only the maps that its configuration refers to. An unused ACL costs nothing.
-  if (mode === 'off')
-    return { frontend: '', backend: `  acl has_origin ${origin} -m found\n`, success: () => '' }
+  if (mode === 'off') return { frontend: '', backend: '', success: () => '' }
   const onlyErrors = (rule: string): string => (mode === 'errors' ? `  ${rule}\n` : '')
   return {
     frontend: `  log ring@${RING_NAME} len ${MAX_LINE_BYTES} format raw local0
@@ -102,7 +100,7 @@ export function accessLogRules(mode: AccessLogMode, dir: string): AccessLogRules
   # The successor logs the requests that are handed over to it.
   http-request set-log-level silent if { stopping } || { path ${HEALTH_PATH} }
 ${onlyErrors('http-response set-log-level silent if { status lt 400 }')}`,
-    backend: `  http-request set-var(txn.origin) ${origin}\n`,
+    backend: `  http-request set-var(txn.origin,ifnotexists) ${origin}\n`,
     // Before HAProxy 2.8, no rule can change the log level after the proxy itself has responded.
     success: condition => onlyErrors(`http-request set-log-level silent if ${condition}`),
   }

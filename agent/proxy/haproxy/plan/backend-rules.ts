@@ -4,7 +4,7 @@ import { HTTPS_PORT } from '../../../../services/routes/settings.ts'
 import type { AccessLogRules } from './access-log.ts'
 import { HOST } from './frontend-rules.ts'
 import { GRPC_SERVER_ERRORS } from './lua/grpc.ts'
-import { LAST_RESORTS_MAP, ROUTES_MAP } from './names.ts'
+import { LAST_RESORTS_MAP } from './names.ts'
 import { pageReply } from './pages.ts'
 
 /** `use-server` is not allowed in a defaults section, so every backend repeats this rule. */
@@ -29,6 +29,7 @@ export function backendRules(dir: string, httpsPort: number, log: AccessLogRules
   acl is_redirect ${field(3)} -m str redirect
   acl has_policy ${field(4)} -m len 2:
   acl has_no_server be_name,nbsrv eq 0
+  http-request return ${pageReply(dir, 'no-task')} if { var(txn.verdict) -m str no-task }
   # Most requests need no further rules.
   acl is_served var(txn.route) -m end :serve:forward:-:-
   acl is_forwarded var(txn.route) -m end :forward:-:-
@@ -39,21 +40,15 @@ export function backendRules(dir: string, httpsPort: number, log: AccessLogRules
 ${log.success(`is_plain { ${field(2)} -m str upgrade }`)}  ${redirect} https://%[${field(5)}]${port}%[pathq] if is_plain is_redirect { ${field(2)} -m str upgrade }
   ${redirect} https://%[${HOST}]${port}%[pathq] if is_plain { ${field(2)} -m str upgrade }
 
-  http-request set-var(req.client_hex) req.hdr_ip(x-real-ip),hex if has_policy
-  # If the script fails, it sets no verdict and the request is rejected.
-  http-request lua.apply_policy if has_policy
   http-request return ${pageReply(dir, 'forbidden')} if { var(txn.verdict) -m str forbidden }
   http-request return ${pageReply(dir, 'no-auth')} if { var(txn.verdict) -m str no-auth }
   http-request return ${pageReply(dir, 'too-large')} if { var(txn.verdict) -m str too-large }
   http-request use-service lua.reply if { var(txn.verdict) -m str reply }
+  # If the script fails, the verdict is not "pass" and the request is rejected.
   http-request return ${pageReply(dir, 'closed')} if has_policy !{ var(txn.verdict) -m str pass }
 ${log.success('is_redirect')}  ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%[req.fhdr(host),regsub('^[^:]*',)]%[pathq]" if is_redirect
 
-  http-request lua.wait_for_server if has_no_server
   http-request set-var(txn.server) be_name,map(${dir}/${LAST_RESORTS_MAP}) if has_no_server
-  # While the request was waiting, its backend may have been assigned to another route.
-  http-request set-var(req.backend) ${field(1)} if { var(txn.waited) -m found }
-  http-request return ${pageReply(dir, 'no-task')} if { var(req.backend) -m found } !{ var(txn.key),map_beg(${dir}/${ROUTES_MAP}),field(1,:),strcmp(req.backend) eq 0 }
 
   http-response lua.set_response_headers if { var(txn.has_response_headers) -m found }
   http-response set-var(res.server) srv_name if { var(txn.cookie) -m found }

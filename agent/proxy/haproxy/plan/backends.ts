@@ -30,9 +30,7 @@ export function assignBackends(
       spare.push(name)
       backends.set(name, SPARE)
     } else if (next && keepsBackend(before, next)) {
-      const isSame =
-        before.accessKey === next.accessKey &&
-        reuseMap(next.servers, before.servers) === before.servers
+      const isSame = reuseMap(next.servers, before.servers) === before.servers
       const hasSameOwners = before.ownerId === next.ownerId && equal(before.peerIds, next.peerIds)
       backends.set(name, isSame && hasSameOwners ? before : next)
       assigned.add(before.routeId)
@@ -49,14 +47,9 @@ export function assignBackends(
   return reuseMap(backends, previous)
 }
 
-/**
- * Held requests cannot move to another backend, so a new owner keeps it if it has the same stack
- * and access rules. Peers always do.
- */
+/** Peers already share their access rules. */
 function keepsBackend(before: HaproxyBackend, next: HaproxyBackend): boolean {
   if ((before.ownerId ?? next.ownerId) === next.ownerId) return true
-  const isHolding = ![...before.servers.values()].some(({ isReady }) => isReady)
-  if (isHolding && before.accessKey === next.accessKey) return true
   const owners = [before.ownerId, ...(before.peerIds ?? [])]
   return [next.ownerId, ...(next.peerIds ?? [])].some(id => owners.includes(id))
 }

@@ -13,7 +13,14 @@ import { accessLogRules, RING_SECTION } from './access-log.ts'
 import { backendRules, STICKY_RULE } from './backend-rules.ts'
 import { frontendRules } from './frontend-rules.ts'
 import { luaScript } from './lua/script.ts'
-import { AUTH_SERVER_HEADER, AUTH_SOCKET, backendName, digestOf, SCRIPT_FILE } from './names.ts'
+import {
+  AUTH_SERVER_HEADER,
+  AUTH_SOCKET,
+  backendName,
+  digestOf,
+  SCRIPT_FILE,
+  WAITING_TABLE,
+} from './names.ts'
 import { PAGE_FILES, pageReply } from './pages.ts'
 import { bodyRules, unansweredRules, UNANSWERED_DEFAULTS } from './unanswered.ts'
 
@@ -59,6 +66,8 @@ ${binds(host, ports, hasFallback)}
   clitcpka-intvl 15s
   clitcpka-cnt 8
 ${frontendRules(host.dir, log, bodyRules(host))}
+backend ${WAITING_TABLE} from common
+  stick-table type string len 32 size 1m expire 1m store conn_cur
 ${successors(host.dir, idleMs)}
 ${authRelay(host)}
 defaults routes

@@ -2,11 +2,13 @@
 import { HEALTH_PATH } from '../../../../services/routes/settings.ts'
 import type { AccessLogRules } from './access-log.ts'
 import {
+  ADMITTED_SUFFIX,
   CHALLENGES_MAP,
   CONDITIONS_ACL,
   PROXY_PROTOCOL_ACL,
   ROUTES_MAP,
   TRUSTED_PROXIES_ACL,
+  WAITING_TABLE,
 } from './names.ts'
 import { pageReply } from './pages.ts'
 import { COMPARED_PATH_BYTES } from './route-keys.ts'
@@ -21,8 +23,8 @@ const ENCODE_PATH = `bytes(0,${COMPARED_PATH_BYTES}),hex`
 export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
 
 /**
- * Sets these variables for the backend: txn.scheme, txn.key (the lookup key that matched) and
- * txn.route (the record). X-Real-Ip always has the client's address afterwards.
+ * Sets these variables for the backend: txn.scheme, txn.route (the record) and txn.verdict (if the
+ * script ran). X-Real-Ip always has the client's address afterwards.
  * @param first rules that may delay the request
  */
 export function frontendRules(dir: string, log: AccessLogRules, first: string): string {
@@ -33,10 +35,19 @@ ${first}${log.frontend}  # A replaced worker leaves the request unchanged for it
 ${ownResponses(dir, log)}
 ${directHeaders(dir)}
 ${exactHostSelection(dir)}
+  acl has_no_policy var(txn.route) -m end :-:-
+  acl has_server var(txn.route),field(1,:),nbsrv gt 0
   # Most requests need no further rules, and each rule that is evaluated costs time.
-  http-request allow if !is_proxied !is_unusual { var(txn.route) -m found }
+  http-request allow if !is_proxied !is_unusual has_no_policy has_server
 ${proxiedHeaders(dir)}
 ${remainingSelection(dir)}
+  http-request allow if has_no_policy has_server
+  # A request cannot leave a backend, so it waits here, where it can follow its route to another.
+  http-request set-var(req.client_hex) req.hdr_ip(x-real-ip),hex
+  http-request set-var(req.backend) var(txn.route),field(1,:)
+  http-request track-sc0 var(req.backend) table ${WAITING_TABLE}
+  http-request lua.admit
+  http-request track-sc1 var(req.backend),concat(${ADMITTED_SUFFIX}) table ${WAITING_TABLE}
   use_backend %[var(txn.handover)] if { var(txn.handover) -m found }
   use_backend %[var(txn.route),field(1,:)]
 `

@@ -12,6 +12,12 @@ export const TRUSTED_PROXIES_ACL = 'trusted-proxies.acl'
 export const PROXY_PROTOCOL_ACL = 'proxy-protocol.acl'
 /** Contains the key "draining" while the node is being drained. */
 export const CONDITIONS_ACL = 'conditions.acl'
+/**
+ * The stick table of the open requests that have begun to wait for admission, by backend. Those that
+ * have finished waiting are also counted under the backend's name followed by ADMITTED_SUFFIX.
+ */
+export const WAITING_TABLE = 'waiting'
+export const ADMITTED_SUFFIX = '.admitted'
 export const SCRIPT_FILE = 'routes.lua'
 /** The listener that relays forward auth requests to the ADDRESS:PORT in AUTH_SERVER_HEADER. */
 export const AUTH_SOCKET = 'auth.sock'

@@ -28,7 +28,7 @@ export function planProxy(
     .filter(({ keys }) => keys.length > 0)
 
   const wanted = new Map<string, HaproxyBackend>()
-  for (const { entry, route, action, policy } of routes) {
+  for (const { entry, route, action } of routes) {
     const { id: routeId, ownerId } = entry
     const owners = action === 'forward' ? [ownerId, ...entry.peerIds] : []
     const tasks = owners.flatMap(id => endpoints.get(id) ?? [])
@@ -36,7 +36,6 @@ export function planProxy(
       routeId,
       ownerId,
       peerIds: entry.peerIds,
-      accessKey: `${entry.stack} ${policy.id}`,
       servers: serversOf(route, tasks, entry.otherProtocol),
     })
   }

@@ -1,5 +1,6 @@
 // Reads the counters of backends and servers.
-import { showStat } from './commands.ts'
+import { ADMITTED_SUFFIX, WAITING_TABLE } from '../plan/names.ts'
+import { showStat, showTracked } from './commands.ts'
 import type { HaproxyConnection } from './connection.ts'
 
 /** The name of the row with a backend's totals. */
@@ -40,6 +41,21 @@ export async function readStats(
       ? backends.map(backend => showStat(backend))
       : [showStat()]
   return (await connection.run(commands)).flatMap(parseStats)
+}
+
+/** Returns the number of requests that are waiting to enter each backend, which its row omits. */
+export async function readWaiting(
+  connection: HaproxyConnection,
+): Promise<ReadonlyMap<string, number>> {
+  // The worker of an earlier release has no such table, and its rows include these requests.
+  const [table = ''] = await connection.send([showTracked(WAITING_TABLE)])
+  const entries = [...table.matchAll(/ key=(\S+) .* conn_cur=(\d+)/g)]
+  const open = new Map(entries.map(([, key = '', count]) => [key, Number(count)]))
+  const waiting = new Map<string, number>()
+  for (const [key, count] of open)
+    if (!key.endsWith(ADMITTED_SUFFIX))
+      waiting.set(key, Math.max(0, count - (open.get(key + ADMITTED_SUFFIX) ?? 0)))
+  return waiting
 }
 
 export function parseStats(csv: string): readonly HaproxyStatRow[] {

@@ -1,4 +1,4 @@
-// Lua: the actions that ../backend-rules.ts calls.
+// Lua: the actions that ../frontend-rules.ts and ../backend-rules.ts call.
 
 export const ACTIONS_LUA = String.raw`
 -- Returns the client's address in the form of ../addresses.ts. IPv4-mapped addresses become IPv4.
@@ -21,7 +21,7 @@ local function choose_sticky_server(txn, name, path)
   txn:set_var('txn.cookie_attributes', 'Path=' .. path .. '; HttpOnly; SameSite=Lax' .. secure)
 end
 
--- Returns the verdict, and the response to send if the verdict is "reply".
+-- Returns the verdict, and the response to send if it is "reply", or the auth service's if "pass".
 local function authorize(txn, policy, added)
   if policy.allow and not is_allowed(policy.allow, client_address(txn)) then return 'forbidden' end
   if policy.origins then
@@ -36,27 +36,54 @@ local function authorize(txn, policy, added)
   return forward_auth(txn, policy, added)
 end
 
--- Returns the same as authorize.
-local function rewrite(txn, policy)
-  local redirect = (policy.strip or policy.rewrite) and change_path(txn, policy)
-  if redirect then return 'reply', redirect end
+-- Leaves the request unchanged, so that another policy can still replace this one.
+-- "added" has the response headers that depend on this request.
+local function decide(txn, policy_id)
+  local policy = policy_id and find_policy(policy_id)
+  if not policy then return { verdict = policy_id and 'closed' or 'pass' } end
+  local added = {}
+  local verdict, response = authorize(txn, policy, added)
+  if verdict ~= 'pass' then return { verdict = verdict, reply = response, added = added } end
+  local redirect, change = path_change(txn, policy)
+  if redirect then return { verdict = 'reply', reply = redirect, added = added } end
+  return { verdict = 'pass', policy = policy, added = added, change = change, auth_response = response }
+end
+
+-- Changes a request that has passed its policy. Returns the final verdict.
+local function rewrite(txn, decision)
+  local policy, change = decision.policy, decision.change
+  if policy.auth and not copy_auth_headers(txn, policy, decision.auth_response) then return 'too-large' end
+  if change then
+    txn.http:req_set_header(table.unpack(change.header))
+    txn.http:req_set_path(change.path)
+  end
   if policy.sticky then choose_sticky_server(txn, table.unpack(policy.sticky[1])) end
   for _, header in ipairs(policy.request or {}) do
     txn.http:req_del_header(header[1])
     if header[2] ~= '' and not add_request_header(txn, header[1], header[2]) then return 'too-large' end
   end
+  if policy.response or decision.added[1] then txn:set_var('txn.has_response_headers', 1) end
   return 'pass'
 end
 
-core.register_action('apply_policy', { 'http-req' }, function(txn)
-  local policy = find_policy(txn:get_var('txn.route'):match('^[^:]*:[^:]*:[^:]*:([^:]*)'))
-  if not policy then return end
-  -- The response headers that depend on this request.
-  local added = {}
-  local verdict, reply = authorize(txn, policy, added)
-  if verdict == 'pass' then verdict, reply = rewrite(txn, policy) end
-  if verdict == 'pass' and (policy.response or added[1]) then txn:set_var('txn.has_response_headers', 1) end
-  txn:set_priv({ policy = policy, reply = reply, added = added })
+-- Does all of a request's waiting, before it enters a backend. The request leaves with its route's
+-- current record, and with the verdict and the changes of only that record's policy.
+core.register_action('admit', { 'http-req' }, function(txn)
+  local follow_route = route_follower(txn)
+  local decision, is_current
+  local may_hold = true
+  repeat
+    local policy_id = read_route(txn).policy_id
+    decision = decide(txn, policy_id)
+    -- Rejects the request if the action is aborted from here on.
+    txn:set_var('txn.verdict', 'no-task')
+    if decision.verdict == 'pass' and may_hold then may_hold = wait_for_server(txn, follow_route) end
+    is_current = not txn:get_var('txn.waited') or follow_route()
+  until read_route(txn).policy_id == policy_id
+  local verdict = decision.verdict
+  if verdict == 'pass' and not is_current then return end
+  if verdict == 'pass' and decision.policy then verdict = rewrite(txn, decision) end
+  txn:set_priv(decision)
   txn:set_var('txn.verdict', verdict)
 end)
 

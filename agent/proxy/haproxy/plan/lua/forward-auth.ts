@@ -43,10 +43,8 @@ local function auth_candidates(key)
   return table.move(failed, 1, #failed, #healthy + 1, healthy)
 end
 
-local function has_auth_server(key) return auth_servers:lookup(key) ~= nil end
-
 local function query_auth_service(txn, key, request)
-  local last_resort = not has_auth_server(key) and hold(txn, key, has_auth_server)
+  local last_resort = hold(txn, function() return not auth_servers:lookup(key) and key end)
   local servers = last_resort and { last_resort } or auth_candidates(key)
   -- A single server is tried twice, because it may just have closed a pooled connection.
   if #servers == 1 then servers[2] = servers[1] end
@@ -74,24 +72,30 @@ local function is_listed_cookie(policy, cookie)
   return false
 end
 
--- Returns the verdict, and the service's response if it denies the request. After a 2xx response,
--- the listed headers have only the values from that response, and "added" has the listed cookies.
+-- Returns the verdict and the service's response. After a 2xx response, "added" has the listed cookies.
 local function forward_auth(txn, policy, added)
   local key, host, path = table.unpack(policy.auth[1])
-  local headers = txn.http:req_get_headers()
-  local response = query_auth_service(txn, key, auth_request(txn, headers, host, path))
+  local response = query_auth_service(txn, key, auth_request(txn, txn.http:req_get_headers(), host, path))
   if not response then return 'no-auth' end
   if response.status >= 300 then return 'reply', response end
+  for _, header in ipairs(response.headers) do
+    if header[1] == 'set-cookie' and is_listed_cookie(policy, header[2]) then table.insert(added, header) end
+  end
+  return 'pass', response
+end
+
+-- Gives the listed headers only the values from the service's 2xx response. Returns false if one
+-- does not fit.
+local function copy_auth_headers(txn, policy, response)
   local copied = {}
   for _, copy in ipairs(policy.copy or {}) do copied[dashed(copy[1])] = copy[1] end
-  for name in pairs(headers) do
+  for name in pairs(txn.http:req_get_headers()) do
     if copied[dashed(name)] then txn.http:req_del_header(name) end
   end
   for _, header in ipairs(response.headers) do
     local name, value = header[1], header[2]
-    if copied[dashed(name)] == name and not add_request_header(txn, name, value) then return 'too-large' end
-    if name == 'set-cookie' and is_listed_cookie(policy, value) then table.insert(added, header) end
+    if copied[dashed(name)] == name and not add_request_header(txn, name, value) then return false end
   end
-  return 'pass'
+  return true
 end
 `

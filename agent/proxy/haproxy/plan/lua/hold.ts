@@ -42,18 +42,21 @@ local function accepts_connections(server)
   return check.accepts
 end
 
--- Waits until is_ready(key), within the limits. Returns the last resort if it is to be used instead.
-local function hold(txn, key, is_ready)
+-- Waits, within the limits, until pending() no longer returns a key of the awaited map. Returns the
+-- last resort if it is to be used instead.
+local function hold(txn, pending)
+  local key = pending()
+  if not key then return end
   txn:set_var('txn.waited', 1)
-  local backend, since = txn.sf:be_name(), now_ms()
+  local backend, since = read_route(txn).backend, now_ms()
   if held_count(txn, backend) >= MAX_HELD_PER_ROUTE or held_count(txn, 'all') >= MAX_HELD then return end
   count_held(txn, backend, true)
   local counted = since // 1000
   local deadline = since + SHORT_HOLD_MS
-  while not is_ready(key) and now_ms() < deadline do
+  while key and now_ms() < deadline do
     if now_ms() // 1000 ~= counted then
       counted = now_ms() // 1000
-      count_held(txn, backend, false)
+      count_held(txn, read_route(txn).backend, false)
     end
     local last_resort = awaited:lookup(key)
     if last_resort then
@@ -62,10 +65,19 @@ local function hold(txn, key, is_ready)
       if is_due and accepts_connections(last_resort) then return last_resort end
     end
     core.msleep(100)
+    key = pending()
   end
 end
 
-core.register_action('wait_for_server', { 'http-req' }, function(txn)
-  hold(txn, txn.sf:be_name(), function(backend) return txn.c:nbsrv(backend) > 0 end)
-end)
+-- Returns false if the route still has no ready task.
+local function wait_for_server(txn, follow_route)
+  local backend
+  hold(txn, function()
+    follow_route()
+    local route = read_route(txn)
+    backend = route.needs_task and (txn.c:nbsrv(route.backend) or 0) == 0 and route.backend
+    return backend
+  end)
+  return not backend
+end
 `

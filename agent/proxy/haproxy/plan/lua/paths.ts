@@ -1,4 +1,4 @@
-// Lua: changes the path of a request, or redirects the request.
+// Lua: determines the new path of a request, or its redirect.
 
 export const PATHS_LUA = String.raw`
 local function is_read(txn) return txn.sf:method() == 'GET' or txn.sf:method() == 'HEAD' end
@@ -19,23 +19,21 @@ local function strip_prefix(txn, policy, path)
   if policy.slash and position > #path and is_read(txn) and txn.sf:req_fhdr('accept'):find('text/html', 1, true) then
     return redirect_reply(txn, 302, path .. '/' .. query_of(txn))
   end
-  txn.http:req_set_header('x-forwarded-prefix', path:sub(1, position - 1))
-  txn.http:req_set_path((path:sub(position):gsub('^/?', '/', 1)))
+  local stripped = path:sub(position):gsub('^/?', '/', 1)
+  return nil, { path = stripped, header = { 'x-forwarded-prefix', path:sub(1, position - 1) } }
 end
 
--- Returns a reply if the request is redirected.
-local function change_path(txn, policy)
+-- Returns a reply if the request is redirected. The second result is any new path, with its header.
+local function path_change(txn, policy)
   local path = txn.sf:path()
   for _, rule in ipairs(policy.rewrite or {}) do
     local prefix, exact, target, keeps_rest, status = table.unpack(rule)
     if path:sub(1, #prefix) == prefix and (exact == 'false' or path == prefix) then
       if keeps_rest == 'true' then target = target .. path:sub(#prefix + 1) .. (status == '0' and '' or query_of(txn)) end
       if status ~= '0' then return redirect_reply(txn, tonumber(status), target) end
-      txn.http:req_set_header('x-replaced-path', path)
-      txn.http:req_set_path(target)
-      return nil
+      return nil, { path = target, header = { 'x-replaced-path', path } }
     end
   end
-  return policy.strip and strip_prefix(txn, policy, path)
+  if policy.strip then return strip_prefix(txn, policy, path) end
 end
 `

@@ -9,6 +9,7 @@ import { CORS_LUA } from './cors.ts'
 import { PATHS_LUA } from './paths.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
+import { ROUTES_LUA } from './routes.ts'
 import { GRPC_LUA } from './grpc.ts'
 import { HOLD_LUA } from './hold.ts'
 import { UNANSWERED_LUA } from './unanswered.ts'
@@ -18,6 +19,7 @@ let script: string | undefined
 export function luaScript(): string {
   script ??= [
     POLICIES_LUA,
+    ROUTES_LUA,
     BASIC_AUTH_LUA,
     RELAY_LUA,
     HOLD_LUA,

@@ -82,23 +82,13 @@ t.test('a freed backend is reused last, and backends only grow', async t => {
   t.equal(plan({}, replaced).config, replaced.config)
 })
 
-t.test('a new owner gets another backend, unless it may receive the held requests', async t => {
-  const routes = [routeEntry('old', { host: 'a.test' })]
-  const [holding, serving] = [
-    plan({ routes }),
-    plan({ routes, endpoints: [endpointEntry('old', 80)] }),
-  ]
-  const after = (before: HaproxyPlan, entry: RouteEntry) =>
-    backendOf(plan({ routes: [entry] }, before), 'a.test')
-  const next = routeEntry('new', { host: 'a.test' })
-  const guarded = { host: 'a.test', allow: ['10.0.0.0/8'] }
-  t.equal(after(holding, next), 'route0')
-  t.equal(after(serving, next), 'route1')
-  t.equal(after(holding, { ...next, stack: 'other' }), 'route1')
-  t.equal(after(holding, routeEntry('new', guarded)), 'route1')
-  const restricted = plan({ routes: [routeEntry('old', guarded)] }, holding)
-  t.equal(after(restricted, routeEntry('new', guarded)), 'route0')
-  t.equal(after(restricted, next), 'route1')
+t.test('a route moves to another backend when its owner changes', async t => {
+  const before = plan({ routes: [routeEntry('old', { host: 'a.test' })] })
+  const after = plan({ routes: [routeEntry('new', { host: 'a.test' })] }, before)
+  t.strictSame(
+    [before, after].map(it => backendOf(it, 'a.test')),
+    ['route0', 'route1'],
+  )
 })
 
 t.test('containers that share a route are all its servers', async t => {

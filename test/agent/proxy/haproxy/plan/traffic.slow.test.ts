@@ -208,7 +208,7 @@ testEachVersion(t, 'uses an unreplaced task only if no other appears', async (t,
   })
   const responses = Promise.all(apps.map(app => proxy.reach(`http://${app}.test`)))
   await until(
-    async () => (await proxy.command('show sess')).includes(' be=route0 '),
+    async () => (await proxy.command('show table waiting')).includes(' key=route0 '),
     5000,
     () => 'no request is held',
   )
@@ -234,7 +234,7 @@ testEachVersion(t, 'holds requests briefly and limits only idle time', async (t,
     proxy.reach('http://moved.test'),
   ]
   await until(
-    async () => (await proxy.command('show sess')).match(/ be=route[01] /g)?.length === 2,
+    async () => (await proxy.command('show table waiting')).match(/ key=route[01] /g)?.length === 2,
     5000,
     () => 'no request is held',
   )
