@@ -13,8 +13,8 @@ export const PROXY_PROTOCOL_ACL = 'proxy-protocol.acl'
 /** Contains the key "draining" while the node is being drained. */
 export const CONDITIONS_ACL = 'conditions.acl'
 /**
- * The stick table of the open requests that have begun to wait for admission, by backend. Those that
- * have finished waiting are also counted under the backend's name followed by ADMITTED_SUFFIX.
+ * The stick table of the open requests that have begun to wait for admission, by backend. Those
+ * that have finished waiting are also counted under the backend's name plus ADMITTED_SUFFIX.
  */
 export const WAITING_TABLE = 'waiting'
 export const ADMITTED_SUFFIX = '.admitted'

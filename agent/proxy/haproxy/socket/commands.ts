@@ -49,11 +49,11 @@ export const showInfo = (): HaproxyCommand => command('show info', [], /^Pid: \d
 
 export const showServers = (): HaproxyCommand => command('show servers state', [], /^1\n# be_id /)
 
-/** Lists the counters of one or all backends, and of their servers. */
 /** Lists the entries that open requests are tracking. */
 export const showTracked = (table: string): HaproxyCommand =>
   command('show table', [table, 'data.conn_cur', 'gt', '0'], /^# table:/)
 
+/** Lists the counters of one or all backends, and of their servers. */
 export const showStat = (backend = '-1'): HaproxyCommand =>
   command('show stat', [backend, '6', '-1'], /^# pxname,/)
 
