@@ -9,9 +9,11 @@ import type { KernelFiles } from '../../runtime/kernel-files.ts'
 export interface TcpConnectionCounts {
   readonly accepted: number
   readonly reset: number
+  /** The connections that are open now, including outgoing ones. */
+  readonly open: number
 }
 
-const NONE: TcpConnectionCounts = { accepted: 0, reset: 0 }
+const NONE: TcpConnectionCounts = { accepted: 0, reset: 0, open: 0 }
 
 /**
  * Counts a container's connections. Every server refuses connections during startup, so those
@@ -39,7 +41,7 @@ export class ConnectionCounter {
   count(): TcpConnectionCounts | undefined {
     const now = this.#read()
     const { accepted, reset } = this.#start ?? NONE
-    return now && { accepted: now.accepted - accepted, reset: now.reset - reset }
+    return now && { ...now, accepted: now.accepted - accepted, reset: now.reset - reset }
   }
 }
 
@@ -53,5 +55,9 @@ export function connectionsOf(text = ''): TcpConnectionCounts | undefined {
   )
   if (!names || !values) return undefined
   const valueOf = (name: string): number => Number(values[names.indexOf(name)] ?? 0)
-  return { accepted: valueOf('PassiveOpens'), reset: valueOf('OutRsts') }
+  return {
+    accepted: valueOf('PassiveOpens'),
+    reset: valueOf('OutRsts'),
+    open: valueOf('CurrEstab'),
+  }
 }

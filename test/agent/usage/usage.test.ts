@@ -204,7 +204,7 @@ t.test(
       host.files.set(`/proc/${pid}/net/dev`, traffic('eth0', accepted + reset, 0))
       host.files.set(
         `/proc/${pid}/net/snmp`,
-        `Ip: Forwarding\nIp: 1\nTcp: ActiveOpens PassiveOpens InSegs OutRsts\nTcp: 7 ${accepted} 99 ${reset}\nUdp: InDatagrams\nUdp: 0\n`,
+        `Ip: Forwarding\nIp: 1\nTcp: ActiveOpens PassiveOpens CurrEstab InSegs OutRsts\nTcp: 7 ${accepted} 3 99 ${reset}\nUdp: InDatagrams\nUdp: 0\n`,
       )
     }
     counts(11, 0, 30)
@@ -217,11 +217,11 @@ t.test(
     counts(12, 0, 90)
     await host.sample()
     t.same(
-      host.ask(['t1', 't2', 't3']).map(({ accepted, reset }) => [accepted, reset]),
+      host.ask(['t1', 't2', 't3']).map(({ accepted, reset, open }) => [accepted, reset, open]),
       [
-        [100, 1],
-        [0, 90],
-        [0, 0],
+        [100, 1, 3],
+        [0, 90, 3],
+        [0, 0, 0],
       ],
       'host network traffic is not attributed to the container',
     )

@@ -2,7 +2,7 @@
 // @see docs/design/fallback.md#when-a-revision-fails
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
-import { migrationNames } from '../../../../services/model/migrations.ts'
+import { migrationDeadlineMs, migrationNames } from '../../../../services/model/migrations.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
@@ -129,6 +129,16 @@ export function clientsSettledAtMs(
       return atMs ? Math.min(nowMs, atMs + NOTICE_MS) : nowMs
     })
     .reduce((a, b) => Math.max(a, b), 0)
+}
+
+/** Returns the running tasks of the migrations that use the service, within their time limit. */
+export function migrationsOn(tx: ReadTx, service: Service, nowMs: number): readonly Task[] {
+  const peers = peersOf(tx, service)
+  const names = migrationNames(peers.flatMap(({ spec }) => spec ?? []))
+  return peers
+    .filter(each => names.has(nameOf(each)) && uses(tx, each, service))
+    .flatMap(({ id }) => tx.tasksOfService(id))
+    .filter(task => observedState(task) === TaskState.RUNNING && nowMs < migrationDeadlineMs(task))
 }
 
 function isMigration(tx: ReadTx, service: Service): boolean {

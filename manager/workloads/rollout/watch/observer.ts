@@ -6,6 +6,7 @@ import {
   type Service,
   type Task,
   TaskState,
+  type UsageAnswer,
   v1,
 } from '../../../../proto/index.ts'
 import { withTimeout } from '../../../../runtime/deadline.ts'
@@ -21,7 +22,13 @@ import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
 import { dependenciesOf, troubleFinder } from './dependencies.ts'
-import { clientsSettledAtMs, frontendsOf, hasOutageBehind, hasLikelierCause } from './frontends.ts'
+import {
+  clientsSettledAtMs,
+  frontendsOf,
+  hasLikelierCause,
+  hasOutageBehind,
+  migrationsOn,
+} from './frontends.ts'
 import {
   WATCH_MS,
   workingService,
@@ -177,7 +184,8 @@ export class RevisionObserver {
     const sample = { atMs: clock.monotonic(), counts, warm: this.#sampler.warm }
     const hasErrors = counts.errors > (this.#samples.at(-1)?.counts.errors ?? 0)
     this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), sample]
-    if (hasErrors && this.#hasOtherCause(service)) return this.#excuse(watch)
+    if (hasErrors && (this.#hasOtherCause(service) || (await this.#isBeingMigrated(service))))
+      return this.#excuse(watch)
     const responses = failingResponses(this.#samples, baseline)
     const doubtful = hasRecentErrors(this.#samples) ?? watch.doubtful
     if (!responses) return doubtful === watch.doubtful ? {} : { doubtful }
@@ -203,6 +211,26 @@ export class RevisionObserver {
     )
   }
 
+  /**
+   * A migration's locks make clients fail, and a fallback would interrupt it. Only one that has a
+   * connection counts, because a migration that cannot reach a bad revision may retry for ever.
+   */
+  async #isBeingMigrated(service: Service): Promise<boolean> {
+    if (this.#frontends.length === 0) return false
+    const { store, clock } = this.#deps
+    const tasks = store.view(tx => migrationsOn(tx, service, clock.now())).slice(0, PROBES_MAX)
+    const results = await Promise.allSettled(tasks.map(task => this.#probe(task.nodeId, [task.id])))
+    return results.some(
+      each => each.status === 'rejected' || each.value.usages.some(({ open }) => open > 0),
+    )
+  }
+
+  #probe(nodeId: string, taskIds: readonly string[] = []): Promise<UsageAnswer> {
+    const usage = make(v1.UsageQuestion, { taskIds })
+    const response = queryNode(this.#deps, nodeId, { kind: 'usage', usage })
+    return withTimeout(this.#deps.clock, PROBE_TIMEOUT_MS, "the node's response", response)
+  }
+
   #tasksOf(services: readonly Service[]): readonly Task[] {
     return this.#deps.store.view(tx => services.flatMap(({ id }) => tx.tasksOfService(id)))
   }
@@ -223,26 +251,15 @@ export class RevisionObserver {
 
   /** Whether the nodes of all dependencies respond. A lost node is not DOWN for several seconds. */
   async #probeDependencies(service: Service): Promise<boolean> {
-    const { store, clock } = this.#deps
-    const nodeIds = store.view(tx =>
+    const nodeIds = this.#deps.store.view(tx =>
       dependenciesOf(tx, service)
         .map(({ id }) => tx.tasksOfService(id).filter(isServing))
         .sort((a, b) => a.length - b.length)
         .flatMap(tasks => tasks.map(({ nodeId }) => nodeId))
         .filter(id => isEngineUp(tx.get('node', id))),
     )
-    const query = { kind: 'usage', usage: make(v1.UsageQuestion, {}) } as const
     const results = await Promise.allSettled(
-      [...new Set(nodeIds)]
-        .slice(0, PROBES_MAX)
-        .map(id =>
-          withTimeout(
-            clock,
-            PROBE_TIMEOUT_MS,
-            "the node's response",
-            queryNode(this.#deps, id, query),
-          ),
-        ),
+      [...new Set(nodeIds)].slice(0, PROBES_MAX).map(id => this.#probe(id)),
     )
     // A node that rejects the query, for example because it is busy, has responded.
     return !results.some(

@@ -47,14 +47,22 @@ async function aShop(t: Test, { hasWorker = false, startsFirst = false } = {}) {
   await runProxies(w, () => [
     { tasks: [...counts].map(([taskId, counters]) => ({ taskId, counters })) },
   ])
+  /** The tasks that have an open TCP connection. */
+  const connected = new Set<string>()
   const { onStream } = agent
   agent.onStream = request => {
     if (request.kind !== 'usage') return onStream(request)
-    const frame = make(v1.StreamFrame, { streamId: request.id, usage: {}, end: true })
+    const usages = request.usage.taskIds.map(id => ({
+      taskId: id,
+      open: Number(connected.has(id)),
+    }))
+    const frame = make(v1.StreamFrame, { streamId: request.id, usage: { usages }, end: true })
     w.dispatcher.attachStream({ nodeId: 'n1' }, frame, duplexPair<StreamFrame, StreamFrame>()[0])
   }
   const serve = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
+      connected.clear()
+      for (const task of up('migrate')) if (portOf(task) === port('db')) connected.add(task.id)
       for (const task of up('web')) {
         const counters = counts.get(task.id) ?? { status_2xx: 0, status_5xx: 0 }
         counters[portOf(task) === port('db') ? 'status_2xx' : 'status_5xx'] += 5
@@ -94,10 +102,10 @@ for (const [what, state] of [
   ['hangs', RUNNING],
   ['never becomes ready', STARTING],
 ] as const)
-  t.test(`the database falls back if the migration ${what}`, async t => {
+  t.test(`the database falls back if the migration cannot connect and ${what}`, async t => {
     const s = await aShop(t)
-    s.states.set('migrate 6380', state)
-    await s.release('6380')
+    s.states.set('migrate 6381', state)
+    await s.release('6380', '6381')
     await s.serve(40)
     t.same(s.ports(), ['6379', '6379'])
     const problems = await problemsIn(s.w)
@@ -106,6 +114,27 @@ for (const [what, state] of [
     await s.serve(10)
     t.same(s.ports(), ['6379', '6379'], 'web still waits for the new database')
   })
+
+t.test('the database stays under a slow migration that is connected', async t => {
+  const s = await aShop(t)
+  s.states.set('migrate 6380', RUNNING)
+  await s.release('6380')
+  await s.serve(300)
+  t.same(s.ports(), ['6380', '6379'])
+  s.report('migrate', COMPLETE)
+  await s.serve(85)
+  t.same([s.ports(), s.service('db').watch], [['6380', '6380'], null])
+})
+
+t.test('a connected migration holds the database for ten minutes', async t => {
+  const s = await aShop(t)
+  s.states.set('migrate 6380', RUNNING)
+  await s.release('6380')
+  await s.serve(590)
+  t.same(s.ports(), ['6380', '6379'])
+  await s.serve(50)
+  t.same(s.ports(), ['6379', '6379'])
+})
 
 t.test('the database falls back if requests arrive only after a late failure', async t => {
   const s = await aShop(t)
