@@ -3,6 +3,7 @@
 import type { Service, WebRoute } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isRollback } from '../../../services/model/update.ts'
+import { isLastResort } from '../../../services/model/working-revision.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { allClaims, type RouteClaim } from './claims.ts'
@@ -47,6 +48,17 @@ export function pendingMoves(tx: ReadTx): readonly RouteMove[] {
   return routeMoves(tx).filter(({ handedOver }) => !handedOver)
 }
 
-export function routeMoveText({ from, to }: RouteMove): string {
-  return `service ${nameOf(from)} keeps serving it until ${nameOf(to)} can take over`
+/**
+ * Whether the previous service has gone back for the route's sake. The successor may need the
+ * revision that was undone, so it waits until that one is deployed or resumed.
+ */
+export function isRecalled({ from, lastVersion, handedOver }: RouteMove): boolean {
+  if (lastVersion === 0) return false
+  return isLastResort(from) ? !handedOver : Boolean(from.watch?.failedSuccessor)
+}
+
+export function routeMoveText(move: RouteMove): string {
+  const [from, to] = [move.from, move.to].map(nameOf)
+  const end = isRecalled(move) ? 'the stack is deployed again' : `${to} can take over`
+  return `service ${from} keeps serving it until ${end}`
 }

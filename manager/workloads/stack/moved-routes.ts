@@ -21,10 +21,10 @@ import {
 import { matchingHosts } from '../../../services/routes/hosts.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { bestMatch } from '../../../services/routes/lookup.ts'
-import { awaitsSuccessorUntilMs } from '../../../services/routes/moving.ts'
+import { awaitsSuccessorUntilMs, watchLimitMs } from '../../../services/routes/moving.ts'
 import { allClaims } from '../../nodes/routes/claims.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
-import { type RouteMove, routeMoves, routeMoveText } from '../../nodes/routes/moves.ts'
+import { isRecalled, type RouteMove, routeMoves, routeMoveText } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { runTimeMs } from '../rollout/working.ts'
 import { partsOf } from './labels.ts'
@@ -32,6 +32,7 @@ import { isSuccessorReady, servingTasks } from './retiring.ts'
 import {
   canServeAgain,
   hasLeftPort,
+  isDown,
   isSuccessorOverdue,
   recallRevision,
 } from './returning-routes.ts'
@@ -129,8 +130,11 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
   const movingRoutes = moves.flatMap((move): MovingRoute[] => {
     const { route, declared, from, to } = move
     const stored = { route, declared, successorId: to.id, lastVersion: move.lastVersion }
-    if (move.lastVersion > 0 && (move.isUndone || hasFailedRevision(to)))
-      return recallRevision(tx, move) ? [{ ...stored, handedOver: !canServeAgain(tx, move) }] : []
+    if (move.lastVersion > 0) {
+      if (mustReturn(tx, move, nowMs))
+        return recallRevision(tx, move) ? [{ ...stored, handedOver: !canServeAgain(tx, move) }] : []
+      if (move.handedOver && nowMs >= (watchLimitMs(from) ?? Infinity) && !isDown(tx, to)) return []
+    }
     const handedOver = isHandedOver(tx, move, nowMs)
     if (handedOver && move.lastVersion === 0 && hasLeftPort(tx, move)) {
       stored.lastVersion = from.watch?.workingVersion ?? 0
@@ -138,13 +142,16 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
     }
     if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
     const isFinal = handedOver && hasPassedWatch(tx, to.id, nowMs)
-    if (isFinal) return []
-    if (isSuccessorOverdue(tx, move, nowMs)) recallRevision(tx, move)
-    return [{ ...stored, handedOver }]
+    return isFinal ? [] : [{ ...stored, handedOver }]
   })
   const service = tx.get('service', id)
   if (service && !equal(movingRoutes, service.movingRoutes))
     tx.update('service', { ...service, movingRoutes })
+}
+
+function mustReturn(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
+  if (move.isUndone || hasFailedRevision(move.to)) return true
+  return isRecalled(move) || isSuccessorOverdue(tx, move, nowMs)
 }
 
 /** A watch that only waits for another does not count, because two services may swap routes. */

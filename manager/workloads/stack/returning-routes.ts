@@ -1,21 +1,24 @@
 // A deploy that moves a route may also move its previous service to another port. If the successor
 // fails, that service has to fall back before the route can return.
 // @see docs/design/handover.md#moved-routes
-import { TaskState } from '../../../proto/index.ts'
+import { type Service, TaskState } from '../../../proto/index.ts'
 import { routedPorts } from '../../../services/model/listening.ts'
-import { isLostNode } from '../../../services/model/node.ts'
+import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
+import { isFailure } from '../../../services/model/restart.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
 import {
   isLastResort,
   mayFailRevision,
   mayReturn,
-  WATCH_MS,
 } from '../../../services/model/working-revision.ts'
-import { watchLimitMs } from '../../../services/routes/moving.ts'
 import type { RouteMove } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { servingTasks } from './retiring.ts'
+
+/** One crash can be chance, so the successor gets as long as the proxies hold a request. */
+const RECOVERY_MS = 30_000
 
 /**
  * Whether a task of the previous service listens only on other ports. It would wait for the route's
@@ -35,10 +38,29 @@ export function hasLeftPort(tx: ReadTx, { from, route }: RouteMove): boolean {
     })
 }
 
-/** Whether the successor is down in the last minute in which the previous service can fall back. */
-export function isSuccessorOverdue(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
-  const lastMinuteMs = (watchLimitMs(move.from) ?? Infinity) - WATCH_MS
-  return move.lastVersion > 0 && nowMs >= lastMinuteMs && servingTasks(tx, move.to).length === 0
+/** Whether the service should have a serving task, and has none. */
+export function isDown(tx: ReadTx, service: Service): boolean {
+  return tx.tasksOfService(service.id).some(isDesired) && servingTasks(tx, service).length === 0
+}
+
+/**
+ * Whether the successor has lost its last task to a fault, and has not served again in time. An
+ * outage of its nodes or dependencies does not count.
+ */
+export function isSuccessorOverdue(tx: ReadTx, { to }: RouteMove, nowMs: number): boolean {
+  if (!isDown(tx, to)) return false
+  const tasks = tx.tasksOfService(to.id)
+  const last = tasks
+    .filter(({ status }) => status?.runningAtMs)
+    .toSorted((a, b) => appliedAtMs(a) - appliedAtMs(b))
+    .at(-1)
+  if (!last || !(isFailure(last) || isLostNode(tx.get('node', last.nodeId)))) return false
+  const nodes = [last, ...tasks.filter(isDesired)].map(({ nodeId }) => tx.get('node', nodeId))
+  const sinceMs = nodes
+    .map(node => node?.status?.sinceMs ?? 0)
+    .concat(appliedAtMs(last), troubleFinder(tx, to, to.watch?.startedAtMs ?? 0)() ?? 0)
+    .reduce((a, b) => Math.max(a, b))
+  return nodes.some(isEngineUp) && nowMs >= sinceMs + RECOVERY_MS
 }
 
 /**

@@ -39,13 +39,13 @@ export function revisionFailure(
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
   if (!service.watch || !mayFailRevision(service)) return undefined
+  const { failedSuccessor } = service.watch
+  if (failedSuccessor)
+    return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
   const endMs = watchLimitMs(service) ?? Infinity
   if (nowMs >= endMs && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
-  const { failedSuccessor } = service.watch
-  if (failedSuccessor)
-    return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
   const source = service.spec?.routes.length ? 'the new tasks' : 'the services in front of it'
   if (errors > 0)
@@ -143,7 +143,9 @@ export function advanceWatch(draft: PlanDraft): void {
   if (lacksProof) completedAtMs = Math.max(completedAtMs, runningSinceMs(draft))
   if (completedAtMs !== watch.completedAtMs)
     draft.setService({ ...service, watch: { ...watch, completedAtMs } })
-  const endMs = Math.max(completedAtMs + WATCH_MS, awaitsSuccessorUntilMs(service))
+  // The stacks loop ends this wait, after it has seen whether the successor still serves.
+  if (awaitsSuccessorUntilMs(service) > 0) return
+  const endMs = completedAtMs + WATCH_MS
   if (nowMs < endMs) draft.due(endMs)
   // A node that returns resumes a global update, whose excused failures must stay excused.
   else if (!isUpdating(service) && !lacksProof) draft.setService({ ...service, ...NO_WATCH })

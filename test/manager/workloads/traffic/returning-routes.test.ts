@@ -3,10 +3,12 @@
 // Method: run the leader's loops with an in-memory agent, on which each image listens on one port.
 import t, { type Test } from 'tap'
 import { watchNotice } from '../../../../cli/wait/watch.ts'
+import { pendingMoves, routeMoveText } from '../../../../manager/nodes/routes/moves.ts'
 import { watchText } from '../../../../services/model/watch-text.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
   MountType,
+  NodeState,
   type ServiceSpecInit,
   type Task,
   TaskState,
@@ -128,22 +130,61 @@ async function afterStall(t: Test, variant?: Variant) {
   const { outcome } = agent
   agent.outcome = task => (imageOf(task) === 'f1' ? TaskState.STARTING : outcome(task))
   for (const task of w.running(service('front').id)) agent.report(task, TaskState.FAILED)
-  await site.run(480 * SECOND)
+  await site.run(20 * SECOND)
   const recover = () => {
+    agent.outcome = outcome
     for (const task of w.store.view(tx => tx.tasksOfService(service('front').id)))
       if (task.status?.state === TaskState.STARTING) agent.report(task, TaskState.RUNNING)
   }
   return { ...site, recover }
 }
 
-for (const [name, variant] of Object.entries(VARIANTS))
+for (const [name, variant] of Object.entries(VARIANTS)) {
   t.test(`the route returns from a successor that stays down, with ${name}`, async t => {
     const { run, served, release } = await afterStall(t, variant)
-    await run(180 * SECOND)
+    await run(25 * SECOND)
     t.match(served()['a.test'], /^(v1:80,?)+$/)
     await release('f2')
     t.equal(served()['a.test'], 'f2:90', 'a corrected release takes over')
   })
+}
+
+for (const name of ['default settings', 'a previous service that rolls back']) {
+  t.test(`a successor that recovers late waits for a deploy, with ${name}`, async t => {
+    const { w, recover, run, served, release, images } = await afterStall(t, VARIANTS[name])
+    await run(25 * SECOND)
+    recover()
+    await run(140 * SECOND)
+    t.match(served()['a.test'], /^(v1:80,?)+$/, 'it may need the revision that was undone')
+    t.match(w.store.view(pendingMoves).map(routeMoveText), [/until the stack is deployed again/])
+    await release('f1')
+    t.same([served()['a.test'], new Set(images('api'))], ['f1:90', new Set(['v2'])])
+  })
+}
+
+t.test('the route moves again when the previous service is resumed', async t => {
+  const { recover, run, served, images, control, service } = await afterStall(t)
+  await run(25 * SECOND)
+  recover()
+  await run(70 * SECOND)
+  await control.pauseUpdate({ id: service('api').id, paused: false }, caller)
+  await run(15 * SECOND)
+  t.same([served()['a.test'], images('api')], ['f1:90', ['v2']])
+})
+
+t.test('the route returns from a successor that stays down through a loss of quorum', async t => {
+  const { w, run, served } = await afterStall(t)
+  await w.reelect(900 * SECOND)
+  await run(55 * SECOND)
+  t.equal(served()['a.test'], 'v1:80')
+})
+
+t.test('a loss of quorum does not undo a move that works', async t => {
+  const { w, run, served, images, service } = await afterMove(t)
+  await w.reelect(900 * SECOND)
+  await run(15 * SECOND)
+  t.same([served()['a.test'], images('api'), service('api').watch], ['f1:90', ['v2'], null])
+})
 
 t.test('a successor that recovers in time keeps the route', async t => {
   const { w, service, recover, run, served, images } = await afterStall(t)
@@ -151,20 +192,30 @@ t.test('a successor that recovers in time keeps the route', async t => {
     watchText(service('api'), w.clock.now()),
     /watched for up to \d+s.*revision 1 is restored/,
   )
-  t.match(watchNotice([service('api')], w.clock.now() - 450 * SECOND), /for up to 5\d\ds/)
+  t.match(watchNotice([service('api')], w.clock.now()), /for up to 5\d\ds/)
   recover()
   await run(180 * SECOND)
   t.same([served()['a.test'], images('api'), service('api').watch], ['f1:90', ['v2'], null])
 })
 
-t.test('a successor that recovers late is watched again', async t => {
-  const { recover, run, served, crash } = await afterStall(t)
-  await run(180 * SECOND)
-  recover()
-  for (let step = 0; step < 120 && served()['a.test'] === 'v1:80'; step++) await run(SECOND)
-  t.equal(served()['a.test'], 'f1:90')
-  await run(20 * SECOND)
-  t.same(await crash(), ['v1:80'])
+t.test('an outage of the node undoes nothing, however long it lasts', async t => {
+  const { w, agent, run, served, images, service } = await afterMove(t)
+  agent.silent = true
+  await w.run(900 * SECOND)
+  t.equal(w.store.view(tx => tx.get('node', 'n1'))?.status?.state, NodeState.DOWN)
+  agent.silent = false
+  agent.connect()
+  for (const name of ['api', 'front'])
+    for (const task of w.running(service(name).id)) agent.report(task, TaskState.FAILED)
+  await run(140 * SECOND)
+  t.same([served()['a.test'], images('api'), service('api').watch], ['f1:90', ['v2'], null])
+})
+
+t.test('a successor that is scaled to zero leaves the previous service alone', async t => {
+  const { deploy, run, images } = await afterMove(t)
+  await deploy(spec('api', 'v2'), spec('front', 'f1', { ...on(90), replicated: { replicas: 0 } }))
+  await run(140 * SECOND)
+  t.same(images('api'), ['v2'])
 })
 
 t.test('a service that cannot fall back does not wait for its successor for ever', async t => {
