@@ -9,7 +9,7 @@ import {
 } from '../../../services/model/listening.ts'
 import { isDesired, isJobTask, isSameSlot } from '../../../services/model/task.ts'
 import { writesData } from '../../../services/model/written-data.ts'
-import { limitOf, mayFailAfter } from './port-wait.ts'
+import { FIRST_LIMIT_MS, limitOf, mayFailAfter, openDeclaredPorts } from './port-wait.ts'
 import { isRunning } from './slots.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 
@@ -50,7 +50,7 @@ export class SocketHistory {
     if (sidecars.length > 0 && !sidecars.some(each => isDesired(each) && isSameSlot(task, each)))
       return wait
     const names = this.#awaited(task, predecessor)
-    if (names.length === 0) return wait
+    if (names.length === 0) return wait ?? formerPortsWait(task, predecessor)
     const mayFail = sidecars.length === 0 && mayFailAfter(predecessor, service)
     // A sole replica is nobody's standby.
     const isSole = isReachedOnlyByName(task) && this.#isSole(task, service)
@@ -84,6 +84,17 @@ export class SocketHistory {
     if (isReachedOnlyByName(task)) return names
     return surveyedUdpSockets(task).filter(name => names.includes(name))
   }
+}
+
+/**
+ * Agents do not survey the TCP sockets of a task with routes or published ports. Its successor
+ * without them may have clients that use its name, or may have stopped listening on purpose.
+ */
+function formerPortsWait(task: Task, predecessor: Task): PortWait | null {
+  const names = openDeclaredPorts(predecessor).map(port => `${port}/tcp`)
+  if (!isReachedOnlyByName(task) || names.length === 0) return null
+  const inherited = { names, failsAtLoopback: false, failsIfClosed: false }
+  return { ports: [], limitMs: FIRST_LIMIT_MS, required: false, retargeted: [], inherited }
 }
 
 function slotKey({ slot, nodeId }: Task): number | string {

@@ -14,7 +14,7 @@ import { isDesired, isJobTask, isSameSlot, observedState } from '../../../servic
 import { mayFailRevision, watchConfig } from '../../../services/model/working-revision.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */
-const FIRST_LIMIT_MS = 30_000
+export const FIRST_LIMIT_MS = 30_000
 const LIMIT_MS = 120_000
 
 /** Returns the task that shows best on which ports the service listens. */
@@ -106,6 +106,12 @@ export function needsSidecarOf(task: Task, old: Task, sidecars: readonly Task[])
 
 function declaredPorts(task: Task): readonly number[] {
   return [...task.routePorts, ...publishedTcpPorts(task)]
+}
+
+/** Returns the routed and published TCP ports that the task has opened. */
+export function openDeclaredPorts(task: Task): readonly number[] {
+  const open = declaredPorts(task).filter(port => listensOn(task, port))
+  return [...new Set(routedPorts(open, task.status?.container?.exposedPorts ?? []))]
 }
 
 function hasListened(task: Task): boolean {

@@ -163,3 +163,12 @@ t.test('a published port that worked must work with its new target', async t => 
   t.has(listening(site(80), 80).deploy('web:1', site(88)), { ports: [80, 88], retargeted: [88] })
   t.same(listening(site(81), 80).deploy('web:1', site(88))?.ports, [80], 'it never worked')
 })
+
+t.test('a task that loses its last route or published port still waits to listen', async t => {
+  const inherited = { names: ['80/tcp'], failsAtLoopback: false, failsIfClosed: false }
+  for (const before of [ROUTED, published(80)]) {
+    const wait = listening(before, 80, 9100).deploy('web:2', {})
+    t.same(wait, { ports: [], limitMs: 30_000, required: false, retargeted: [], inherited })
+    t.equal(listening(before).deploy('web:2', {}), null, 'unless it never listened')
+  }
+})
