@@ -37,6 +37,14 @@ export function routeCheck(
     const { part, reason = '', next = '' } = route.problems[0] ?? {}
     if (part === 'responses')
       return { code: 'route-failing', message: `is returning errors: ${reason}`, remedy: next }
+    const stuck = route.problems.find(each => each.part === 'successor')
+    if (stuck && route.state === 'serving')
+      return {
+        code: 'route-failing',
+        severity: 'warning',
+        message: stuck.reason,
+        remedy: stuck.next,
+      }
     if (route.state === 'serving' || route.state === 'stopped') return undefined
     if (route.state === 'no node' && isProxyExpected) return undefined
     if (route.state === 'no task' && route.readyTasks === 0 && isIdle(route)) return undefined

@@ -37,7 +37,7 @@ function warningsOf({ routes, nodes }: ListRoutesResponse): readonly string[] {
     problems.flatMap(problem => {
       if (problem.part === 'nodes') return isStarting ? [] : [textOf(problem)]
       const isLasting =
-        problem.part === 'route' ||
+        ['route', 'successor'].includes(problem.part) ||
         (problem.part === 'tasks' && ['no port', 'not listening'].includes(state))
       return isLasting ? [`${id}: ${textOf(problem)}`] : []
     }),

@@ -9,6 +9,9 @@ import {
   type WebRoute,
 } from '../../../proto/index.ts'
 import type { BrokenPath } from '../../../services/model/broken-paths.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
+import { isUpdating } from '../../../services/model/update.ts'
+import { outgoingSpec } from '../../../services/model/working-revision.ts'
 import { isPrivateName } from '../../../services/routes/private-names.ts'
 import { routeUrl } from '../../../services/routes/url.ts'
 import type { WantedCertificate } from '../../certificates/wanted.ts'
@@ -16,6 +19,7 @@ import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { type RouteBackends, authFailure, backendsOf, pathProblems } from './backends.ts'
 import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
+import { serviceClaim } from '../../nodes/routes/claims.ts'
 import { routeMoveText } from '../../nodes/routes/moves.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 
@@ -32,7 +36,7 @@ export interface RouteSurroundings {
 }
 
 export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute): RouteStatus {
-  const { entry, workload, peers, move } = resolved
+  const { entry, workload, peers } = resolved
   const route = entry.route ?? resolved.route
   const { failure, warnings = [], ...backends } = backendsOf(around.tx, resolved)
   const certificate = certificateOf(around, route)
@@ -60,9 +64,7 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     problems: [
       ...failures.flatMap(each => each?.problem ?? []),
       ...warnings,
-      ...(move
-        ? [{ part: 'tasks', reason: routeMoveText(move), next: `skein why ${nameOf(move.to)}` }]
-        : []),
+      ...moveProblems(around.tx, resolved),
       ...sharedMiddlewareWarnings(around.tx, around.tx.get(workload.kind, workload.id)).map(
         reason => ({ part: 'route', reason, next: '' }),
       ),
@@ -70,6 +72,19 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
       ...(certificate ? certificateProblems(route, certificate, around.nowMs) : []),
     ],
   }
+}
+
+/** A successor with a wrong port runs without an error, and never takes over. */
+function moveProblems(tx: ReadTx, { move, entry }: ResolvedRoute): readonly RouteProblem[] {
+  if (!move) return []
+  const { from, to, declared } = move
+  const workload = serviceClaim(tx, to)
+  const { failure } = backendsOf(tx, { workload, route: declared, entry, peers: [] })
+  const isSettled = !isUpdating(to) && !isRolloutHeld(to) && !outgoingSpec(to)
+  if (!isSettled || !failure || !['no port', 'not listening'].includes(failure.state))
+    return [{ part: 'tasks', reason: routeMoveText(move), next: `skein why ${nameOf(to)}` }]
+  const reason = `cannot move from ${nameOf(from)} to ${nameOf(to)}: ${failure.problem.reason}`
+  return [{ ...failure.problem, part: 'successor', reason }]
 }
 
 /** Returns the problem that all routes have if no node serves them. */

@@ -33,6 +33,7 @@ function handoverOf(from: Service, to: Service): TrafficHandover {
   const { spec } = effectiveService(from)
   const forwards = ({ redirectHost }: WebRoute): boolean => redirectHost === ''
   const ids = new Set(spec?.routes.filter(forwards).map(routeId))
+  for (const id of from.retirement?.unservedRoutes ?? []) ids.delete(id)
   const routes = (to.spec?.routes ?? []).filter(route => forwards(route) && ids.has(routeId(route)))
   const ports = (to.spec?.endpoint?.ports ?? []).flatMap(port => {
     const old = spec?.endpoint?.ports.find(each => portsConflict(each, port))

@@ -34,7 +34,8 @@ import { storedOwner } from '../../state/owner.ts'
 import { isServer } from './data-checks.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
 import { canTakeOver, closestSuccessor, hasServingTask, successorsOf } from './takeover.ts'
-import { routeMoves } from '../../nodes/routes/moves.ts'
+import { routeId } from '../../../services/routes/identity.ts'
+import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
@@ -42,9 +43,13 @@ import { routeMoves } from '../../nodes/routes/moves.ts'
  */
 export function takeOutService(tx: Tx, id: string): void {
   const service = tx.get('service', id)
-  if (!service) return
-  if (!service.retiring && !hasServingTask(tx, service)) deleteService(tx, id)
-  else if (!service.retiring) tx.update('service', { ...service, retiring: true })
+  if (!service || service.retiring) return
+  if (!hasServingTask(tx, service)) return void deleteService(tx, id)
+  const unservedRoutes = pendingMoves(tx)
+    .filter(({ to }) => to.id === id)
+    .map(({ route }) => routeId(route))
+  const retirement = make(v1.Retirement, { unservedRoutes })
+  tx.update('service', { ...service, retiring: true, retirement })
 }
 
 /**
@@ -66,8 +71,7 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
   const kept = new Map<string, Retirement>()
   for (const old of retiring) {
     const waitsFor = handOver(tx, old, nowMs)
-    if (waitsFor !== '')
-      kept.set(old.id, { waitsFor, handedOver: old.retirement?.handedOver ?? false })
+    if (waitsFor !== '') kept.set(old.id, make(v1.Retirement, { ...old.retirement, waitsFor }))
   }
   const clients = tx
     .list('service')
@@ -82,7 +86,7 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
       const isRename = mayBeRenamed(tx, old, client, clients)
       if (!stillUses(tx, client, exclusiveNamesOf(old, clients), isRename)) continue
       const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that may use it`
-      kept.set(old.id, { waitsFor, handedOver: true })
+      kept.set(old.id, make(v1.Retirement, { waitsFor, handedOver: true }))
       clients.push(old)
     }
   for (const old of retiring) {

@@ -1,6 +1,6 @@
 // Goal: a route that moves within a stack stays with its previous service until the new one works.
 // Method: run the leader's loops with in-memory agents, and resolve routes as nodes do.
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import {
   DeployState,
@@ -11,6 +11,8 @@ import {
 } from '../../../../proto/index.ts'
 import { watchText } from '../../../../services/model/watch-text.ts'
 import { pauseFinding } from '../../../../services/status/updates.ts'
+import { problemsIn } from '../../../services/status/support.ts'
+import { runProxies } from '../../../support/proxy-traffic.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
@@ -198,4 +200,39 @@ t.test('a route from Traefik labels waits too', async t => {
   t.same(served(), OLD)
   await deploy(API, spec('front', 'bad', { annotations: { labels } }))
   t.same(served(), OLD)
+})
+
+/** The successor listens on another port than its route's, and the previous service changes too. */
+async function afterMistypedPort(t: Test) {
+  const site = await aSite(t)
+  site.agent.details = () => ({ container: { listeners: { ports: [80] } } })
+  await site.deploy(ROUTED)
+  await site.deploy(spec('api', 'v2'), GOOD)
+  await site.run(70 * SECOND)
+  t.same(site.served(), { 'a.test': 'v2:80' })
+  return site
+}
+
+t.test('status reports a successor that does not listen on the port of its route', async t => {
+  const { w, deploy } = await afterMistypedPort(t)
+  await runProxies(w, () => [])
+  const messages = async () =>
+    (await problemsIn(w)).filter(({ kind }) => kind === 'route').map(({ message }) => message)
+  t.match(await messages(), [/cannot move from api to front: .*nothing listens on port 90/])
+  await deploy(spec('api', 'v2'), spec('front', 'f1', on(80)))
+  t.notMatch((await messages()).join(), /cannot move/)
+})
+
+t.test('a pruned successor does not get the route that it has not been serving', async t => {
+  const { agent, control, served, run, w } = await afterMistypedPort(t)
+  agent.outcome = () => TaskState.STARTING
+  const request = make(v1.DeployStackRequest, { name: 'shop', services: [ROUTED], prune: true })
+  const { warnings } = await control.deployStack(request, caller)
+  await run(5 * SECOND)
+  t.same(served(), { 'a.test': 'v2:80' })
+  t.notMatch(warnings?.join(), /front/)
+  t.same(
+    w.store.view(tx => tx.byName('service', 'front')),
+    [],
+  )
 })
