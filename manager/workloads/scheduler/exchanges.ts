@@ -2,6 +2,7 @@
 import type { Task } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { isStandby } from '../../../services/model/standby.ts'
+import { byAge, holdsResources } from '../../../services/model/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
 import { insufficientResources, NO_RESOURCES } from '../../../services/resource/resource.ts'
 import type { ClusterView } from './cluster-view.ts'
@@ -22,8 +23,19 @@ interface BlockedSuccessor {
 /** For the ID of a successor, the IDs of the successors whose predecessors it waits for. */
 export type WaitGraph = ReadonlyMap<string, readonly string[]>
 
-/** Includes only the pending standbys that would all fit if all their predecessors stopped. */
+/**
+ * Includes only the pending standbys that would all fit if all their predecessors stopped. An
+ * exchange is the last resort, so the handovers that already have a node are taken as finished.
+ */
 export function waitGraph(view: ClusterView): WaitGraph {
+  const yielding = [...view.tasks()]
+    .filter(task => isStandby(task) && holdsResources(task))
+    .flatMap(task => view.slots.others(task).filter(other => byAge(other.task, task) < 0))
+    .map(other => other.task)
+  return withoutTasks(view, yielding, () => waitsAmongBlocked(view))
+}
+
+function waitsAmongBlocked(view: ClusterView): WaitGraph {
   let blocked = [...view.tasks()]
     .filter(task => isPending(task) && isStandby(task) && view.slots.others(task).length > 0)
     .filter(task => !fittingNode(view, task))

@@ -255,6 +255,22 @@ t.test('a predecessor gives way only in a cycle whose successors all fit', async
   t.same(scene.outlooks(), ['instead', 'instead'], 'nodes')
 })
 
+t.test('a cycle waits for the room that a prepared handover will free', async t => {
+  const outlooks = (gib: number) => {
+    const scene = new Scene(3)
+    scene.add(sized('a', 6), { nodeId: 'n1' })
+    scene.add(sized('b', 6), { nodeId: 'n2' })
+    scene.add(sized('c', 6), { nodeId: 'n3' })
+    scene.pending(sized('c', gib, { task: on('n3') }))
+    t.same(scene.place(), ['n3'])
+    scene.pending(sized('a', 6, { task: on('n2') }))
+    scene.pending(sized('b', 6, { task: { placement: { constraints: ['node.id!=n2'] } } }))
+    return scene.outlooks()
+  }
+  t.same(outlooks(1), ['none', 'none'])
+  t.same(outlooks(6), ['instead', 'instead'], 'unless it frees none')
+})
+
 t.test('a rollback prefers a node that ran its build, unless that harms the spread', async t => {
   const built = (imageId: string) =>
     sized('web', 1, { task: { container: { image: 'web', imageId } } })
