@@ -44,7 +44,7 @@ import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
 export function takeOutService(tx: Tx, id: string): void {
   const service = tx.get('service', id)
   if (!service || service.retiring) return
-  if (!hasServingTask(tx, service)) return void deleteService(tx, id)
+  if (!hasServingTask(tx, service)) return deleteService(tx, id)
   const unservedRoutes = pendingMoves(tx)
     .filter(({ to }) => to.id === id)
     .map(({ route }) => routeId(route))
