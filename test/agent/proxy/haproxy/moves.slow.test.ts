@@ -105,3 +105,27 @@ for (const version of HAPROXY_VERSIONS)
       t.strictSame(proxy.warnings(), [])
     })
   }
+
+for (const version of HAPROXY_VERSIONS)
+  await t.test(`${version}: a held request follows a recreated container`, async t => {
+    const proxy = await DrivenProxy.create(t, version)
+    const port = await listen(
+      t,
+      http.createServer((_, response) => response.end()),
+    )
+    // A container that belongs to no stack gives its route its own creation time.
+    const routes = (owner: string, stackCreatedAtMs: number) => [
+      { ...routeEntry(owner, { host: 'box', tls: RouteTls.TLS_OFF }), stackCreatedAtMs },
+    ]
+    const endpoints = [endpointEntry('old', 1, STARTING)]
+    await proxy.apply({ routes: routes('old', 1), endpoints })
+    const target = { host: proxy.address, port: PORTS.httpPort, agent: false }
+    const held = once(http.get({ ...target, headers: { host: 'box' } }), 'response')
+    await proxy.afterChecks(
+      'a held request',
+      async () => (await proxy.ask(['old'])).counters[0]?.total?.inFlight === 1,
+    )
+    await proxy.apply({ routes: routes('new', 2), endpoints: [endpointEntry('new', port)] })
+    const [response] = (await held) as [http.IncomingMessage]
+    t.equal(response.resume().statusCode, 200)
+  })

@@ -7,6 +7,9 @@ local origins = Map.new(directory .. '/${ORIGINS_MAP}', Map._str)
 
 local function backend_of(record) return record:match('^[^:]*') end
 
+-- Leaves out the origin's creation time, which changes when a standalone container is recreated.
+local function stack_and_route(origin) return origin and origin:match('^[^:]*:[^:]*') end
+
 -- "policy_id" and "needs_task" are false if the request does not get that far in its backend.
 local function read_route(txn)
   local backend, plain, action, policy_id = txn:get_var('txn.route'):match('^([^:]*):([^:]*):([^:]*):([^:]*)')
@@ -26,7 +29,8 @@ local function route_follower(txn)
   txn:set_var('txn.origin', origin or '')
   return function()
     local record = records:lookup(txn:get_var('txn.key'))
-    if not record or origins:lookup(backend_of(record)) ~= origin then return false end
+    local current = record and origins:lookup(backend_of(record))
+    if not record or stack_and_route(current) ~= stack_and_route(origin) then return false end
     txn:set_var('txn.route', record)
     return true
   end
