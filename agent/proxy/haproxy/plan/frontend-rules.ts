@@ -47,7 +47,7 @@ ${remainingSelection(dir)}
   http-request set-var(req.backend) var(txn.route),field(1,:)
   http-request track-sc0 var(req.backend) table ${WAITING_TABLE}
   http-request lua.admit
-  http-request track-sc1 var(req.backend),concat(${ADMITTED_SUFFIX}) table ${WAITING_TABLE}
+${log.handover}  http-request track-sc1 var(req.backend),concat(${ADMITTED_SUFFIX}) table ${WAITING_TABLE}
   use_backend %[var(txn.handover)] if { var(txn.handover) -m found }
   use_backend %[var(txn.route),field(1,:)]
 `

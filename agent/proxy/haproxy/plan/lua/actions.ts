@@ -81,7 +81,7 @@ core.register_action('admit', { 'http-req' }, function(txn)
     is_current = not txn:get_var('txn.waited') or follow_route()
   until read_route(txn).policy_id == policy_id
   local verdict = decision.verdict
-  if verdict == 'pass' and not is_current then return end
+  if txn:get_var('txn.handover') or verdict == 'pass' and not is_current then return end
   if verdict == 'pass' and decision.policy then verdict = rewrite(txn, decision) end
   txn:set_priv(decision)
   txn:set_var('txn.verdict', verdict)
