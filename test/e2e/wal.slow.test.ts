@@ -67,10 +67,17 @@ t.test('killing all managers with incomplete last records loses no acknowledged 
 t.test(
   'mid-log corruption is reported with file and offset, left intact, and does not stop other managers',
   async t => {
-    await cluster.stopDaemon(h3, 'SIGKILL')
+    // Damage to the last record would count as a torn write, so another one has to follow.
     const { path, size } = await segment(h3)
+    await label(h1, h1, 'before=damage')
+    await until(
+      async () => (await segment(h3)).size > size,
+      10_000,
+      () => 'no record is added',
+    )
+    await cluster.stopDaemon(h3, 'SIGKILL')
     const damaged = readFileSync(path)
-    const at = Math.floor(size / 2)
+    const at = size - 1
     damaged[at] = (damaged[at] ?? 0) ^ 0xff
     const file = openSync(path, 'r+')
     writeSync(file, damaged, 0, damaged.length, 0)
