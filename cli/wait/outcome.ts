@@ -68,6 +68,8 @@ interface WaitVerdict {
   readonly serving?: string
   /** The command that shows the cause, if no task does. */
   readonly inspect?: string
+  /** True if there is nothing to roll back to. */
+  readonly isFirstRevision?: boolean
 }
 
 export type WaitOutcome =
@@ -207,6 +209,7 @@ function ofUpdate(
     verdict: {
       failure,
       serving: servingText(service, tasks),
+      isFirstRevision: !service.previousSpec && !isRollback(service),
       ...(hasNoFailedTask && { inspect: `skein logs ${peer || name}` }),
     },
   })

@@ -217,7 +217,7 @@ async function failed(
     })
   }
   const why = task === undefined ? lastLines(logLines) : taskWhy(task, names)
-  const next = nextSteps(name, exit, task)
+  const next = nextSteps(name, exit, task, verdict?.isFirstRevision)
   if (!verdict) return new Failure(reason, { exit, why, next })
   const { failure, serving = '', inspect } = verdict
   const details = {
@@ -246,13 +246,18 @@ function lastLines(log: readonly string[]): readonly string[] {
     : ['last log lines:', ...errorExcerpt(log, 10).map(line => `  ${line}`)]
 }
 
-export function nextSteps(name: string, exit: Exit, task: Task | undefined): readonly string[] {
+export function nextSteps(
+  name: string,
+  exit: Exit,
+  task: Task | undefined,
+  isFirstRevision = false,
+): readonly string[] {
   const inspect = inspectionStep(name, task)
   if (exit === Exit.PAUSED || exit === Exit.ROLLBACK_FAILED) {
     return [
       inspect,
       `skein service resume ${name}`,
-      `skein service rollback ${name}`,
+      ...(isFirstRevision ? [] : [`skein service rollback ${name}`]),
       `or update the service again: skein service update … ${name}`,
     ]
   }

@@ -18,6 +18,8 @@ import { writesData } from './written-data.ts'
  */
 export function servingText(service: Service, tasks: readonly Task[]): string {
   if (!hasFailedRevision(service) || isLastResort(service)) return ''
+  // Its tasks may run, but the route that they took over has returned to its previous service.
+  if (service.watch && !service.workingSpec) return 'it has no working revision to return to'
   const own = tasks.filter(task => task.serviceId === service.id)
   const [serving, obstacle] = [servingRevisions(service, own), dataObstacle(service, own)]
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service)}`

@@ -51,6 +51,12 @@ t.test('logs are suggested only for a task that had a container', async t => {
   t.equal(first({ state: TaskState.REJECTED, reason: 'mount' }), 'skein service ps web')
 })
 
+t.test('a rollback is suggested only if there is an earlier revision', async t => {
+  const steps = (isFirst: boolean) => nextSteps('web', Exit.PAUSED, undefined, isFirst).join('\n')
+  t.match(steps(false), 'service rollback')
+  t.notMatch(steps(true), 'service rollback')
+})
+
 t.test('a failed installation reports the host instead of the shell script', async t => {
   const context = {
     ...unusedContext(),

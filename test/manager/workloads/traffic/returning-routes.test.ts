@@ -4,6 +4,7 @@
 import t, { type Test } from 'tap'
 import { watchNotice } from '../../../../cli/wait/watch.ts'
 import { pendingMoves, routeMoveText } from '../../../../manager/nodes/routes/moves.ts'
+import { servingText } from '../../../../services/model/serving-text.ts'
 import { watchText } from '../../../../services/model/watch-text.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
@@ -260,6 +261,16 @@ t.test('status names the successor, even if the deploy was repeated', async t =>
   await release('f1')
   await crash()
   t.match(pauseFinding(service('api'), [])?.message, /front failed after taking over its route/)
+})
+
+t.test('a successor that has lost its route is not said to serve', async t => {
+  const { crash, run, served, w, agent, service } = await afterMove(t)
+  await crash()
+  agent.outcome = () => TaskState.RUNNING
+  await run(140 * SECOND)
+  const tasks = w.running(service('front').id)
+  t.same([served()['a.test'], tasks.length], ['v1:80', 1])
+  t.equal(servingText(service('front'), tasks), 'it has no working revision to return to')
 })
 
 t.test('a new image that has run on the data stays', async t => {
