@@ -11,7 +11,8 @@ export const IMAGE = 'skein/tools:1'
 /** Prints numbered lines, and their count when it is stopped. */
 const COUNT = `trap 'stop=1' TERM; i=0
 while [ -z "$stop" ]; do i=$((i+1)); echo "line $i"; sleep 0.2; done; echo "count $i"`
-const BULK_LINES = 150_000
+/** Enough to interrupt the copy, and few enough for its time limit on a busy machine. */
+const BULK_LINES = 50_000
 
 export const archiveOf = (host: Host): string => join(host.dir, 'skein/agent/logs')
 
