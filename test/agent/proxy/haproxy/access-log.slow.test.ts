@@ -8,9 +8,10 @@ import { RELOAD_INTERVAL_MS } from '../../../../agent/proxy/haproxy/instance.ts'
 import { workersFile } from '../../../../agent/proxy/haproxy/recorder.ts'
 import { MASTER_SOCKET } from '../../../../agent/proxy/haproxy/types.ts'
 import { LOSSES } from '../../../../agent/proxy/request-log.ts'
+import { EndpointState } from '../../../../proto/index.ts'
 import { HEALTH_PATH } from '../../../../services/routes/settings.ts'
 import { parseRequestLine } from '../../../../services/routes/requests.ts'
-import { certificateEntry, type ProxyStateParts, routeEntry } from '../states.ts'
+import { certificateEntry, endpointEntry, type ProxyStateParts, routeEntry } from '../states.ts'
 import { DrivenProxy } from './driven-proxy.ts'
 import { testEachVersion } from './plan/fixture.ts'
 import { openWebSocket, post, startTask, type TestTask } from './traffic.ts'
@@ -172,6 +173,28 @@ testEachVersion(t, 'every request is recorded once', async (t, version) => {
   await three.exit()
   await untilLosses(3)
   t.strictSame(proxy.warnings(), [])
+})
+
+testEachVersion(t, 'a request held across a reload is recorded once', async (t, version) => {
+  const proxy = await DrivenProxy.create(t, version)
+  const { endpoint } = await startTask(t, 'web', 'one')
+  const state = { routes: [WEB], frame: { accessLog: 'all' } }
+  const starting = [endpointEntry('web', 1, { state: EndpointState.ENDPOINT_STARTING, weight: 1 })]
+  await proxy.apply({ ...state, endpoints: starting })
+  const held = post(proxy, 'web.test')
+  await proxy.afterChecks(
+    'a held request',
+    async () => (await proxy.ask(['web'])).counters[0]?.total?.inFlight === 1,
+  )
+  proxy.binaryStamp = 'upgraded'
+  proxy.clock.skip(RELOAD_INTERVAL_MS)
+  await proxy.apply({ ...state, endpoints: [endpoint] })
+  t.equal(await held, '200 one')
+  await proxy.afterChecks(
+    'the old worker to exit',
+    async () => !/# old workers\n\d/.test(await proxy.command('show proc', MASTER_SOCKET)),
+  )
+  t.match(await storedUpTo(proxy, '/end'), { length: 1, 0: { status: 200, taskId: 'one' } })
 })
 
 testEachVersion(t, 'a reader that is absent or stalled loses only lines', async (t, version) => {
