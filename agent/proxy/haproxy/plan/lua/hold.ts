@@ -42,16 +42,6 @@ local function accepts_connections(server)
   return check.accepts
 end
 
--- A replaced worker never learns of a new task, so its successor has to hold the request.
-local function hand_over(txn)
-  if txn:get_var('txn.handover') then return end
-  txn:set_var('txn.handover', 'successor_' .. txn.sf:so_name())
-  -- The successor appends the peer's address again.
-  local chain = txn.sf:req_fhdr('x-forwarded-for'):match('^(.*), ')
-  txn.http:req_del_header('x-forwarded-for')
-  if chain then txn.http:req_add_header('x-forwarded-for', chain) end
-end
-
 -- Waits, within the limits, until pending() no longer returns a key of the awaited map. Returns the
 -- last resort if it is to be used instead.
 local function hold(txn, pending)
@@ -63,7 +53,8 @@ local function hold(txn, pending)
   count_held(txn, backend, true)
   local counted = since // 1000
   local deadline = since + SHORT_HOLD_MS
-  while key and now_ms() < deadline do
+  while key and now_ms() < deadline and not txn:get_var('txn.handover') do
+    -- A replaced worker never learns of a new task.
     if txn.sf:stopping() == '1' then return hand_over(txn) end
     if now_ms() // 1000 ~= counted then
       counted = now_ms() // 1000
