@@ -97,6 +97,7 @@ export function isReported(
     reported?.pid === container?.pid &&
     reported?.state === container?.state &&
     reported?.outdated === container?.outdated &&
+    reported?.hasUnwrittenVolumes === container?.hasUnwrittenVolumes &&
     equal(reported?.crashLoop, container?.crashLoop) &&
     equal(reported?.networkIds, container?.networkIds) &&
     equal(reported?.listeners, container?.listeners) &&

@@ -6,6 +6,7 @@ import {
   type ServiceSpec,
   type Task,
   TaskState,
+  type UpdateConfig,
   UpdateOrder,
 } from '../../proto/index.ts'
 import { hasExclusiveVolume } from '../../services/model/fencing.ts'
@@ -21,6 +22,7 @@ import { overlapConflict } from '../../services/model/overlap.ts'
 import { portsConflict } from '../../services/model/port.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { observedState, taskLabel } from '../../services/model/task.ts'
+import { hasDefaultOrder } from '../../services/spec/default-order.ts'
 import type { TaskStop } from './stop.ts'
 
 export interface Handover {
@@ -32,7 +34,7 @@ export interface Handover {
 /** What the gate needs to know about the service and the cluster. */
 export interface GateContext {
   readonly spec: ServiceSpec | null
-  readonly updateOrder: UpdateOrder
+  readonly updateConfig: UpdateConfig | null | undefined
   node(id: string): Node | undefined
   /** Whether the task is running and in every endpoint table. */
   serves(task: Task): boolean
@@ -54,22 +56,32 @@ export type HandoverOrder =
   | { readonly overlaps: true }
   | { readonly overlaps: false; readonly reason: string }
 
-/** Tasks overlap, unless they must not or an update was told to stop the old one first. */
+/** Tasks overlap, unless they must not or an update stops the old one first. */
 export function orderOf(handover: Handover, context: GateContext): HandoverOrder {
   const { cause, predecessor, successor } = handover
   const conflict = overlapConflict(context.spec, predecessor, successor)
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
-  const startsFirst =
-    context.updateOrder === UpdateOrder.START_FIRST || leavesHostMode(handover, context)
-  const isAsked = cause === 'update' && !startsFirst
+  const reason = cause === 'update' ? stopFirstReason(handover, context) : undefined
   // A node cannot stop a task without its engine, so that order would only stall the update.
   const isFeasible = !isEngineDown(context.node(predecessor.nodeId))
-  if (isAsked && isFeasible && successor.desiredState === TaskState.READY)
-    return { overlaps: false, reason: 'the update order is stop-first' }
+  if (reason && isFeasible && successor.desiredState === TaskState.READY)
+    return { overlaps: false, reason }
   if (conflict) return { overlaps: false, reason: conflict.reason }
   return context.awaitsSidecar(handover)
     ? { overlaps: false, reason: 'its sidecar opens the port, and joins one task at a time' }
     : { overlaps: true }
+}
+
+/** Returns why an update stops the predecessor first, even if the tasks are able to overlap. */
+function stopFirstReason(handover: Handover, context: GateContext): string | undefined {
+  if (leavesHostMode(handover, context)) return undefined
+  const { updateConfig } = context
+  if (updateConfig?.order !== UpdateOrder.START_FIRST) return 'the update order is stop-first'
+  // If both tasks made their first write during an overlap, the slot could keep only one volume.
+  const mayStoreData = handover.predecessor.status?.container?.hasUnwrittenVolumes
+  return mayStoreData && hasDefaultOrder(updateConfig)
+    ? 'it may store data in an anonymous volume'
+    : undefined
 }
 
 /**

@@ -65,7 +65,8 @@ export class VolumeWriteWatch {
     if (this.#hasData) return { ...seen, hasVolumeData: true }
     if (phase !== 'running') return seen
     const dueInMs = Math.max(1, Math.ceil(this.#nextSearchMs() - clock.monotonic()))
-    return { ...seen, recheckInMs: Math.min(seen.recheckInMs ?? Infinity, dueInMs) }
+    const container = seen.container && { ...seen.container, hasUnwrittenVolumes: true }
+    return { ...seen, container, recheckInMs: Math.min(seen.recheckInMs ?? Infinity, dueInMs) }
   }
 
   #nextSearchMs(): number {

@@ -1,11 +1,12 @@
 // Decides which of a service's tasks keep and inherit anonymous volumes.
+
+import { type Task, TaskState } from '../../../proto/index.ts'
 import { isRenewedSpec, keptVolumesOf, withRenewal } from '../../../services/model/kept-volumes.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { byAge, isActive, isSameSlot, observedState } from '../../../services/model/task.ts'
-import { isRunning } from './slots.ts'
-import { onLostNode, type PlanDraft } from './draft.ts'
-import { type Task, TaskState } from '../../../proto/index.ts'
 import { isDataGivenUp } from '../../data/slot-data.ts'
+import { onLostNode, type PlanDraft } from './draft.ts'
+import { isRunning } from './slots.ts'
 
 export function reconcileKeptVolumes(draft: PlanDraft): void {
   const { service } = draft
@@ -13,9 +14,11 @@ export function reconcileKeptVolumes(draft: PlanDraft): void {
   if (!isRolloutHeld(service) && !isRenewedSpec(service, service.spec?.task))
     draft.setService(withRenewal(service, 0))
   // A task that does not run yet may still have to be exchanged. See noData().
-  for (const task of draft.tasks.filter(each => isActive(each) && isRunning(each)))
-    if (!task.storage?.keepsVolumes && !missedSlotData(draft, task) && !awaitsReport(draft, task))
+  for (const task of draft.tasks.filter(each => isActive(each) && isRunning(each))) {
+    if (task.storage?.keepsVolumes || isSuperseded(draft, task)) continue
+    if (!missedSlotData(draft, task) && !awaitsReport(draft, task))
       draft.setStorage(task, { keepsVolumes: true })
+  }
 }
 
 /** Whether the task has stored nothing, and another one stored the slot's data after it started. */
@@ -33,6 +36,17 @@ function awaitsReport(draft: PlanDraft, task: Task): boolean {
       isEarlier(other, task) &&
       observedState(other) === TaskState.RUNNING &&
       !onLostNode(draft, other),
+  )
+}
+
+/**
+ * Whether a running successor has the slot's data. The task's node must continue watching for
+ * a first write, so that an event can report the unused volume.
+ */
+function isSuperseded(draft: PlanDraft, task: Task): boolean {
+  return draft.tasks.some(
+    next =>
+      isEarlier(task, next) && isActive(next) && isRunning(next) && next.status?.anonymousVolumes,
   )
 }
 

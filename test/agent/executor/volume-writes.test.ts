@@ -1,15 +1,18 @@
 // Goal: a service's task reports and keeps its anonymous volume once it has stored data there.
 // Method: observe a fixed engine response with the real controller. The volume is a directory.
+
+import { EventEmitter, once } from 'node:events'
 import { rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { DockerController } from '../../../agent/executor/docker/controller.ts'
+import { isReported } from '../../../agent/task/observer.ts'
 import { leavesVolumes } from '../../../agent/task/volume-report.ts'
-import { TaskState } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { advance, aTask } from '../builders.ts'
-import { EventEmitter, once } from 'node:events'
 
 function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
   const dir = t.testdir({ sub: { image: 'from the image' }, config: '' })
@@ -82,4 +85,16 @@ t.test('an idle volume is searched once a minute, and a write ends the wait', as
   writeFileSync(`${dir}/sub/table`, 'row')
   await once(events, 'changed')
   t.ok(await isKept())
+})
+
+t.test('the status shows an unwritten volume until the first write', async t => {
+  const { dir, isKept, controller } = rig(t)
+  const seen = await controller.observe(true)
+  const { hasUnwrittenVolumes, ...container } = make(v1.ContainerStatus, { ...seen.container })
+  t.ok(hasUnwrittenVolumes)
+  t.ok(isReported(seen, make(v1.TaskStatus, { container: seen.container })))
+  t.notOk(isReported(seen, make(v1.TaskStatus, { container })), 'an upgraded agent reports it')
+  await isKept()
+  writeFileSync(`${dir}/sub/table`, 'row')
+  t.notOk((await controller.observe(true)).container?.hasUnwrittenVolumes)
 })

@@ -1,6 +1,5 @@
 // Makes the decision for each slot: which tasks stop, whether one is created, and which start.
 // @see docs/design/replacement.md
-import { UpdateOrder } from '../../../../proto/index.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { cancelBlockedMove } from '../move.ts'
@@ -66,7 +65,7 @@ function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext 
   const { sidecars = [] } = draft.situation
   return {
     spec: draft.service.spec,
-    updateOrder: draft.updateConfig?.order ?? UpdateOrder.STOP_FIRST,
+    updateConfig: draft.updateConfig,
     node: id => draft.node(id),
     serves: task => draft.serves(task),
     awaitsSidecar: ({ predecessor, successor }) => needsSidecarOf(successor, predecessor, sidecars),
