@@ -32,6 +32,8 @@ export interface SessionStatus {
   readonly error: string
   /** The leader's address, if the manager at `address` relays the session. */
   readonly relayedTo?: string | undefined
+  /** The leader's explanation, while this node waits for other nodes after a restore. */
+  readonly peerWait?: string
 }
 
 const NO_SESSION: SessionStatus = { connected: false, address: '', sessionId: '', error: '' }
@@ -109,6 +111,11 @@ export class SessionLoop {
         return reportClone(this.#deps, signal)
       }
       if (outcome.error?.reason === 'needs-work') this.#isWorkRequested = true
+      if (outcome.error?.reason === 'awaiting-peers') {
+        this.#status = { ...this.#status, peerWait: outcome.error.message }
+        // Trying a lost manager's address would delay this node while its peers connect.
+        remotes.follow(address)
+      }
       this.#noteReachability(address, outcome)
       const leader = leaderOf(outcome.error)
       const openMs = outcome.openedMs === undefined ? 0 : clock.monotonic() - outcome.openedMs

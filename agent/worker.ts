@@ -147,7 +147,7 @@ export class Worker {
     const taskIds = [...this.#entries]
       .filter(([, entry]) => !entry.dropped && mayServe(entry.manager.task, entry.isRestored))
       .map(([id]) => id)
-    return this.#unwatch && { taskIds, endpoints: this.tables.remoteEndpoints() }
+    return this.#unwatch && { taskIds, ...this.tables.remoteWork() }
   }
 
   task(id: string): Task | undefined {

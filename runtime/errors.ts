@@ -61,6 +61,7 @@ export const REASONS = [
   'name-taken',
   'needs-force',
   'needs-work',
+  'awaiting-peers',
   'no-leader',
   'not-down',
   'not-locked',

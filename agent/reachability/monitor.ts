@@ -56,6 +56,7 @@ export class ReachabilityMonitor {
   #snapshot = ALL_REACHABLE
   #reported: readonly UnreachablePeer[] = []
   #rounds = 0
+  #probesAllPeers = false
   #trafficError = ''
   #stopped = false
 
@@ -80,6 +81,23 @@ export class ReachabilityMonitor {
     this.#loop.trigger()
   }
 
+  /** Whether to also probe the nodes without endpoints, and an idle path in every round. */
+  probeAllPeers(isEnabled: boolean): void {
+    if (isEnabled === this.#probesAllPeers) return
+    this.#probesAllPeers = isEnabled
+    this.#derivedFrom = NO_TABLES
+    this.#derive(new Set())
+    this.#publish()
+  }
+
+  /** Returns the watched nodes to which a path has not been given up. */
+  livePeerIds(): readonly string[] {
+    const paths = [...this.#watched.values()].filter(
+      ({ subject, history }) => subject.via === '' && !isGivenUp(history),
+    )
+    return [...new Set(paths.map(({ subject }) => subject.nodeId))]
+  }
+
   async stop(): Promise<void> {
     this.#stopped = true
     await this.#loop.stop()
@@ -96,7 +114,7 @@ export class ReachabilityMonitor {
       this.#publish()
     }
     if (!hasNetworks) return prober.release()
-    const includesIdle = ++this.#rounds % IDLE_ROUNDS === 0
+    const includesIdle = ++this.#rounds % IDLE_ROUNDS === 0 || this.#probesAllPeers
     const round = { traffic, nowMs: clock.monotonic(), includesIdle }
     for (const watched of dueProbes(this.#candidates(), round)) this.#start(watched)
     this.#loop.triggerIn(ROUND_MS)
@@ -125,7 +143,7 @@ export class ReachabilityMonitor {
     const paths =
       tables === this.#derivedFrom
         ? [...before.values()].map(({ subject }) => subject).filter(({ via }) => via === '')
-        : pathSubjects(tables, nodeId)
+        : pathSubjects(tables, nodeId, this.#probesAllPeers)
     const endpoints = endpointSubjects(tables, nodeId, new Set([...retried, ...doubted]))
     this.#derivedFrom = tables
     this.#watched = new Map()

@@ -19,7 +19,10 @@ export interface ProbeSubject {
   readonly hasUnconfirmed: boolean
 }
 
-export function pathKey({ encrypted }: NetworkTable, { nodeId }: EndpointEntry): string {
+export function pathKey(
+  { encrypted }: NetworkTable,
+  { nodeId }: Pick<EndpointEntry, 'nodeId'>,
+): string {
   return encrypted ? `${nodeId} encrypted` : nodeId
 }
 
@@ -38,15 +41,18 @@ interface PathDraft extends ProbeSubject {
  * Returns the paths to the nodes with endpoints that may have connections. A path has two targets:
  * the node's gateway, and a task, on another network if there is one. It therefore works even if
  * the host ignores pings, or if the other node has not yet heard that this node joined a network.
+ * @param includesAll whether to include the nodes that only have a gateway
  */
-export function pathSubjects(tables: AgentEndpointTables, self: string): readonly ProbeSubject[] {
+export function pathSubjects(
+  tables: AgentEndpointTables,
+  self: string,
+  includesAll = false,
+): readonly ProbeSubject[] {
   const paths = new Map<string, PathDraft>()
   for (const [table, source] of joinedTables(tables, self)) {
     const gateways = new Map(table.gateways.toReversed().map(each => [each.nodeId, each.address]))
-    for (const row of table.endpoints) {
-      const { nodeId, state, address } = row
-      if (nodeId === self || state === EndpointState.ENDPOINT_STARTING) continue
-      const key = pathKey(table, row)
+    const pathTo = (nodeId: string, address: string): PathDraft => {
+      const key = pathKey(table, { nodeId })
       const path = paths.get(key) ?? {
         key,
         via: '',
@@ -58,6 +64,14 @@ export function pathSubjects(tables: AgentEndpointTables, self: string): readonl
         hasUnconfirmed: false,
       }
       paths.set(key, path)
+      return path
+    }
+    if (includesAll)
+      for (const [nodeId, address] of gateways) if (nodeId !== self) pathTo(nodeId, address)
+    for (const row of table.endpoints) {
+      const { nodeId, state, address } = row
+      if (nodeId === self || state === EndpointState.ENDPOINT_STARTING) continue
+      const path = pathTo(nodeId, address)
       if (isOffered(row)) path.targets[1] = { source, address }
       if (table.routed) path.addresses.push(address)
       path.hasReady ||= state === EndpointState.ENDPOINT_READY

@@ -2,6 +2,7 @@ import {
   type Assignments,
   EndpointState,
   type KnownTables,
+  type NodeWork,
   type Port,
   PublishMode,
   type Task,
@@ -96,6 +97,7 @@ export class TableKeeper {
 
   sessionOpened(): void {
     this.#marks.reset()
+    this.#monitor?.probeAllPeers(false)
     this.#feed?.sessionOpened()
   }
 
@@ -118,8 +120,16 @@ export class TableKeeper {
     return { version: this.#version, networks: [...this.#tables.networks.keys()] }
   }
 
-  /** See NodeWork.endpoints. */
-  remoteEndpoints(): Record<string, string> {
+  /** Also starts probing every peer until a session opens, so that later calls omit lost ones. */
+  remoteWork(): Omit<NodeWork, 'taskIds'> {
+    this.#monitor?.probeAllPeers(true)
+    const peerIds =
+      this.#monitor?.livePeerIds() ??
+      [...this.#tables.peers.keys()].filter(id => id !== this.#deps.nodeId)
+    return { endpoints: this.#remoteEndpoints(), peerIds }
+  }
+
+  #remoteEndpoints(): Record<string, string> {
     const { ENDPOINT_STARTING, ENDPOINT_DRAINING } = EndpointState
     return Object.fromEntries(
       [...this.#tables.networks.values()]

@@ -61,7 +61,7 @@ export function restoredText(
   return [
     summary,
     `This node (${nodeId}, ${address}) is the only manager. The other nodes are shown as down until they reconnect.\n\n`,
-    'A node that runs or uses containers newer than the backup is held, and keeps serving. To find such nodes, run: skein status\n',
+    'A node that runs or uses containers newer than the backup is held, and the nodes on its networks wait for it. All keep serving. To find them, run: skein status\n',
     `Redeploy what has changed. Then, to let a held node connect and stop those containers, run: skein node update --label-rm ${RESTORE_HOLD_LABEL} NODE\n`,
     'To add managers, run: skein swarm join-token manager\nTo reconnect a node that only has the old manager addresses, and keep its data, run on that node:\n',
     `  skein swarm join --rejoin --token TOKEN ${address}\nTo remove a node that is permanently lost, run: skein node rm NODE\n`,

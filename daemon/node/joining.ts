@@ -78,18 +78,20 @@ export async function join(
   })
   const isSameCluster = former?.clusterId === clusterId
   if (returned || isSameCluster) await removeReturnKey(fs, config.dataDir)
+  const peerWait = current.membership?.working?.agent.status().peerWait
   return {
     nodeId,
     role: identity.role === 'manager' ? NodeRole.MANAGER : NodeRole.WORKER,
     manager: address,
     returned,
     notice,
-    warnings: [...preflight.warnings, ...warnings],
+    warnings: [...preflight.warnings, ...warnings, ...(peerWait ? [peerWait] : [])],
   }
 }
 
 /**
- * Resolves when the node has a session and, if it is a manager, has joined the Raft group.
+ * Resolves when the node has a session, or only waits for other nodes after a restore, and, if it
+ * is a manager, has joined the Raft group.
  * @throws StatusError DeadlineExceeded
  */
 async function waitUntilJoined(membership: Membership, clock: Clock): Promise<void> {
@@ -98,7 +100,8 @@ async function waitUntilJoined(membership: Membership, clock: Clock): Promise<vo
     const { joinError: refusal, managing, working } = membership
     const manager = managing?.manager
     const isMember = !manager || manager.isLeader() || manager.leaderAddress() !== undefined
-    if (working?.agent.status().connected && isMember) return
+    const session = working?.agent.status()
+    if ((session?.connected || session?.peerWait) && isMember) return
     // This error is caused by the daemon's options, which cannot change while it is running, so
     // retrying is pointless.
     if (refusal?.code === 'InvalidArgument') throw refusal

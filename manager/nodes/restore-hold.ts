@@ -14,14 +14,22 @@ export function needsRestoreCheck(node: Node | undefined): boolean {
   return node?.status?.leftBehind === true && (!node.status.survived || isHeldByRestore(node))
 }
 
-/** @param work unset if the agent cannot report it */
-export function hasNewerWork(tx: ReadTx, work: NodeWork | null | undefined): boolean {
+/**
+ * Whether the node runs a task that is newer than the backup, or uses one on an absent node.
+ * @param work unset if the agent cannot report it
+ * @param awaitsPeers whether the node will wait for the absent nodes that are in the backup
+ */
+export function hasNewerWork(
+  tx: ReadTx,
+  work: NodeWork | null | undefined,
+  { awaitsPeers = false } = {},
+): boolean {
   if (!work) return true
   const isNewer = (id: string): boolean => tx.get('task', id)?.status?.state !== TaskState.RUNNING
   // The tasks of a node that has connected or was removed can no longer be protected.
   const isAbsent = (id: string): boolean => {
     const node = tx.get('node', id)
-    if (node) return node.status?.leftBehind === true
+    if (node) return !awaitsPeers && node.status?.leftBehind === true
     return !tx.cluster().revoked.some(({ nodeId }) => nodeId === id)
   }
   return (
@@ -37,7 +45,8 @@ export async function requireNoRestoreHold(
   work: NodeWork | null | undefined,
 ): Promise<void> {
   const node = store.view(tx => tx.get('node', nodeId))
-  if (!node || !needsRestoreCheck(node) || !store.view(tx => hasNewerWork(tx, work))) return
+  if (!node || !needsRestoreCheck(node)) return
+  if (!store.view(tx => hasNewerWork(tx, work, { awaitsPeers: true }))) return
   if (!isHeldByRestore(node))
     await store.update(
       tx => {

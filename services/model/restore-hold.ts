@@ -1,6 +1,7 @@
 // A node that outlived its managers may serve work that is newer than their backup, or depend on
 // such work elsewhere. The restored managers would stop it, so they wait for the user's consent.
 import type { Node } from '../../proto/index.ts'
+import { nodeName } from './object-names.ts'
 
 /** The leader adds this label to a node that it holds. The user removes it to release the node. */
 export const RESTORE_HOLD_LABEL = 'skein.restore-hold'
@@ -35,6 +36,17 @@ export function withoutRestoreHold(node: Node): Node {
 export function restoreHoldRemedy(reference: string): string {
   return `deploy again what has changed since the backup; then, to let the node connect and stop its newer containers, run on a manager: skein node update --label-rm ${RESTORE_HOLD_LABEL} ${reference}`
 }
+
+const MAX_LISTED_PEERS = 3
+
+export function survivorWaitMessage(missing: readonly Node[]): string {
+  const names = missing.map(nodeName).sort().slice(0, MAX_LISTED_PEERS).join(', ')
+  const more = missing.length > MAX_LISTED_PEERS ? ' and others' : ''
+  return `is waiting for ${names}${more} to rejoin the restored cluster`
+}
+
+export const SURVIVOR_REMEDY =
+  'surviving nodes that share a network keep serving, and connect together once each has rejoined, runs its daemon and is not held'
 
 export function restoreHoldRejection({ id }: Node): string {
   return `the cluster was restored from a backup, and holds this node because it may run or use newer containers; ${restoreHoldRemedy(id)}`

@@ -22,7 +22,12 @@ import { tolerance } from '../model/quorum.ts'
 import { hasProcess, isRunnable, isStandalone } from '../model/task.ts'
 import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 import { shortageFinding } from './memory.ts'
-import { isHeldByRestore, restoreHoldRemedy } from '../model/restore-hold.ts'
+import {
+  isAbsentSurvivor,
+  isHeldByRestore,
+  restoreHoldRemedy,
+  SURVIVOR_REMEDY,
+} from '../model/restore-hold.ts'
 
 const EXPIRING_MS = 7 * 86_400_000
 /** A certificate is normally renewed long before only this share of its lifetime is left. */
@@ -73,7 +78,9 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
     return undefined
   const remedy = isHeld
     ? restoreHoldRemedy(name)
-    : 'start the host and its daemon (systemctl start skein)'
+    : isAbsentSurvivor(node)
+      ? SURVIVOR_REMEDY
+      : 'start the host and its daemon (systemctl start skein)'
   if (!isAbsent(node)) {
     const message = 'is not responding; its tasks have not been rescheduled yet'
     return { code: 'node-unresponsive', message, remedy, sinceMs, tasks }
@@ -83,7 +90,7 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
   return {
     code: 'node-down',
     message: isHeld
-      ? 'is held because it may run or use containers that are newer than the restored backup; its containers keep running, cut off from the connected nodes'
+      ? 'is held because it may run or use containers that are newer than the restored backup; its containers keep running, cut off from the connected nodes, and the surviving nodes on its networks wait for it'
       : `is down${message && `: ${message}`}${left}`,
     remedy: `${remedy}; if it is gone for good, run: ${demote}skein node rm ${name}`,
     sinceMs,

@@ -242,6 +242,11 @@ t.test('a former manager rejoins with its ID, labels, volume and containers', as
   await cluster.run(h4, 'node', 'update', '--label-rm', 'skein.restore-hold', id)
   const joined = await rejoin()
   t.match(joined, { code: 0, stdout: /^This node joined a swarm as a worker.\s*$/, stderr: id })
+  t.match(joined.stderr, /is waiting for .*h2/, 'h2 still serves without its daemon')
+  for (const lost of ['h1', 'h2']) await lab.partition('h3', lost)
+  const state = () => cluster.run(h4, 'node', 'inspect', '--format', '{{.Status.State}}', id)
+  await until(async () => /ready/i.test(await state()), 60_000, state)
+  await lab.heal()
   await confirmCopy(h3, h4, id)
   await checkWriters(t, h3, before)
   const newer = before.find(name => name.startsWith('db-h3')) ?? ''

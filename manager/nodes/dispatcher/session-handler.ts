@@ -32,7 +32,8 @@ import { type AgentPeer, DispatcherSession } from './session.ts'
 import { keepAgentWaiting, untilAdmitted } from './slow-registration.ts'
 import type { StatusQueue } from './status-queue.ts'
 import type { StreamRendezvous } from './streams.ts'
-import { needsRestoreCheck, requireNoRestoreHold } from '../restore-hold.ts'
+import { requireNoRestoreHold } from '../restore-hold.ts'
+import { SurvivorBarrier } from './survivors.ts'
 
 const HELLO_LIMIT_MS = 5_000
 
@@ -56,6 +57,7 @@ export class SessionHandler {
   readonly #roster: SessionRegistry
   readonly #rendezvous: StreamRendezvous
   readonly #limit: RateLimit
+  readonly #survivors: SurvivorBarrier
   /** Returns undefined while this manager is not the leader. Streams may briefly outlive a term. */
   readonly #term: () => DispatcherTerm | undefined
 
@@ -75,6 +77,7 @@ export class SessionHandler {
     this.#roster = roster
     this.#rendezvous = rendezvous
     this.#limit = new RateLimit(deps.clock, SESSION_RATE_LIMIT)
+    this.#survivors = new SurvivorBarrier(this.#registry, deps.clock)
     this.#term = term
   }
 
@@ -136,13 +139,15 @@ export class SessionHandler {
       session.knownTables = hello.knownTables ?? undefined
       session.instance = hello.instance ?? undefined
       admitSession(this.#limit, session.nodeId)
-      if (needsRestoreCheck(store.view(tx => tx.get('node', session.nodeId)))) {
+      if (store.view(tx => tx.get('node', session.nodeId))?.status?.leftBehind) {
         // The report is as long as the node's tables, so ordinary sessions omit it.
         if (hello.reportsWork && !hello.work)
           throw new StatusError('Unavailable', "the restored managers need this node's task list", {
             reason: 'needs-work',
           })
         await requireNoRestoreHold(this.#registry, session.nodeId, hello.work)
+        // A 0.4 node must not wait, because it erases its state if a join gets no session.
+        if (hello.work) await this.#survivors.requirePeers(session.nodeId, hello.work.peerIds)
       }
       const node = await this.#registerPatiently(session, description)
       if (!node || !this.#roster.has(session)) return

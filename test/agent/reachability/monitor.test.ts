@@ -330,3 +330,15 @@ t.test('the network layer receives the host ports of started tasks', async t => 
   })
   t.strictSame(seen, [[], [80], []])
 })
+
+t.test('reports live peers to restored managers, even those without endpoints', async t => {
+  const node = new ProbingNode().assign({ 2: { nodeId: 'n1' }, 3: { nodeId: 'n1' } })
+  node.dropped.add(gateway(3))
+  t.same(node.keeper.remoteWork().peerIds, ['n2', 'n3'])
+  await advance(node.clock, 20_000)
+  t.same(node.keeper.remoteWork().peerIds, ['n2'])
+  node.keeper.sessionOpened()
+  node.probed.length = 0
+  await advance(node.clock, 20_000)
+  t.same(node.probed, [])
+})

@@ -71,7 +71,7 @@ async function restored(
   return { p, w, atMs, node, release, connect, held }
 }
 
-for (const work of [NEWER, { endpoints: { newer: 'n1' } }, undefined])
+for (const work of [NEWER, { endpoints: { newer: 'n9' } }, undefined])
   t.test(`a node that reports ${JSON.stringify(work)} is held until it is released`, async t => {
     const { w, release, connect, held } = await restored(t)
     const attempt = async () => [
@@ -103,14 +103,33 @@ t.test('nodes without newer work connect, even after their tasks were replaced',
     t.ok(await connect(id, { taskIds: [...w.agent(id).tasks.keys()], endpoints }))
 })
 
-t.test('a node that only uses a newer task follows the node that runs it', async t => {
-  const { node, release, connect } = await restored(t)
-  const user = { endpoints: { newer: 'n1' } }
-  t.same([await connect('n1', NEWER), await connect('n3', user)], [false, false])
-  await release('n1')
-  t.same([await connect('n1', NEWER), await connect('n3', user)], [true, true])
-  t.same(node('n3').spec?.annotations?.labels, {})
-})
+for (const endpoints of [{}, { newer: 'n1' }])
+  t.test(`a peer that uses ${JSON.stringify(endpoints)} connects with the held node`, async t => {
+    const { w, node, release, connect, held } = await restored(t)
+    const web = () => connect('n3', { endpoints, peerIds: ['n1', 'n2'] })
+    const db = () => connect('n1', { ...NEWER, peerIds: ['n3'] })
+    t.same([await web(), await db(), await web(), held()], [false, false, false, ['n1']])
+    t.match(node('n3').status, { message: 'is waiting for n1 to', survived: true })
+    await release('n1')
+    t.notOk(await web(), 'the released node has not retried yet')
+    await w.run(60 * SECOND)
+    t.notOk(await db(), 'its peer has stopped retrying')
+    t.same([await web(), await db()], [true, true])
+    t.ok(tablesAt(w.agent('n3')).peers.has('n1'))
+  })
+
+for (const end of ['lost', 'removed'])
+  t.test(`a node waits for the peer of its peer until that node is ${end}`, async t => {
+    const { w, node, connect } = await restored(t)
+    await w.store.update(tx => tx.create('node', { ...aNode('n4'), status: node('n1').status }))
+    const attempt = async (...peerIds: string[]) => [
+      await connect('n1', { peerIds }),
+      await connect('n3', { peerIds: ['n1'] }),
+    ]
+    t.same(await attempt('n3', 'n4'), [false, false])
+    if (end === 'removed') await w.store.update(tx => tx.delete('node', 'n4'))
+    t.same(await (end === 'lost' ? attempt('n3') : attempt('n3', 'n4')), [true, true])
+  })
 
 t.test('no task starts on a volume while a held node may be writing to a newer copy', async t => {
   const { p, w, release, connect } = await restored(t)
