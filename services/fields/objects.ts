@@ -131,7 +131,7 @@ export const SERVICE = message<P.Service>({
   ...status('formerAliases'),
   movingRoutes: list(
     message<P.MovingRoute>({
-      ...status('successorId handedOver lastVersion'),
+      ...status('successorId handedOver lastVersion splitFromId'),
       ...each('route declared', ROUTE),
     }),
   ),

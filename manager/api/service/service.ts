@@ -28,6 +28,7 @@ import {
 import { nameOf } from '../../../services/model/object-names.ts'
 import { pauseLink, renewPause } from '../../git/stack-changes.ts'
 import { stackOf } from '../../workloads/stack/labels.ts'
+import { withMovedRoutes } from '../../workloads/stack/moved-routes.ts'
 import { requireNoRemoval } from '../../workloads/stack/removal.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
@@ -79,7 +80,9 @@ export async function createService(
   await commit(tx => {
     const nowMs = deps.clock.now()
     const service = admitNewService(tx, id, requested, { nowMs, images, message })
-    saveService(tx, service, authorOf(caller))
+    const moves = withMovedRoutes(tx, service, nowMs, () =>
+      saveService(tx, service, authorOf(caller)),
+    )
     // These errors describe other services, so the write must be authorized first.
     if (service.spec) checkJoined(tx, service.spec)
     if (service.spec) checkOrder(tx, service.spec)
@@ -90,7 +93,7 @@ export async function createService(
     admitAddedReplicas(tx, changed)
     checkBackedUpVolumes(tx, changed)
     checkServiceRoutes(tx, changed, nowMs)
-    notices = renewPause(tx, stackOf(service), nowMs)
+    notices = [...moves, ...renewPause(tx, stackOf(service), nowMs)]
   })
   await retain()
   return serviceResponse(deps, id, [...warnings.values(), ...notices])
@@ -132,7 +135,11 @@ export async function updateService(
     const { next, kept } = requested
       ? admitConnected(tx, service, requested, { nowMs, images, message })
       : { next: rolledBack(tx, service, request, { nowMs, message }), kept: [] }
-    if (next) saveService(tx, next, authorOf(caller), { spec: true })
+    const moves = next
+      ? withMovedRoutes(tx, next, nowMs, () =>
+          saveService(tx, next, authorOf(caller), { spec: true }),
+        )
+      : []
     if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
@@ -149,6 +156,7 @@ export async function updateService(
     const notices = [
       ...fileWarnings,
       ...kept,
+      ...moves,
       ...reserveNamesAfter(tx, service),
       ...autoscaleWarnings(service, next),
       ...(request.rollback

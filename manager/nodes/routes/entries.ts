@@ -14,7 +14,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { withBackendOf, withRulesOf } from '../../../services/routes/working.ts'
 import { otherProtocolOf } from './in-force.ts'
-import { pendingMoves, type RouteMove } from './moves.ts'
+import { isWithinStack, pendingMoves, type RouteMove } from './moves.ts'
 
 /** A route as one workload declares it. */
 interface Declaration {
@@ -57,7 +57,10 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const peers = others
       .map(other => other.workload)
       .filter(other => other.id !== workload.id && !areRivals(workload, other))
-    const asked = move && resolve({ workload: serviceClaim(tx, move.to), route: move.declared })
+    const asked =
+      move && isWithinStack(move)
+        ? resolve({ workload: serviceClaim(tx, move.to), route: move.declared })
+        : undefined
     const otherProtocol = otherProtocolOf(tx, workload.id, first.route)
     const entry = {
       id,
@@ -77,7 +80,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
   })
 }
 
-/** A moving route keeps its access rules, and gets those that its successor declares. */
+/** A moving route keeps its access rules, and gets those of a successor in its stack. */
 function restricted(own: RouteRules, asked: RouteRules | undefined): RouteRules {
   if (!own.route || !asked?.route) return own
   const { authOwnerId } = asked.route.forwardAuth ? asked : own

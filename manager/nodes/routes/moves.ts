@@ -5,17 +5,21 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isRollback } from '../../../services/model/update.ts'
 import { isLastResort } from '../../../services/model/working-revision.ts'
 import { routeId } from '../../../services/routes/identity.ts'
+import { narrowed, receiverAmong } from '../../../services/routes/receivers.ts'
+import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { allClaims, type RouteClaim } from './claims.ts'
-import { unclaimed } from './in-force.ts'
+import { routesInForce, unclaimed } from './in-force.ts'
 
 export interface RouteMove {
   readonly from: Service
   readonly to: Service
-  /** As `from` has served it, with the TLS settings of `declared`. */
+  /** As `from` has served it. Within a stack, it has the TLS settings of `declared`. */
   readonly route: WebRoute
   /** The route of `to` that will receive the requests. */
   readonly declared: WebRoute
+  /** True if `route` is a part of a wider route that `from` still declares. */
+  readonly isSplit: boolean
   readonly handedOver: boolean
   /** Once a newer revision of `from` has left the route's port, the last version that has it. */
   readonly lastVersion: number
@@ -25,22 +29,40 @@ export interface RouteMove {
 
 /** Returns the recorded moves, except those whose route has been removed or claimed since. */
 export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly RouteMove[] {
-  let claims: readonly RouteClaim[] | undefined
-  return services.flatMap(from =>
-    from.movingRoutes.flatMap(moving => {
-      const { route: old, declared: stored, successorId, handedOver, lastVersion } = moving
+  let cached: readonly RouteClaim[] | undefined
+  const claims = (): readonly RouteClaim[] => (cached ??= allClaims(tx))
+  return services.flatMap(service =>
+    service.movingRoutes.flatMap(moving => {
+      const { declared: stored, successorId, handedOver, lastVersion, splitFromId } = moving
+      const isSplit = splitFromId !== ''
+      const from = isSplit ? tx.get('service', splitFromId) : service
       const to = tx.get('service', successorId)
-      if (!old || !stored || !to || to.retiring) return []
+      if (!stored || !from || !to || to.retiring) return []
       const current = to.spec?.routes.find(each => routeId(each) === routeId(stored))
       const declared = current ?? stored
       if ((!current && !isRollback(to)) || declared.redirectHost !== '') return []
-      const { tls, certificate, allowHttp } = declared
+      const old = isSplit
+        ? current && partOf(routesInForce(tx, from, claims), current)
+        : moving.route
+      if (!old) return []
+      const { tls, certificate, allowHttp } = isWithinStack({ from, to }) ? declared : old
       const kept = { ...old, tls, certificate, allowHttp }
       const isReserved = current && routeId(current) === routeId(old)
-      const route = isReserved ? kept : unclaimed(tx, to, kept, (claims ??= allClaims(tx)))
-      return route ? { from, to, route, declared, handedOver, lastVersion, isUndone: !current } : []
+      const route = isReserved ? kept : unclaimed(tx, to, kept, claims())
+      const progress = { handedOver, lastVersion, isUndone: !current }
+      return route ? { from, to, route, declared, isSplit, ...progress } : []
     }),
   )
+}
+
+function partOf(routes: readonly WebRoute[], address: WebRoute): WebRoute | undefined {
+  const wider = receiverAmong(routes.map(route => ({ route })))(address)
+  return wider && narrowed(wider.route, address)
+}
+
+/** A successor in another stack must not change the rules under which `from` is reached. */
+export function isWithinStack({ from, to }: Pick<RouteMove, 'from' | 'to'>): boolean {
+  return storedOwner(from) === storedOwner(to)
 }
 
 /** Returns the moves whose requests still go to the previous service. */

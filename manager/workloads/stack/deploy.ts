@@ -68,9 +68,8 @@ import {
   volumesOfDeploy,
   volumesWithPolicy,
 } from './volumes.ts'
-import { deployMovedRoutes } from './moved-routes.ts'
+import { recordMovedRoutes } from './moved-routes.ts'
 import { resolveRoutes } from '../../nodes/routes/entries.ts'
-import { claimedRoutes } from '../../../services/routes/claims.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -135,9 +134,7 @@ class Deploy {
     parts.throwAny()
     const stored = partsOf(this.#tx, 'service', name)
     const earlier = stored.filter(({ retiring }) => !retiring)
-    const served = stored.some(each => claimedRoutes(each).length > 0)
-      ? resolveRoutes(this.#tx)
-      : []
+    const served = resolveRoutes(this.#tx)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
     const connected = keepNetworks(this.#tx, this.#declared, {
       resolved: spec => withVersions(spec, this.#versions),
@@ -152,7 +149,8 @@ class Deploy {
     )
     for (const service of kept.services) errors.run(() => this.#service(service))
     errors.throwAny()
-    const moveWarnings = deployMovedRoutes(this.#tx, name, served, nowMs)
+    const written = partsOf(this.#tx, 'service', name)
+    const moveWarnings = recordMovedRoutes(this.#tx, written, served, nowMs)
     const retiring = deployRenames(this.#tx, this.#declared, stored, this.#before)
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
     errors.run(() => checkServiceRoutes(this.#tx, this.#before, nowMs))

@@ -47,7 +47,7 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
         ...heirs,
         ...moving.flatMap(({ id, movingRoutes }) => [
           id,
-          ...movingRoutes.map(it => it.successorId),
+          ...movingRoutes.map(it => it.splitFromId || it.successorId),
         ]),
         ...store.view(trafficHandovers).map(({ to }) => to.id),
       ])

@@ -1,14 +1,7 @@
-// Keeps a route with its previous service until the service that a deploy gave it to is ready.
+// Keeps a route with its previous service until the service that a change gave it to is ready.
 // @see docs/design/handover.md#moved-routes
 import { make } from '../../../proto/codec.ts'
-import {
-  type MovingRoute,
-  PathMatch,
-  type Service,
-  v1,
-  type WebRoute,
-} from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
+import { type MovingRoute, type Service, v1, type WebRoute } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
@@ -18,16 +11,20 @@ import {
   WATCH_MS,
   watchEndMs,
 } from '../../../services/model/working-revision.ts'
-import { matchingHosts } from '../../../services/routes/hosts.ts'
 import { routeId } from '../../../services/routes/identity.ts'
-import { bestMatch } from '../../../services/routes/lookup.ts'
+import { narrowed, receiverAmong } from '../../../services/routes/receivers.ts'
 import { awaitsSuccessorUntilMs, watchLimitMs } from '../../../services/routes/moving.ts'
 import { allClaims } from '../../nodes/routes/claims.ts'
-import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
-import { isRecalled, type RouteMove, routeMoves, routeMoveText } from '../../nodes/routes/moves.ts'
+import { type ResolvedRoute, resolveRoutes } from '../../nodes/routes/entries.ts'
+import {
+  isRecalled,
+  isWithinStack,
+  type RouteMove,
+  routeMoves,
+  routeMoveText,
+} from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { runTimeMs } from '../rollout/working.ts'
-import { partsOf } from './labels.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
 import {
   canServeAgain,
@@ -40,29 +37,49 @@ import {
 const NOT_BEGUN = { handedOver: false, lastVersion: 0, isUndone: false } as const
 
 /**
- * Records the routes whose requests a deploy gives to another service of the stack. Call this once
- * the declared services have been written to `tx`.
- * @param served the cluster's routes before the deploy
+ * Records the routes whose requests a change gives to another service. Call this once the changed
+ * services have been written to `tx`.
+ * @param services one service, or all those of a stack
+ * @param served the cluster's routes before the change
  * @returns warnings
  */
-export function deployMovedRoutes(
+export function recordMovedRoutes(
   tx: Tx,
-  stack: string,
+  services: readonly Service[],
   served: readonly ResolvedRoute[],
   nowMs: number,
 ): readonly string[] {
   if (served.length === 0) return []
-  const services = partsOf(tx, 'service', stack)
-  const found = findMoves(tx, new Map(services.map(each => [each.id, each])), served)
+  const ids = new Set(services.map(({ id }) => id))
+  const found = findMoves(tx, ids, served)
   for (const service of services) {
-    const watched = routeMoves(tx, [service]).filter(each => each.handedOver && !each.isUndone)
+    const kept = routeMoves(tx, [service]).filter(
+      each => (each.handedOver && !each.isUndone) || !ids.has(each.to.id),
+    )
     // A new spec ends a watch that has no working revision.
-    for (const move of watched) watchSuccessor(tx, move, nowMs)
-    storeMoves(tx, service.id, [...watched, ...found.filter(({ from }) => from === service)], nowMs)
+    for (const move of kept) if (ids.has(move.to.id)) watchSuccessor(tx, move, nowMs)
+    const added = found.filter(({ from, to, isSplit }) => (isSplit ? to : from).id === service.id)
+    storeMoves(tx, service.id, [...kept, ...added], nowMs)
   }
-  return routeMoves(tx, partsOf(tx, 'service', stack))
+  const written = services.flatMap(({ id }) => tx.get('service', id) ?? [])
+  return routeMoves(tx, written)
     .filter(({ handedOver }) => !handedOver)
     .map(move => `route ${routeId(move.route)}: ${routeMoveText(move)}`)
+}
+
+/**
+ * Calls `save`, and records the requests that the service takes from other services' routes.
+ * @returns warnings
+ */
+export function withMovedRoutes(
+  tx: Tx,
+  { id, spec }: Service,
+  nowMs: number,
+  save: () => void,
+): readonly string[] {
+  const served = spec?.routes.length ? resolveRoutes(tx) : []
+  save()
+  return recordMovedRoutes(tx, [tx.resolve('service', id)], served, nowMs)
 }
 
 /** Hands over those of the service's moving routes whose successor is ready. */
@@ -73,18 +90,18 @@ export function advanceMovedRoutes(tx: Tx, id: string, nowMs: number): void {
 
 function findMoves(
   tx: ReadTx,
-  services: ReadonlyMap<string, Service>,
+  changedIds: ReadonlySet<string>,
   served: readonly ResolvedRoute[],
 ): readonly RouteMove[] {
   const claimed = allClaims(tx).flatMap(workload =>
     workload.routes.map(route => ({ workload, route })),
   )
   const [before, after] = [receiverAmong(served), receiverAmong(claimed)]
-  const own = [...served, ...claimed].filter(({ workload }) => services.has(workload.id))
+  const own = [...served, ...claimed].filter(({ workload }) => changedIds.has(workload.id))
   return [...new Map(own.map(({ route }) => [routeId(route), route]))].flatMap(([id, address]) => {
     const [old, next] = [before(address), after(address)]
-    const [from, to] = [old, next].map(each => services.get(each?.workload.id ?? ''))
-    if (!old || !next || !from || !to || from === to) return []
+    const [from, to] = [old, next].map(each => tx.get('service', each?.workload.id ?? ''))
+    if (!old || !next || !from || !to || from.id === to.id || !changedIds.has(to.id)) return []
     if (old.route.redirectHost !== '' || next.route.redirectHost !== '') return []
     const isRemoved = routeId(next.route) !== id && before(next.route)?.workload.id === to.id
     // A renamed service serves its own routes together with its ports.
@@ -94,42 +111,27 @@ function findMoves(
       effectiveService(from).spec?.routes.some(each => routeId(each) === id)
     if (!old.move && (isRemoved || isRenamed)) return []
     const route = narrowed(old.route, address)
-    return { from, to, route, declared: next.route, ...NOT_BEGUN }
+    const isSplit = routeId(next.route) === id && keepsWiderRoute(from, old, address)
+    const move = { from, to, route, declared: next.route, isSplit, ...NOT_BEGUN }
+    if (!isSplit) return changedIds.has(from.id) ? move : []
+    // Another stack's wildcard is not meant to serve this host name.
+    return isWithinStack(move) || old.route.host === address.host ? move : []
   })
 }
 
-/** Returns a function that finds the route that receives the requests for a host and path. */
-function receiverAmong<T extends { readonly route: WebRoute }>(
-  all: readonly T[],
-): (address: WebRoute) => T | undefined {
-  const byId = new Map(all.map(each => [routeId(each.route), each]))
-  const prefixes = groupBy(
-    all.map(({ route }) => route).filter(({ match }) => match !== PathMatch.MATCH_EXACT),
-    ({ host }) => host,
-  )
-  return address => {
-    const same = byId.get(routeId(address))
-    if (same) return same
-    const [wider] = matchingHosts(address.host).flatMap(
-      host => bestMatch(prefixes.get(host) ?? [], address.path) ?? [],
-    )
-    return wider && byId.get(routeId(wider))
-  }
-}
-
-/** Restricts a route to a part of its requests, whose paths reach the tasks as before. */
-function narrowed(route: WebRoute, { host, path, match }: WebRoute): WebRoute {
-  const part = { ...route, host, path, match }
-  if (!route.stripPath || route.path === path) return part
-  const target = path.slice(route.path.length).replace(/^\/?/, '/')
-  const strip = { prefix: path, exact: false, target, keepsRest: true, status: 0 }
-  return { ...part, stripPath: false, rewrites: [...route.rewrites, strip] }
+/** Whether the service still declares the wider route that has been serving an address. */
+function keepsWiderRoute(service: Service, served: ResolvedRoute, address: WebRoute): boolean {
+  const wider = receiverAmong(service.spec?.routes.map(route => ({ route })) ?? [])(address)?.route
+  if (!wider || service.retiring) return false
+  if (served.move) return served.move.isSplit
+  return routeId(wider) === routeId(served.route) && wider.port === served.route.port
 }
 
 function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: number): void {
   const movingRoutes = moves.flatMap((move): MovingRoute[] => {
     const { route, declared, from, to } = move
-    const stored = { route, declared, successorId: to.id, lastVersion: move.lastVersion }
+    const source = move.isSplit ? { route: null, splitFromId: from.id } : { route, splitFromId: '' }
+    const stored = { ...source, declared, successorId: to.id, lastVersion: move.lastVersion }
     if (move.lastVersion > 0) {
       if (mustReturn(tx, move, nowMs))
         return recallRevision(tx, move) ? [{ ...stored, handedOver: !canServeAgain(tx, move) }] : []

@@ -24,7 +24,8 @@ const RECOVERY_MS = 30_000
  * Whether a task of the previous service listens only on other ports. It would wait for the route's
  * port throughout the watch, although the successor may need it.
  */
-export function hasLeftPort(tx: ReadTx, { from, route }: RouteMove): boolean {
+export function hasLeftPort(tx: ReadTx, { from, route, isSplit }: RouteMove): boolean {
+  if (isSplit) return false
   return tx
     .tasksOfService(from.id)
     .filter(isDesired)
