@@ -92,12 +92,20 @@ export function transition(service: Service, event: RolloutEvent, nowMs: number)
 function watchAfter(before: Service, after: Service, nowMs: number): Partial<Service> {
   const { watch, workingSpec, spec } = after
   if (!watch) return {}
-  if (spec !== before.spec && behavesAlike(spec, workingSpec)) return NO_WATCH
+  if ((spec !== before.spec || isRolloutHeld(before)) && isBackAtWorking(after)) return NO_WATCH
   if (hasFailedRevision(before) && !hasFailedRevision(after))
     return { watch: restartedWatch(watch, nowMs) }
   const runsHook = rolloutOf(after).reason?.code === RolloutCode.HOOK_RUNNING
   const mayMigrate = runsHook && !hasSameImage(spec?.task, workingSpec?.task)
   return mayMigrate ? { watch: { ...watch, hookRan: true } } : {}
+}
+
+/**
+ * Whether the spec has taken the working revision's place. A held spec has not, and without the
+ * working revision the service would run the failed one until the hold ends.
+ */
+export function isBackAtWorking(service: Service): boolean {
+  return !isRolloutHeld(service) && behavesAlike(service.spec, service.workingSpec)
 }
 
 /** Returns the spec that is restored automatically if the newest one fails, if there is one. */

@@ -31,6 +31,7 @@ import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { historyOf } from '../revisions/history.ts'
 import { scaledAs } from './begin.ts'
+import { isBackAtWorking } from './machine.ts'
 
 /** @param next the service with a spec that a user has submitted or restored */
 export function withWorkingRevision(
@@ -71,9 +72,9 @@ export function withWorkingRevision(
   return isWorthKeeping(result) ? result : { ...result, ...NO_WATCH }
 }
 
-/** Whether the working revision differs from the spec, and can be stored beside the others. */
+/** Whether the working revision is needed, and can be stored beside the other specs. */
 export function isWorthKeeping(service: Service): boolean {
-  if (!service.workingSpec || behavesAlike(service.workingSpec, service.spec)) return false
+  if (!service.workingSpec || isBackAtWorking(service)) return false
   const bytes = retainedSpecs(service).reduce((sum, spec) => sum + serviceBytes(spec), 0)
   return bytes <= 2 * LIMITS.specBytes.most
 }
