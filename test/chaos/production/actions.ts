@@ -23,6 +23,7 @@ import {
   mistypeImage,
   mistypePort,
   moveRoute,
+  splitPath,
   removeLabel,
   scaleDatabase,
 } from './replacement-actions.ts'
@@ -204,6 +205,7 @@ const HANDLERS: {
   'mistype-port': mistypePort,
 
   'move-route': moveRoute,
+  'split-path': splitPath,
 
   'scale-database': scaleDatabase,
 

@@ -74,6 +74,7 @@ const PARAMETERS: {
   'mistype-constraint': () => ({}),
   'mistype-image': app => hasVolume(app) && app.replicas === 1 && {},
   'mistype-port': app => app.hasRoute && !hasData(app) && {},
+  'split-path': app => app.hasRoute && app.program === 'web' && hasData(app) && {},
   'move-route': app => app.hasRoute && !hasData(app) && {},
   'scale-database': ({ program }) => program === 'postgres' && {},
   'remove-label': app => (app.storage === 'volume' || !hasData(app)) && {},

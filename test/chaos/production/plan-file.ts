@@ -58,6 +58,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'mistype-image': {},
   'mistype-port': {},
   'move-route': {},
+  'split-path': {},
   'scale-database': {},
   'remove-label': {},
   autoscale: {},

@@ -83,6 +83,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'mistype-image' }
   | { readonly do: 'mistype-port' }
   | { readonly do: 'move-route' }
+  | { readonly do: 'split-path' }
   | { readonly do: 'scale-database' }
   | { readonly do: 'remove-label' }
   | { readonly do: 'autoscale' }

@@ -39,6 +39,17 @@ export async function moveRoute({ team, episode, app }: StepContext): Promise<bo
   return (await team.deploy(episode, apps, 'laptop', '--prune')) && !isAccepted
 }
 
+/** Gives the path that stores records to a new service that crashes. No request may fail. */
+export async function splitPath({ site, team, app }: StepContext): Promise<boolean> {
+  const name = `${serviceOf(app)}-api`
+  const flags = `--detach --name ${name} --label com.docker.stack.namespace=${app.stack} --route ${hostNameOf(app)}/cgi-bin:${containerPortOf(app)}`
+  const { code } = await team.skein(
+    `service create ${flags} --entrypoint false ${site.registry}/base:1`,
+  )
+  await sleep(UNNOTICED_SECONDS * 1_000)
+  return code === 0 && (await team.skein(`service rm ${name}`)).code === 0
+}
+
 /** Adds a replica and removes it. No second server may start, on the same data or on none. */
 export async function scaleDatabase({ team, app }: StepContext): Promise<boolean> {
   await team.skein(`service scale --timeout ${UNNOTICED_SECONDS}s ${serviceOf(app)}=2`)
