@@ -8,6 +8,7 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { awaitsPorts, publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
@@ -46,12 +47,30 @@ export function portWaitOf(
   const isMoved = routed.length === 0 && !published.some(isOpen)
   const ports = [...routed, ...published.filter(isMoved ? isPlausible : isOpen)]
   const retargeted = retargetedPorts(task, precedent)
-  return {
+  const wait = {
     ports: [...new Set([...ports, ...retargeted])],
     retargeted,
     limitMs: limitOf(service),
     required: mayFailAfter(precedent, service),
   }
+  const abandoned = abandonedPort(task, precedent, wait)
+  return abandoned === undefined ? wait : { ...wait, abandoned }
+}
+
+/**
+ * Returns the open port whose traffic now goes to a closed port of the same container. That is
+ * probably a typo, so the wait should end while a sole replica's route still holds requests.
+ */
+function abandonedPort(task: Task, precedent: Task, wait: PortWait): number | undefined {
+  if (wait.limitMs > LIMIT_MS || wait.ports.every(port => listensOn(precedent, port)))
+    return undefined
+  if (!equal(task.spec?.container, precedent.spec?.container)) return undefined
+  const [routed, published] = [task.routePorts, publishedTcpPorts(task)]
+  const left = [
+    ...precedent.routePorts.filter(port => !routed.includes(port)),
+    ...publishedTcpPorts(precedent).filter(port => !published.includes(port)),
+  ].filter(port => listensOn(precedent, port))
+  return routedPorts(left, precedent.status?.container?.exposedPorts ?? [])[0]
 }
 
 /** Returns the new targets of the published ports that have worked so far. */

@@ -113,6 +113,20 @@ t.test('a required port is awaited beyond the limit', async t => {
   t.has(await after(2), { state: RUNNING, error: '' })
 })
 
+t.test('a task that opens its abandoned port fails soon afterwards', async t => {
+  const portWait = { ports: [80], limitMs: 120_000, required: true, abandoned: 22 }
+  for (const startSeconds of [0, 40]) {
+    const { app, after } = rig(t, { ...ROUTED, portWait })
+    await after(startSeconds)
+    app.sockets = [PORT_22]
+    t.has(await after(9), { reason: 'awaiting-port' })
+    t.match(await after(4), {
+      reason: 'not-listening',
+      error: /80; the container listens on port 22/,
+    })
+  }
+})
+
 t.test('one of several published ports is enough after a while', async t => {
   const endpoint = { spec: { ports: [{ target: 22 }, { target: 80 }] } }
   const { app, after } = rig(t, {

@@ -77,6 +77,23 @@ t.test(
   },
 )
 
+t.test('a port is abandoned if only its traffic moves, to a port that was closed', async t => {
+  const moved = { routes: [{ host: 'x.test', port: 88 }] }
+  const added = { routes: [...ROUTED.routes, { host: 'y.test', port: 88 }] }
+  const waits = [
+    listening(ROUTED, 80).deploy('web:1', moved),
+    listening(published(80), 80).deploy('web:1', published(88)),
+    listening(ROUTED, 80).deploy('web:2', moved),
+    listening(ROUTED, 80, 88).deploy('web:1', moved),
+    listening(ROUTED, 80).deploy('web:1', added),
+    listening(ROUTED, 80).deploy('web:1', { ...moved, update: { monitorMs: 300_000 } }),
+  ]
+  t.same(
+    waits.map(wait => wait?.abandoned ?? 0),
+    [80, 80, 0, 0, 0, 0],
+  )
+})
+
 t.test('a version that does not listen pauses the update, unless failures are ignored', async t => {
   const site = listening(ROUTED, 80)
   const update = { order: UpdateOrder.START_FIRST, maxFailureRatio: 1 }
