@@ -1,4 +1,4 @@
-// The routes that a service keeps serving until another service of its stack can take over.
+// The routes that a service keeps serving until another service can take over.
 // @see docs/design/handover.md#moved-routes
 import type { Service, Task, WebRoute } from '../../proto/index.ts'
 import { WAIT_LIMIT_MS } from '../model/rollout.ts'

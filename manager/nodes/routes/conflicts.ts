@@ -48,8 +48,13 @@ export class RouteConflicts {
     const used = `route ${id} is already in use by ${rival.kind} ${rival.name}`
     if (rival.kind === 'container')
       return `${used}; remove that container (stopping it does not release the route), or use another host name or path`
+    // Removing the route first would interrupt it.
+    const remedy =
+      rival.owner === claim.owner
+        ? 'move it in one deploy (with --prune if you renamed the service)'
+        : 'remove it from that service first'
     return rival.routes.some(other => routeId(other) === id)
-      ? `${used}; remove it from that service first, or use another host name or path`
+      ? `${used}; ${remedy}, or use another host name or path`
       : `${used} until the rollout that removes it has started replacing tasks; add the route after that`
   }
 

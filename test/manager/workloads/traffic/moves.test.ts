@@ -109,6 +109,13 @@ for (const deploys of [1, 2])
     t.same([served(), service('api').movingRoutes], [{ 'a.test': 'f2:90' }, []])
   })
 
+t.test('a rename without pruning is rejected with a remedy that fails no request', async t => {
+  const { deploy, control } = await aSite(t)
+  await deploy(ROUTED)
+  const request = make(v1.DeployStackRequest, { name: 'shop', services: [GOOD] })
+  await t.rejects(control.deployStack(request, caller), /in use by service api; .*--prune/)
+})
+
 t.test('swapped routes move independently', async t => {
   const { deploy, served } = await aSite(t)
   const b = { host: 'b.test' }
