@@ -8,6 +8,7 @@ import { systemDnsSockets } from '../../agent/network/dns/sockets.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
 import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts'
 import { IngressRecord } from '../../agent/network/ingress-record.ts'
+import { PortReuseTable } from '../../agent/network/nft/port-reuse.ts'
 import { Firewall } from '../../agent/network/nft/firewall.ts'
 import { systemSendSyn } from '../../agent/network/paths/stranded.ts'
 import { systemPortSockets } from '../../agent/network/ports/sockets.ts'
@@ -62,7 +63,7 @@ export function agentNetworks(
     log: networkLog,
     commands,
     engine: dockerNetworkEngine(docker, clock),
-    firewall: new Firewall(commands),
+    firewall: new Firewall(commands, new PortReuseTable(commands, networkLog)),
     hostFirewall: new HostFirewall({ clock, log: networkLog, commands: options.commands }),
     holder: new PortHolder(systemPortSockets, relay, listeners),
     ingressRecord: new IngressRecord(fs, join(options.stateDir, 'ingress')),

@@ -2,6 +2,7 @@
 // address to tasks as configured, listens on the configured addresses, and keeps its port number.
 // Method: use three hosts whose conntrack entries expire within seconds, three tasks that report
 // their clients' addresses, idle clients and an external client.
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Host } from '../lab/host.ts'
 import { Cluster, until } from '../support/cluster.ts'
@@ -154,6 +155,19 @@ t.test('idle connections can still be used after a long time', async t => {
     t.same(after, before)
     t.ok(new Set(before).size > 1, 'the connections are spread over several tasks')
   }
+})
+
+t.test('a client can use one source port for connections through two nodes', async t => {
+  const connections = flow<IdleResponses>(client, `reuse ${h1.address}:7000 2 ${IDLE_S}`, 60)
+  // Another network replaces the nodes' rules while the connections are open.
+  await cluster.run(h1, 'network', 'create', '--driver=overlay', 'green')
+  const create = `service create --name other --mode global --network green --stop-signal SIGKILL`
+  await sleep(3_000)
+  await cluster.run(h1, ...create.split(' '), IMAGE, 'sleep', '1000')
+  const { before, after } = await connections
+  t.same([...new Set(before.map(line => line.split(' ').at(-1)))], [client.address])
+  t.same(after, before)
+  await cluster.run(h1, 'service', 'rm', 'other')
 })
 
 t.test('datagrams from one source port go to another task when their task exits', async t => {

@@ -1,7 +1,7 @@
 // Server and clients for the e2e tests of published ports. They cover idle TCP connections and UDP
 // datagrams sent from a fixed port.
 // Usage: node flow.mjs serve | idle ADDRESS COUNT SECONDS | watch ADDRESS COUNT | later ADDRESS
-// SECONDS | datagrams ADDRESS SOURCE_PORT | follow ADDRESS COUNT
+// SECONDS | datagrams ADDRESS SOURCE_PORT | follow ADDRESS COUNT | reuse ADDRESS NUMBER SECONDS
 // ADDRESS is HOST:PORT.
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -52,8 +52,8 @@ function serve() {
   })
 }
 
-async function dial() {
-  const socket = connect({ host, port, allowHalfOpen: true })
+async function dial(options) {
+  const socket = connect({ host, port, allowHalfOpen: true, ...options })
   // Later errors are handled by the functions that use the socket.
   socket.on('error', () => undefined)
   await once(socket, 'connect')
@@ -86,6 +86,23 @@ function ask(socket) {
 /** Opens `count` connections and prints their responses before and after an idle period. */
 async function idle(count, seconds) {
   const sockets = await Promise.all(Array.from({ length: count }, dial))
+  const before = await Promise.all(sockets.map(ask))
+  await sleep(seconds * 1000)
+  say({ before, after: await Promise.all(sockets.map(ask)) })
+  process.exit()
+}
+
+/**
+ * Like idle(), but connects from each source port to this host and to the one whose address ends in
+ * `number`. The pairs reach every combination of three tasks.
+ */
+async function reuse(number, seconds) {
+  const other = host.replace(/\d+$/, number)
+  const sockets = []
+  for (let localPort = 7200; localPort < 7209; localPort++) {
+    sockets.push(await dial({ localPort }), await dial({ localPort, host: other }))
+    if (localPort % 3 === 2) sockets.push(await dial())
+  }
   const before = await Promise.all(sockets.map(ask))
   await sleep(seconds * 1000)
   say({ before, after: await Promise.all(sockets.map(ask)) })
@@ -167,5 +184,5 @@ async function follow(count) {
   }
 }
 
-const run = { serve, idle, watch, later, datagrams, follow }[what]
+const run = { serve, idle, reuse, watch, later, datagrams, follow }[what]
 await run(...numbers.map(Number))

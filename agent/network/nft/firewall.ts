@@ -3,6 +3,8 @@ import type { Commands, CommandResult } from '../../tools/commands.ts'
 import { flushConntrack } from './flows.ts'
 import { ANY_MARK, ANY_MARK_MASK } from '../plan/mesh.ts'
 import { runOrThrow, ManagedNftTable, TIMEOUT_MS } from './own-table.ts'
+import { INGRESS_CHAIN } from './ingress-filter.ts'
+import type { PortReuseTable } from './port-reuse.ts'
 import { hex, type NftTable } from './text.ts'
 import { TABLE, type NftTables } from './tables.ts'
 import { WIREGUARD_DEVICE } from '../wireguard/config.ts'
@@ -59,12 +61,14 @@ export class Firewall {
   readonly #commands: Commands
   readonly #ip: ManagedNftTable
   readonly #bridge: ManagedNftTable
+  readonly #portReuse: PortReuseTable | undefined
   /** For each address, the generation of the first network state that no longer has it. */
   readonly #pendingFlushes = new Map<string, number>()
   /** The iptables accept rules that the most recently applied nftables tables require. */
   #exceptions: readonly Exceptions[] = []
 
-  constructor(commands: Commands) {
+  constructor(commands: Commands, portReuse?: PortReuseTable) {
+    this.#portReuse = portReuse
     this.#commands = commands
     this.#ip = new ManagedNftTable(commands, 'ip')
     this.#bridge = new ManagedNftTable(commands, 'bridge')
@@ -85,7 +89,13 @@ export class Firewall {
       }
     }
     await attempt(() => this.#bridge.apply(tables.bridge))
+    const { replacements } = this.#ip
     await attempt(() => this.#ip.apply(tables.ip))
+    // The table is replaced when the mesh is added or removed, and after the ruleset was flushed.
+    if (this.#ip.replacements !== replacements)
+      await this.#portReuse?.apply(
+        tables.ip?.parts.some(({ name }) => name === INGRESS_CHAIN) ?? false,
+      )
     this.#exceptions = exceptionsFor(tables.ip)
     for (const each of this.#exceptions) await attempt(() => this.#except(each))
     return { changed, problems: [...new Set(problems)] }

@@ -6,6 +6,9 @@ import { ingressPlans, type NetworkPlan } from '../plan/plan.ts'
 import { upper } from './balance.ts'
 import { chain, set, type NftObject } from './text.ts'
 
+/** Exists while the node is on an ingress network. */
+export const INGRESS_CHAIN = 'to_ingress'
+
 /** The filter's part of the `ip` table. Its rules see only the first packet of a connection. */
 export interface IngressFilter {
   readonly parts: readonly NftObject[]
@@ -26,7 +29,7 @@ export function ingressFilter(networks: readonly NetworkPlan[]): IngressFilter {
       set('gateways', 'ipv4_addr', meshes.flatMap(gatewaysOf)),
       set('proxied', 'ipv4_addr', addresses),
       set('proxied_ports', 'ipv4_addr . inet_service', targets),
-      chain('to_ingress', '', [
+      chain(INGRESS_CHAIN, '', [
         'ct status dnat return',
         `${upper(ENTRANCE_MARK)} return`,
         'ip saddr @gateways return',
@@ -34,7 +37,7 @@ export function ingressFilter(networks: readonly NetworkPlan[]): IngressFilter {
         'drop',
       ]),
     ],
-    forward: meshes.map(({ bridge }) => `oifname "${bridge}" jump to_ingress`),
+    forward: meshes.map(({ bridge }) => `oifname "${bridge}" jump ${INGRESS_CHAIN}`),
     output: [
       'ip daddr . tcp dport @proxied_ports accept',
       `${upper(INTERNAL_MARK)} accept comment "resets of stranded connections"`,

@@ -17,11 +17,17 @@ export class ManagedNftTable {
   readonly #name: string
   #loaded: AppliedNftTable | undefined
   #known = false
+  #replacements = 0
 
   constructor(commands: Commands, family: NftTable['family'], name = TABLE) {
     this.#name = name
     this.#commands = commands
     this.#family = family
+  }
+
+  /** How often the whole table has been loaded or deleted. */
+  get replacements(): number {
+    return this.#replacements
   }
 
   /**
@@ -72,8 +78,10 @@ export class ManagedNftTable {
   async #remove(): Promise<readonly string[]> {
     if (this.#known && this.#loaded === undefined) return []
     const present = (await this.#list()) !== undefined
-    if (present)
+    if (present) {
       await runOrThrow(this.#commands, ['nft', 'delete', 'table', this.#family, this.#name])
+      this.#replacements += 1
+    }
     this.#loaded = undefined
     this.#known = true
     return present ? ['table'] : []
@@ -91,6 +99,7 @@ export class ManagedNftTable {
     this.#known = true
     this.#loaded = undefined
     await runOrThrow(this.#commands, ['nft', '-f', '-'], tableText(table))
+    this.#replacements += 1
     this.#loaded = { table, read: (await this.#list()) ?? new Map(), changed: new Set() }
     return ['table']
   }

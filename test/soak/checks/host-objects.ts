@@ -14,7 +14,7 @@ const KERNEL = {
   routes: 'ip route show table all; ip rule',
   neighbours: 'ip neighbour show nud permanent',
   'forwarding entries': 'bridge fdb show | sed -n "/permanent\\|static/p"',
-  'nft rules': 'nft --stateless list ruleset | sed "/^table ip skein_paths/,/^}/d"',
+  'nft rules': 'nft --stateless list ruleset | sed -E "/^table ip skein_(paths|reuse)/,/^}/d"',
 }
 const SEPARATOR = '-- next --'
 
