@@ -13,6 +13,8 @@ import type { Site } from './site.ts'
 
 /** How long an action runs before the fault that overlaps it begins. */
 const HEAD_START_MS = 1_500
+/** A crash this soon after a start fails the update, which a console step does not wait for. */
+const MONITOR_MS = 6_000
 
 interface FaultContext extends StepContext {
   readonly host: Host
@@ -24,6 +26,7 @@ type Revert = () => Promise<unknown>
 /** @returns false if an overlapping action failed even when the user repeated it afterwards */
 export async function inject(fault: Fault, context: StepContext): Promise<boolean> {
   const { site, episode, oracle, app } = context
+  if (fault.do === 'container-crash') await sleep(MONITOR_MS)
   const host = site.cluster.lab.host(oracle.containers.nodeOf(app.id))
   const leader = await site.cluster.leader()
   const others = site.nodes.filter(node => node !== host)
