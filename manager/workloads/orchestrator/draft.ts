@@ -70,6 +70,7 @@ export class PlanDraft {
   readonly #hasMatchingNode = new Map<Service['spec'], boolean>()
   #completed: { readonly from: TaskSpec; readonly to: TaskSpec } | undefined
   #dueAtMs: number | undefined
+  #lastConnectionMs: number | undefined
   readonly #isDirty = new Map<Task, boolean>()
   #sockets: SocketHistory | undefined
   #precedent: { readonly task: Task | undefined } | undefined
@@ -92,6 +93,14 @@ export class PlanDraft {
 
   node(id: string): Node | undefined {
     return this.situation.nodes.get(id)
+  }
+
+  /** When the most recent of the ready nodes became ready. */
+  get lastConnectionMs(): number {
+    this.#lastConnectionMs ??= [...this.situation.nodes.values()]
+      .filter(({ status }) => status?.state === NodeState.NODE_READY)
+      .reduce((atMs, { status }) => Math.max(atMs, status?.sinceMs ?? 0), -Infinity)
+    return this.#lastConnectionMs
   }
 
   /** Returns the task with the changes that this plan has made to it. */
@@ -228,7 +237,9 @@ export class PlanDraft {
   /** Allows a prepared task to run. */
   start(task: Task): void {
     const current = this.latest(task)
-    if (current.desiredState < this.#goal) this.#put({ ...current, desiredState: this.#goal })
+    if (current.desiredState >= this.#goal) return
+    const startAfterMs = Math.min(current.startAfterMs, this.nowMs)
+    this.#put({ ...current, desiredState: this.#goal, startAfterMs })
   }
 
   /**

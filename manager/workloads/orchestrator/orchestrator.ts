@@ -16,6 +16,7 @@ import type { StoreChange, Tx } from '../../state/store/types.ts'
 import {
   type LogDriver,
   type Node,
+  NodeState,
   type Service,
   type Task,
   TaskState,
@@ -105,6 +106,9 @@ export function orchestrator(
     if (change.kind === 'node') {
       const id = (change.after ?? change.before)?.id
       if (id !== undefined) dirtyNodes.add(id)
+      // A rejected task's retry may now be due sooner. See slot/retry.ts.
+      if (isReady(change.after) && !isReady(change.before))
+        for (const serviceId of due.keys()) dirty.add(serviceId)
       return true
     }
     if (change.kind !== 'task') return false
@@ -349,6 +353,10 @@ interface Planned {
   /** The service as it was before the plan was applied. */
   readonly before: Service
   readonly isComplete: boolean
+}
+
+function isReady(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.NODE_READY
 }
 
 /**

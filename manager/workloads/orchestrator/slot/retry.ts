@@ -10,6 +10,8 @@ import type { SlotState } from './state.ts'
 
 /** Gives the managers time to confirm that data is missing, after which the next task waits. */
 const MISSING_DATA_DELAY_MS = 2_000
+/** Lets a node open its streams, and nodes that connect together cause only one attempt. */
+const CONNECTION_DELAY_MS = 5_000
 
 /** Whether a terminated task stays in its slot, because the next attempt is not due. */
 export function awaitsRetry(state: SlotState, task: Task): boolean {
@@ -21,9 +23,28 @@ export function awaitsRetry(state: SlotState, task: Task): boolean {
   if (predecessor && !(isOfCurrentSpec(draft, task) && triesAgain(state, task))) return false
   // Without a predecessor, the next task is created immediately, and prepared during its delay. If
   // that fails, the delay is waited out here.
-  const dueMs = predecessor ? appliedAtMs(task) + backoffMs(state, task) : task.startAfterMs
+  const endMs = predecessor ? appliedAtMs(task) + backoffMs(state, task) : task.startAfterMs
+  const dueMs = Math.min(endMs, earlyRetryMs(draft, task))
   if (draft.nowMs < dueMs) draft.due(dueMs)
   return draft.nowMs < dueMs
+}
+
+/** A node that has just connected may have the image or files for which a task was rejected. */
+function earlyRetryMs(draft: PlanDraft, task: Task): number {
+  if (!failedToPrepare(task) || (task.spec?.restart?.maxAttempts ?? 0) > 0) return Infinity
+  const atMs = draft.lastConnectionMs + CONNECTION_DELAY_MS
+  return atMs > appliedAtMs(task) ? atMs : Infinity
+}
+
+/** Whether the task has been prepared although the one before it could not be. */
+export function hasOvercomeRejection({ slot }: SlotState, task: Task): boolean {
+  if (observedState(task) !== TaskState.READY) return false
+  const previous = slot.tasks.findLast(other => byAge(other, task) < 0)
+  return previous !== undefined && failedToPrepare(previous)
+}
+
+function failedToPrepare(task: Task): boolean {
+  return observedState(task) === TaskState.REJECTED && !task.status?.runningAtMs
 }
 
 /** Whether a successor that ended before it took over is followed by another one. */

@@ -9,6 +9,7 @@ import { isFromFuture } from '../draft.ts'
 import { isStopped } from '../slots.ts'
 import type { SlotMember, SlotState } from './state.ts'
 import { awaitsUnfencedWriter } from './lost-node.ts'
+import { hasOvercomeRejection } from './retry.ts'
 
 /** How long a slot waits for a stopping task with which its next task may overlap. */
 const OVERLAP_AFTER_MS = 60_000
@@ -18,7 +19,8 @@ export function mayStart(state: SlotState, kept: readonly SlotMember[], task: Ta
   const { draft } = state
   // The volume mover starts such a task. See manager/data/volumes/move/successors.ts.
   if (task.desiredState !== TaskState.READY || isStopped(task) || task.awaitsMove) return false
-  if (draft.nowMs < task.startAfterMs && !isFromFuture(draft, task)) {
+  const isDelayed = draft.nowMs < task.startAfterMs && !isFromFuture(draft, task)
+  if (isDelayed && !hasOvercomeRejection(state, task)) {
     draft.due(task.startAfterMs)
     return false
   }

@@ -1,8 +1,8 @@
 // Goal: a terminated task is restarted when, where and as often as its restart policy specifies.
 // Method: one subtest for each rule.
 import t from 'tap'
-import { RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
-import { aService, aTask, aTaskSpec } from '../../world.ts'
+import { NodeState, RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import { aNode, aService, aTask, aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { apply, decide, NODES, NOW } from './deciding.ts'
 
 t.test(
@@ -98,3 +98,62 @@ t.test(
     )
   },
 )
+
+t.test(
+  'a prepared task waits for the delay of a crash, but not for that of a rejection',
+  async t => {
+    const service = aService('web')
+    const started = (failure: TaskState, state: TaskState): readonly Task[] => {
+      const status = { state: failure, appliedAtMs: NOW - 1_000 }
+      const failed = aTask(service, { status, desiredState: TaskState.SHUTDOWN, crashCount: 6 })
+      const next = aTask(service, {
+        status: { state, appliedAtMs: NOW },
+        desiredState: TaskState.READY,
+        startAfterMs: NOW + 300_000,
+        crashCount: 7,
+      })
+      return decide(service, [failed, next], NODES).updated
+    }
+    t.match(started(TaskState.REJECTED, TaskState.READY), [
+      { desiredState: TaskState.RUNNING, startAfterMs: NOW, crashCount: 7 },
+    ])
+    t.same(started(TaskState.REJECTED, TaskState.PREPARING), [], 'it may be rejected too')
+    t.same(started(TaskState.FAILED, TaskState.READY), [])
+  },
+)
+
+t.test('a rejected task is tried again soon after a node connects', async t => {
+  const plan = (connectedAtMs: number, nowMs: number, maxAttempts = 0) => {
+    const restart = { condition: RestartCondition.ANY, delayMs: 5_000, maxAttempts }
+    const service = aService('web', { task: aTaskSpec({ restart }) })
+    const rejected = aTask(service, {
+      status: { state: TaskState.REJECTED, appliedAtMs: NOW - 60_000 },
+      desiredState: TaskState.READY,
+      startAfterMs: NOW + 240_000,
+      crashCount: 7,
+    })
+    const node = aNode('late', { status: { state: NodeState.NODE_READY, sinceMs: connectedAtMs } })
+    return decide(service, [rejected], [...NODES, node], nowMs)
+  }
+  t.equal(plan(NOW, NOW).dueAtMs, NOW + 5_000)
+  t.equal(plan(NOW, NOW + 5_000).created.length, 1)
+  t.equal(plan(NOW - 120_000, NOW).dueAtMs, NOW + 240_000, 'unless it was already connected')
+  t.equal(plan(NOW, NOW, 3).dueAtMs, NOW + 240_000, 'or that would use up limited attempts')
+})
+
+t.test('a service that lacks its image recovers when the node that has it returns', async t => {
+  const w = await aWorld(t, ['n1', 'n2'])
+  const [empty, holder] = [w.agent('n1'), w.agent('n2')]
+  holder.cut()
+  await w.run(60 * SECOND)
+  let hasImage = false
+  const report = empty.report.bind(empty)
+  empty.report = (task, state) => report(task, hasImage ? state : TaskState.REJECTED)
+  const { id } = await w.create(aService('web'))
+  await w.run(100 * SECOND)
+  t.equal(Math.max(...w.tasks(id).map(task => task.crashCount)), 5, 'the delay is now 80 s')
+  hasImage = true
+  holder.connect()
+  await w.run(10 * SECOND)
+  t.equal(w.running(id).length, 1)
+})
