@@ -7,7 +7,7 @@ import { hasCrashed } from './crash.ts'
 import { displayName } from './object-names.ts'
 import { isDirty } from './outdated.ts'
 import { rolloutOf } from './rollout-record.ts'
-import { byAge, isDesired, isServing, observedState } from './task.ts'
+import { byAge, isDesired, isSameSlot, isServing, observedState } from './task.ts'
 import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
@@ -35,10 +35,12 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
     return `${parts.toSorted().join(' and ')} are serving`
   }
   const working = workingName(service)
-  const isReturning = (task: Task): boolean =>
-    isDesired(task) && observedState(task) < TaskState.RUNNING && runsWorking(service, task)
-  const isRestoring = first?.[0] !== working && tasks.some(isReturning)
+  const isRestoring = first?.[0] !== working && tasks.some(task => isReturning(service, task))
   return `${first?.[0] ?? 'no task'} is serving${isRestoring ? `, and ${working} is being restored` : ''}`
+}
+
+function isReturning(service: Service, task: Task): boolean {
+  return isDesired(task) && observedState(task) < TaskState.RUNNING && runsWorking(service, task)
 }
 
 /** Returns why data keeps a slot on the newest revision, or '' if it does not. */
@@ -49,7 +51,10 @@ export function dataObstacle(service: Service, tasks: readonly Task[]): string {
     isDesired(task) &&
     observedState(task) === TaskState.STARTING &&
     writesData(task) &&
-    !runsWorking(service, task)
+    !runsWorking(service, task) &&
+    !tasks.some(
+      next => isSameSlot(next, task) && byAge(task, next) < 0 && isReturning(service, next),
+    )
   return tasks.some(isStartingOnData)
     ? `${workingName(service)} is not restored automatically, because a new task is still starting on its data`
     : ''

@@ -16,7 +16,7 @@ import {
 import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster, MINUTE, THREE } from './cluster.ts'
-import { servingText } from '../../../../services/model/serving-text.ts'
+import { dataObstacle, servingText } from '../../../../services/model/serving-text.ts'
 
 const DATA = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
 const versionOf = (task: Task): string => task.spec?.container?.hostname ?? ''
@@ -219,3 +219,14 @@ for (const request of [{}, { revision: 1 }])
     await s.w.run(80 * SECOND)
     t.strictSame([s.web().watch, s.serving()], [null, 'good'], 'resume tries again')
   })
+
+t.test('a starting task is no obstacle once its slot is returning', async t => {
+  const s = await aSite(t, {}, DATA)
+  const good = s.running()[0] as Task
+  for (const agent of s.w.agents.values()) agent.outcome = () => TaskState.STARTING
+  await s.release('slow')
+  const tasks = s.w.tasks(s.web().id).filter(isDesired)
+  t.match(dataObstacle(s.web(), tasks), /not restored automatically/)
+  const returning = { ...good, id: 'next', status: null, createdOrder: Number.MAX_SAFE_INTEGER }
+  t.equal(dataObstacle(s.web(), [...tasks, returning]), '')
+})
