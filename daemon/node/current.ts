@@ -76,12 +76,11 @@ export class CurrentMembership {
   }
 
   /** @throws StatusError FailedPrecondition if the node is already part of a cluster */
-  requireNoCluster(): void {
+  requireNoCluster(remedy = 'leave it first with: skein swarm leave'): void {
     if (!this.membership && this.error === undefined) return
     throw new StatusError(
       'FailedPrecondition',
-      this.error ??
-        'this node is already part of a cluster; leave it first with: skein swarm leave',
+      this.error ?? `this node is already part of a cluster; ${remedy}`,
     )
   }
 

@@ -33,7 +33,10 @@ export async function join(
 ): Promise<JoinResponse> {
   const { log, clock, fs, config } = current.deps
   const member = request.rejoin ? current.membership : undefined
-  if (!member) current.requireNoCluster()
+  if (!member)
+    current.requireNoCluster(
+      'leave it with "skein swarm leave", or add --rejoin to return to a restored cluster and keep the containers',
+    )
   const { place, foreign } = nodeAddresses(current.deps, request)
   const { port } = splitAddress(place.managers[0])
   const addresses = request.addresses.map(text => withPort(text, port))

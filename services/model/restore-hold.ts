@@ -49,5 +49,5 @@ export const SURVIVOR_REMEDY =
   'surviving nodes that share a network keep serving, and connect together once each has rejoined, runs its daemon and is not held'
 
 export function restoreHoldRejection({ id }: Node): string {
-  return `the cluster was restored from a backup, and holds this node because it may run or use newer containers; ${restoreHoldRemedy(id)}`
+  return `the cluster was restored from a backup, and holds this node because it may run or use newer containers; ${restoreHoldRemedy(id)}; if this is a rejoin, repeat it afterwards`
 }

@@ -29,6 +29,8 @@ import {
   SURVIVOR_REMEDY,
 } from '../model/restore-hold.ts'
 
+const REJOIN_HINT =
+  '; if the managers have new addresses, run on it: skein swarm join --rejoin --token TOKEN ADDRESS'
 const EXPIRING_MS = 7 * 86_400_000
 /** A certificate is normally renewed long before only this share of its lifetime is left. */
 const EXPIRING_SHARE = 0.1
@@ -80,7 +82,7 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
     ? restoreHoldRemedy(name)
     : isAbsentSurvivor(node)
       ? SURVIVOR_REMEDY
-      : 'start the host and its daemon (systemctl start skein)'
+      : `start the host and its daemon (systemctl start skein)${node.status?.leftBehind ? REJOIN_HINT : ''}`
   if (!isAbsent(node)) {
     const message = 'is not responding; its tasks have not been rescheduled yet'
     return { code: 'node-unresponsive', message, remedy, sinceMs, tasks }

@@ -106,6 +106,7 @@ t.test(
       const refusal = { code: 'FailedPrecondition', message: /already part of a cluster; leave it/ }
       await t.rejects(first.node.init(init()), refusal)
       await t.rejects(first.node.join(make(v1.JoinRequest, {})), refusal)
+      await t.rejects(first.node.join(make(v1.JoinRequest, {})), /or add --rejoin/)
       t.equal(first.node.membership?.identity.nodeId, founded.nodeId)
     })
 
