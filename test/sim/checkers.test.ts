@@ -3,15 +3,26 @@
 // Method: pass hand-written changes to the checkers, without a cluster.
 import t from 'tap'
 import { make } from '../../proto/codec.ts'
-import { type Node, NodeState, type Task, TaskState, UpdateState, v1 } from '../../proto/index.ts'
+import {
+  type Node,
+  NodeAvailability,
+  NodeState,
+  RestartCondition,
+  type Task,
+  TaskState,
+  UpdateState,
+  v1,
+} from '../../proto/index.ts'
 import { SimClock } from '../../runtime/clock.ts'
 import { aNode, aService } from '../manager/world.ts'
 import { brokenPromise, type TaskChange } from './promises/availability.ts'
 import { Fallbacks } from './promises/fallback.ts'
+import { stopReason } from './promises/stop-reasons.ts'
 import type { World } from './cluster.ts'
 import { endEarly } from './early-ends.ts'
 import { SimEngine } from './engine.ts'
 import type { Host } from './host.ts'
+import type { Invariants } from './invariants.ts'
 import { SecondRuns } from './second-runs.ts'
 import { Volumes, mountsOf } from './volumes.ts'
 
@@ -53,19 +64,20 @@ t.test(
   'does not count the restart of a failed replacement task as an additional updated slot',
   async t => {
     const base = aService('web', { replicated: { replicas: 2 }, update: { parallelism: 1 } })
-    const service = { ...base, meta: make(v1.Meta, { specVersion: 2 }) }
+    const service = { ...base, meta: make(v1.Meta, { specVersion: 3 }) }
     const task = (id: string, slot: number, specVersion: number, state: TaskState): Task =>
       make(v1.Task, {
         id,
         slot,
         specVersion,
+        spec: { container: { image: specVersion === 1 ? 'web:1' : 'web:2' } },
         serviceId: service.id,
         nodeId: 'n1',
         desiredState: TaskState.RUNNING,
         status: { state },
       })
     const old = [1, 2].map(slot => task(`old${slot}`, slot, 1, TaskState.RUNNING))
-    const added = [1, 2].map(slot => task(`new${slot}`, slot, 2, TaskState.NEW))
+    const added = [1, 2].map(slot => task(`new${slot}`, slot, 3, TaskState.NEW))
     const judge = (failedVersion: number): string | undefined => {
       const tasks = [...old, task('failed', 1, failedVersion, TaskState.FAILED), ...added]
       return brokenPromise(
@@ -79,8 +91,34 @@ t.test(
         },
       )
     }
-    t.equal(judge(2), undefined)
+    t.equal(judge(3), undefined)
+    t.equal(judge(2), undefined, 'the service was scaled between the two attempts')
     t.equal(judge(1), 'service web: 2 slots are updated at once, not 1')
+  },
+)
+
+t.test(
+  'lets a drain stop a task that is never restarted, unless a successor has a node',
+  async t => {
+    const service = aService('web', { replicated: { replicas: 1 } })
+    const judge = (
+      condition: RestartCondition,
+      availability: NodeAvailability,
+      next: TaskState,
+    ) => {
+      const own = { serviceId: service.id, slot: 1, spec: { restart: { condition } } }
+      const task = make(v1.Task, { ...own, nodeId: 'n1', status: { state: TaskState.RUNNING } })
+      return stopReason(task, [make(v1.Task, { ...own, status: { state: next } })], {
+        services: new Map([[service.id, service]]),
+        nodes: new Map([['n1', aNode('n1', { spec: { availability } })]]),
+        tasks: new Map(),
+      } as unknown as Invariants)
+    }
+    const { DRAIN, ACTIVE } = NodeAvailability
+    t.equal(judge(RestartCondition.NONE, DRAIN, TaskState.PENDING), 'nowhere to go')
+    t.equal(judge(RestartCondition.NONE, DRAIN, TaskState.PREPARING), undefined)
+    t.equal(judge(RestartCondition.NONE, ACTIVE, TaskState.PENDING), undefined)
+    t.equal(judge(RestartCondition.ANY, DRAIN, TaskState.PENDING), undefined)
   },
 )
 

@@ -11,6 +11,7 @@ import {
   TaskState,
 } from '../../../proto/index.ts'
 import { observedState } from '../../../services/model/task.ts'
+import { same } from '../history.ts'
 import { serves } from '../slots.ts'
 import { lostJoinedTask, mustLeave } from './stop-reasons.ts'
 
@@ -71,9 +72,10 @@ function tooManyAtOnce(
     // A task that follows its volume to another node is not part of an update.
     if (after.awaitsMove !== '') continue
     // The update advanced past this slot when the slot's first new task exited. Any later task in
-    // the slot is a retry under the restart policy.
+    // the slot is a retry under the restart policy. Scaling changes the version, but not the spec.
     const isRetry = (other: Task): boolean =>
-      other.specVersion === after.specVersion && observedState(other) > TaskState.RUNNING
+      (other.specVersion === after.specVersion || same(other.spec, after.spec)) &&
+      observedState(other) > TaskState.RUNNING
     if (slotOf(after, state).some(isRetry)) continue
     const replaced = slotOf(after, state).some(other => {
       const was = told.get(other.id) ?? other

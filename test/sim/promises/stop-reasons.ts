@@ -80,7 +80,8 @@ function isExcluded(service: Service, node: Node, { tasks, nodes }: Invariants):
 }
 
 function hasNowhereToGo(task: Task, others: readonly Task[], node: Node): boolean {
-  if (others.length === 0) return task.spec?.restart?.condition === RestartCondition.NONE
+  if (task.spec?.restart?.condition === RestartCondition.NONE && others.every(isPending))
+    return true
   return (
     isDrained(node) &&
     others.some(other => isPending(other) && (runsAlone(task) || runsAlone(other)))
