@@ -2,6 +2,7 @@ import { ipToNumber } from '../../../services/net/ip.ts'
 import { ClientIp } from '../../../proto/index.ts'
 import { isRelayed, type MeshPort, type VirtualService } from '../plan/balance.ts'
 import { ENTRANCE_MARK, HOP_MAC, MARK, MARK_MASK, MASQUERADE_MARK } from '../plan/mesh.ts'
+import { TO_GATEWAY } from './nat.ts'
 import { chain, backendChain, hex, map, set, type NftChain, type NftObject } from './text.ts'
 import { ingressPlans, type NetworkPlan } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
@@ -81,7 +82,7 @@ function virtualRules(networks: readonly NetworkPlan[]): BalanceRules {
       'ip daddr @vipset reject',
     ],
     snat: [
-      'ip saddr . ip daddr @self snat to ip daddr map @gwof comment "hairpin: task was load-balanced to itself"',
+      `ip saddr . ip daddr @self jump ${TO_GATEWAY} comment "hairpin: task was load-balanced to itself"`,
     ],
   }
 }
@@ -91,11 +92,10 @@ function meshRules(networks: readonly NetworkPlan[], ports: readonly MeshPort[])
   const entrances = meshes.flatMap(({ ingress }) => ingress.entrances)
   // Ports without a backend are rejected, and relayed ports are handled by the relay's listeners.
   const served = ports.filter(port => port.backends.length > 0 && !isRelayed(port))
-  const dnat = [
-    'fib daddr type local ip daddr != @exempt ip daddr . meta l4proto . th dport vmap @ports_at',
-    'fib daddr type local ip daddr != @exempt meta l4proto . th dport vmap @ports',
-  ]
-  const exempt = [...networks.flatMap(subnetsOn), OTHER_LOOPBACK]
+  const dnat = ['fib daddr type local jump to_ports']
+  const subnets = networks.flatMap(subnetsOn)
+  const exempt = [...subnets, OTHER_LOOPBACK]
+  const fromOverlay = subnets.map(subnet => `ip saddr ${subnet} goto ${TO_GATEWAY}`)
   const marks = entrances.map(({ mac, mark }) => `${mac} : ${hex(mark)}`)
   return {
     parts: [
@@ -105,6 +105,12 @@ function meshRules(networks: readonly NetworkPlan[], ports: readonly MeshPort[])
       ...served.map(port => portChooser(port)),
       map('ports', 'inet_proto . inet_service : verdict', verdicts(served, '')),
       map('ports_at', 'ipv4_addr . inet_proto . inet_service : verdict', verdicts(served, 'at')),
+      chain('to_ports', '', [
+        ...exempt.map(range => `ip daddr ${range} return`),
+        'ip daddr . meta l4proto . th dport vmap @ports_at',
+        'meta l4proto . th dport vmap @ports',
+      ]),
+      chain('from_overlay', '', fromOverlay),
       set('closed', 'inet_proto . inet_service', closed(ports, '')),
       set('closed_at', 'ipv4_addr . inet_proto . inet_service', closed(ports, 'at')),
       map('entrances', 'ether_addr : mark', marks),
@@ -135,7 +141,7 @@ function meshRules(networks: readonly NetworkPlan[], ports: readonly MeshPort[])
       // Apply SNAT to the following clients, because replies to them would otherwise bypass this
       // node: a reply to a client on an overlay would go directly to that client, and a reply to
       // the task's own node would never leave that node.
-      `ip daddr ${main.subnet} ${upper(MARK)} ip saddr @overlays snat to ${gateway} comment "client on an overlay"`,
+      `ip daddr ${main.subnet} ${upper(MARK)} jump from_overlay comment "client on an overlay"`,
       `ip daddr ${main.subnet} ${upper(MARK)} ip saddr @peers snat to ${gateway} comment "client is another node"`,
     ]),
   }

@@ -1,16 +1,17 @@
 import { balanceRules, MARKED, meshParts } from './balance.ts'
 import { ingressFilter, ingressFrameParts } from './ingress-filter.ts'
 import { internalParts, ISOLATION, MARK_INTERNAL } from './internal.ts'
+import { gatewayChain, natChains, TO_GATEWAY } from './nat.ts'
 import { chain, map, set, type NftObject, type NftTable } from './text.ts'
 import { type NetworkPlan, type DataPlanePlan } from '../plan/plan.ts'
 import { occupiedSubnets, subnetsOn } from '../plan/subnets.ts'
 import { tunnelRedirectRules, encryptionRules } from '../wireguard/rules.ts'
 import { VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
 
-// Builds Skein's nftables tables. Each table is updated in one transaction; measurements show that
-// this disrupts neither existing nor new connections. Every overlay frame passes through the filter
-// chains, so each chain starts with a cheap condition that accepts most packets. Matching a device
-// name is expensive, because the kernel copies the string.
+// Builds Skein's nftables tables. Each table is updated in one transaction; nat.ts explains what
+// new connections need at that moment. Every overlay frame passes through the filter chains, so
+// each chain starts with a cheap condition that accepts most packets. Matching a device name is
+// expensive, because the kernel copies the string.
 
 export const TABLE = 'skein'
 
@@ -71,9 +72,6 @@ function chainIfNeeded(
 
 function ipTable({ networks, peers }: DataPlanePlan): NftTable {
   const subnets = networks.flatMap(subnetsOn)
-  const gatewayBySubnet = networks.flatMap(({ main, added }) =>
-    [main, ...added].map(({ subnet, gateway }) => `${subnet} : ${gateway || main.gateway}`),
-  )
   const balance = balanceRules(networks)
   const added = addedRules(networks)
   const sealed = encryptionRules(networks)
@@ -83,7 +81,7 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
   const parts: NftObject[] = [
     set('peers', 'ipv4_addr', peers),
     set('overlays', 'ipv4_addr', subnets, 'interval'),
-    map('gwof', 'ipv4_addr : ipv4_addr', gatewayBySubnet, 'interval'),
+    gatewayChain(networks),
     ...internalParts(networks),
     ...balance.parts,
     ...added.parts,
@@ -112,19 +110,17 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
       ...ISOLATION,
       ...filter.forward,
     ]),
-    chain('postrouting', 'type nat hook postrouting priority srcnat - 10; policy accept;', [
+    ...natChains('postrouting', [
       ...balance.snat,
       ...filter.snat,
       ...added.hide,
       ...sealed.keep,
       // Apply this SNAT rule even if the source address is already correct, so that the connection
       // counts as translated and bypasses the engine's masquerading.
-      'fib saddr type local ip daddr @overlays snat to ip daddr map @gwof comment "host to overlay: SNAT so that replies are routed back"',
+      `fib saddr type local jump ${TO_GATEWAY} comment "host to overlay: SNAT so that replies are routed back"`,
     ]),
-    // This priority makes the chain run before the engine's NAT rules, which have the priority
-    // dstnat.
-    ...chainIfNeeded('prerouting', 'nat hook prerouting priority dstnat - 10', balance.dnat),
-    ...chainIfNeeded('output', 'nat hook output priority -110', output),
+    ...natChains('prerouting', balance.dnat),
+    ...natChains('output', output),
     // This priority makes the chain run before the host's firewall.
     chain('input', 'type filter hook input priority mangle; policy accept;', [
       UNTRACKED,
@@ -153,6 +149,6 @@ function addedRules(networks: readonly NetworkPlan[]): {
   return {
     parts: [set('added', 'ipv4_addr', subnets, 'interval')],
     pass: [`ip daddr @added ct status dnat ${MARKED} comment "ports that the engine publishes"`],
-    hide: ['ip saddr @added oifname != "ovb*" masquerade'],
+    hide: subnets.map(subnet => `ip saddr ${subnet} oifname != "ovb*" masquerade`),
   }
 }

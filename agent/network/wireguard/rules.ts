@@ -1,5 +1,5 @@
 import { MARKED } from '../nft/balance.ts'
-import { map, set, type NftObject } from '../nft/text.ts'
+import { chain, map, set, type NftObject } from '../nft/text.ts'
 import { type NetworkPlan } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
 import { WIREGUARD_DEVICE } from './config.ts'
@@ -49,30 +49,33 @@ export function encryptionRules(networks: readonly NetworkPlan[]): EncryptionRul
     `udp dport ${ENCRYPTED_VXLAN_PORT} notrack accept`,
   ]
   return {
-    ...routedRules(networks.filter(({ routed }) => routed)),
+    ...routedRules(networks),
     guardIn: guard('iifname', 'encrypted networks take nothing in the clear'),
     guardOut: guard('oifname', 'and send nothing in the clear'),
   }
 }
 
-function routedRules(networks: readonly NetworkPlan[]): EncryptionRules {
+function routedRules(all: readonly NetworkPlan[]): EncryptionRules {
+  const networks = all.filter(({ routed }) => routed)
   if (networks.length === 0) return NOTHING
   const places = networks.flatMap(network =>
     subnetsOn(network).map(subnet => `"${network.bridge}" . ${subnet}`),
   )
+  const keep = all.flatMap(subnetsOn).map(subnet => `ip saddr ${subnet} snat to ip saddr`)
   const [into, outOf] = [`oifname "${WIREGUARD_DEVICE}"`, `iifname "${WIREGUARD_DEVICE}"`]
   return {
     ...NOTHING,
-    parts: [set(SEALED_SET, 'ifname . ipv4_addr', places, 'interval')],
+    parts: [
+      set(SEALED_SET, 'ifname . ipv4_addr', places, 'interval'),
+      chain('keep_source', '', keep),
+    ],
     pass: [`${into} ${MARKED}`, `${outOf} ${MARKED}`],
     forward: [
       `${into} iifname . ip daddr != @sealed drop comment "drop outside traffic to an encrypted network"`,
       `${outOf} oifname . ip saddr != @sealed drop comment "drop traffic that leaves an encrypted network"`,
       `${outOf} accept`,
     ],
-    keep: [
-      `${into} ip saddr @overlays snat to ip saddr comment "skip engine masquerading for task traffic"`,
-    ],
+    keep: [`${into} jump keep_source comment "skip engine masquerading for task traffic"`],
   }
 }
 

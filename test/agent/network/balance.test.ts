@@ -125,6 +125,7 @@ t.test('the tables contain backends, reject rules, masquerading and return paths
     'elements = { 10.5.0.0/24, 10.7.0.0/24, 127.0.0.2-127.255.255.255 }',
     'a published port 53 does not capture queries to the host’s DNS servers',
   )
+  t.match(ip, /chain to_ports \{(\s+ip daddr \S+ return){3}\s+ip daddr \./)
   t.notMatch(ip, '8082')
   t.match(ip, /chain port_tcp_8083 \{\s+ct mark set ct mark and 0xffff or 0x4f550000\s/)
   t.match(ip, 'ip daddr 10.7.0.0/24 ct mark and 0xffff0000 == 0x4f550000 snat to 10.7.0.254')

@@ -169,7 +169,7 @@ t.test('the table protects VXLAN and loopback, and only exists with overlays', t
   const text = tableText(nftTables(both).ip ?? NO_TABLE)
   t.match(text, 'udp dport 4790 ip saddr != @peers drop')
   t.match(text, 'ip daddr 127.0.0.0/8 iifname != "lo" drop')
-  t.match(text, 'elements = { 10.5.0.0/24 : 10.5.0.254, 10.6.0.0/24 : 10.6.0.254 }')
+  t.match(text, /10.5.0.0\/24 snat to 10.5.0.254\s+ip daddr 10.6.0.0\/24 snat to 10.6.0.254/)
   t.match(text, /^add table ip skein\ndelete table ip skein\ntable ip skein \{/)
   t.end()
 })

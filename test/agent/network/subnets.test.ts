@@ -129,10 +129,10 @@ t.test('a node without a task in a subnet can reach it as well', t => {
   ])
   const none: NftTable = { family: 'ip', name: '', parts: [] }
   const text = tableText(nftTables(plan).ip ?? none)
-  t.match(text, '10.5.0.0/24 : 10.5.0.254, 10.55.0.0/24 : 10.5.0.254')
+  t.match(text, 'ip daddr 10.55.0.0/24 snat to 10.5.0.254')
   t.notMatch(text, 'masquerade')
   const both = tableText(nftTables(planNetworks(aState([grown()]), 1500)).ip ?? none)
-  t.match(both, 'ip saddr @added oifname != "ovb*" masquerade')
+  t.match(both, 'ip saddr 10.55.0.0/24 oifname != "ovb*" masquerade')
   t.match(both, /set added \{[^}]*10\.55\.0\.0\/24/)
   const inner = planNetworks(aState([grown({ internal: true })]), 1500)
   t.notMatch(tableText(nftTables(inner).ip ?? none), 'masquerade')
