@@ -61,7 +61,10 @@ function http2Stream(session: ClientHttp2Session, method: string): Promise<numbe
   return new Promise((resolve, reject) => {
     const stream = session.request({ ':method': method, ':authority': site })
     let status: number | undefined
-    stream.setTimeout(TIMEOUT_MS, () => stream.destroy(new Error('no response')))
+    stream.setTimeout(TIMEOUT_MS, () => {
+      const state = { id: stream.id, status, isClosing: session.closed, ...stream.state }
+      stream.destroy(new Error(`no response (stream: ${JSON.stringify(state)})`))
+    })
     stream.on('response', headers => (status = headers[':status']))
     stream.on('error', reject).on('close', () => resolve(status))
     stream.resume().end(method === 'POST' ? BODY : undefined)
