@@ -8,7 +8,7 @@ import { ensurePackages } from '../lab/install.ts'
 import type { Host } from '../lab/lab.ts'
 import { containersOf, untilReady } from '../load/upgrade.ts'
 import { unpackProgram } from '../released/program.ts'
-import { PREVIOUS_RELEASE, RELEASE_0_3 } from '../released/releases.ts'
+import { RELEASE_0_3, RELEASES } from '../released/releases.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 import { IMAGE, LabProject, pages, sleeper } from './kept-data/project.ts'
@@ -17,7 +17,9 @@ await ensurePackages(['restic'])
 const lab = await labFor(t, 'kept-data')
 const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
 const released = await unpackProgram(RELEASE_0_3, h1.dir)
-const previous = await unpackProgram(PREVIOUS_RELEASE, h1.dir)
+const later = await Promise.all(
+  RELEASES.slice(RELEASES.indexOf(RELEASE_0_3) + 1).map(release => unpackProgram(release, h1.dir)),
+)
 const cluster = await Cluster.up(lab, { launcher: released })
 const skein = (...args: string[]): Promise<string> => cluster.run(h1, ...args)
 await cluster.untilHttpsListens(h1)
@@ -93,7 +95,7 @@ await t.test('release 0.3 deploys every kind of mount', async t => {
 await t.test('an upgrade and unchanged deploys restart no container', async t => {
   const before = await containers()
   t.equal(before.filter(line => / \/(shop|blog)_/.test(line)).length, 5)
-  for (const launcher of [previous, undefined])
+  for (const launcher of [...later, undefined])
     for (const host of [h3, h2, h1]) {
       await cluster.stopDaemon(host)
       cluster.install(host, launcher)

@@ -1,5 +1,5 @@
 // Goal: the settings, project files and archived logs that release 0.4 introduced remain readable.
-// Method: open its recorded data directory and backup with the same code as the daemon.
+// Method: open the recorded data directories and backups with the same code as the daemon.
 import { readdirSync, readFileSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
@@ -19,7 +19,11 @@ import { readDataDir, readRestored } from './open.ts'
 import { releaseFile } from './releases.ts'
 import { directory, unpackState } from './state.ts'
 
-const RELEASE = '40e7ca2e'
+/** The releases that have this content, and when the removed service wrote its last line. */
+const RECORDS = [
+  { release: '40e7ca2e', loggedAtMs: 1_798_706_212_460 },
+  { release: '40a0f388', loggedAtMs: 1_799_067_906_420 },
+]
 const PAGES = Object.fromEntries(Array.from({ length: 150 }, (_, n) => [n + 1, `page${n + 1}\n`]))
 const { signal } = new AbortController()
 
@@ -48,48 +52,56 @@ async function mountSite(dataDir: string, root: string, idOffset?: IdOffset): Pr
   return mount?.source ?? ''
 }
 
-t.test('the priority, autoscaling, alert channel and Git link are opened and restored', async t => {
-  const backup = readFileSync(releaseFile(RELEASE, 'cluster.backup'))
-  const opened = await readDataDir(unpackState(t, RELEASE))
-  for (const state of [opened, await readRestored(backup, directory(t))])
-    t.has(state, {
-      store: {
-        service: [
-          { spec: { annotations: { name: 'web' }, priority: 5, autoscale: { min: 2, max: 4 } } },
-        ],
-        channel: [{ spec: { annotations: { name: 'ops' }, url: 'http://127.0.0.1:9/hook' } }],
-        link: [
-          {
-            spec: { annotations: { name: 'blog' }, url: 'https://127.0.0.1:9/acme/blog.git' },
-            secrets: { variables: { COLOR: 'green' } },
-            paused: 'a user paused it',
-          },
-        ],
-      },
-    })
-})
+for (const { release, loggedAtMs } of RECORDS) {
+  t.test(`${release}: the priority, autoscaling, alert channel and Git link are kept`, async t => {
+    const backup = readFileSync(releaseFile(release, 'cluster.backup'))
+    const opened = await readDataDir(unpackState(t, release))
+    for (const state of [opened, await readRestored(backup, directory(t))])
+      t.has(state, {
+        store: {
+          service: [
+            { spec: { annotations: { name: 'web' }, priority: 5, autoscale: { min: 2, max: 4 } } },
+          ],
+          channel: [{ spec: { annotations: { name: 'ops' }, url: 'http://127.0.0.1:9/hook' } }],
+          link: [
+            {
+              spec: { annotations: { name: 'blog' }, url: 'https://127.0.0.1:9/acme/blog.git' },
+              secrets: { variables: { COLOR: 'green' } },
+              paused: 'a user paused it',
+            },
+          ],
+        },
+      })
+  })
 
-t.test('a task keeps the project files that the release unpacked', async t => {
-  const dataDir = unpackState(t, RELEASE)
-  const root = join(dataDir, 'agent/project-files')
-  const [existing = ''] = readdirSync(root)
-  const path = await mountSite(dataDir, root)
-  t.equal(path, join(root, existing, 'content'))
-  t.strictSame(filesIn(path), PAGES)
-})
+  t.test(`a task keeps the project files that ${release} unpacked`, async t => {
+    const dataDir = unpackState(t, release)
+    const root = join(dataDir, 'agent/project-files')
+    const [existing = ''] = readdirSync(root)
+    const path = await mountSite(dataDir, root)
+    t.equal(path, join(root, existing, 'content'))
+    t.strictSame(filesIn(path), PAGES)
+  })
 
-t.test('all project files are unpacked from the stored bundle', async t => {
-  // The files belong to root. The offset lets any user create them.
-  const { uid, gid } = userInfo()
-  t.strictSame(filesIn(await mountSite(unpackState(t, RELEASE), directory(t), { uid, gid })), PAGES)
-})
+  t.test(`all project files are unpacked from the bundle of ${release}`, async t => {
+    // The files belong to root. The offset lets any user create them.
+    const { uid, gid } = userInfo()
+    t.strictSame(
+      filesIn(await mountSite(unpackState(t, release), directory(t), { uid, gid })),
+      PAGES,
+    )
+  })
 
-t.test('the log of a removed service is read from the archive', async t => {
-  const logs = join(unpackState(t, RELEASE), 'agent/logs')
-  const { archive } = archiveFor(t, { directory: logs, retentionMs: Infinity })
-  const query = { sinceMs: 0, untilMs: 0, tail: -1, signal, warn: (text: string) => t.fail(text) }
-  const lines = []
-  for await (const { segment, timeMs, data } of archive.read(await archive.segments('task'), query))
-    lines.push([segment.source.name, segment.taskName, timeMs, Buffer.from(data).toString()])
-  t.strictSame(lines, [['gone', 'gone.1', 1_798_706_212_460, 'last words']])
-})
+  t.test(`the log of a removed service is read from the archive of ${release}`, async t => {
+    const logs = join(unpackState(t, release), 'agent/logs')
+    const { archive } = archiveFor(t, { directory: logs, retentionMs: Infinity })
+    const query = { sinceMs: 0, untilMs: 0, tail: -1, signal, warn: (text: string) => t.fail(text) }
+    const lines = []
+    for await (const { segment, timeMs, data } of archive.read(
+      await archive.segments('task'),
+      query,
+    ))
+      lines.push([segment.source.name, segment.taskName, timeMs, Buffer.from(data).toString()])
+    t.strictSame(lines, [['gone', 'gone.1', loggedAtMs, 'last words']])
+  })
+}

@@ -11,11 +11,12 @@ export interface RecordedRelease {
 export const FIRST_RELEASE: RecordedRelease = { version: '0.1.0', commit: '3f04f90', logFormat: 0 }
 export const RELEASE_0_2: RecordedRelease = { version: '0.2.0', commit: '4986d8ef', logFormat: 4 }
 export const RELEASE_0_3: RecordedRelease = { version: '0.3.0', commit: 'cc283915', logFormat: 5 }
+export const RELEASE_0_4: RecordedRelease = { version: '0.4.0', commit: '40e7ca2e', logFormat: 6 }
 
 /** The only release that can run in the same cluster as this build. */
 export const PREVIOUS_RELEASE: RecordedRelease = {
-  version: '0.4.0',
-  commit: '40e7ca2e',
+  version: '0.5.0',
+  commit: '40a0f388',
   logFormat: 6,
 }
 
@@ -24,6 +25,7 @@ export const RELEASES: readonly RecordedRelease[] = [
   FIRST_RELEASE,
   RELEASE_0_2,
   RELEASE_0_3,
+  RELEASE_0_4,
   PREVIOUS_RELEASE,
 ]
 

@@ -1,0 +1,111 @@
+// Goal: the groups, kept networks and fallbacks that release 0.5 introduced remain in effect, and
+// this build takes over that release's cluster without restarting a task.
+// Method: open its recorded data directory and backup with the same code as the daemon. Then run
+// this build's control loops on the backup's state, in virtual time.
+import { readFileSync } from 'node:fs'
+import t, { type Test } from 'tap'
+import { readRestorable } from '../../manager/data/cluster-restore/state.ts'
+import type { CapturedState } from '../../manager/state/store/snapshot.ts'
+import { readBackup } from '../../proto/backup-file.ts'
+import { type Service, TaskState, UpdateState } from '../../proto/index.ts'
+import { groupsOf } from '../../services/model/group.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { isTerminal, observedState } from '../../services/model/task.ts'
+import { pauseFinding } from '../../services/status/updates.ts'
+import { FakeAgent } from '../manager/fake-agent.ts'
+import { aWorld, SECOND } from '../manager/world.ts'
+import { readDataDir, readRestored } from './open.ts'
+import { releaseFile } from './releases.ts'
+import { directory, unpackState } from './state.ts'
+
+type Objects = CapturedState['objects']
+
+const RELEASE = '40a0f388'
+const backup = readFileSync(releaseFile(RELEASE, 'cluster.backup'))
+
+function requireService(objects: Objects, name: string): Service {
+  const service = objects.service.find(each => nameOf(each) === name)
+  if (!service) throw new Error(`no service ${name}`)
+  return service
+}
+
+const liveTasks = ({ task }: Objects) => task.filter(each => !isTerminal(observedState(each)))
+
+function checkObjects(t: Test, objects: Objects): void {
+  const tasksOf = (name: string) => liveTasks(objects).filter(task => task.serviceName === name)
+  const groups = groupsOf(objects.service).map(({ services }) => services.map(nameOf).toSorted())
+  t.strictSame(groups, [['kv_a', 'kv_b', 'kv_c']], 'the services of kv form the only group')
+  t.strictSame(
+    ['kv_a', 'kv_b', 'kv_c'].map(name => [
+      requireService(objects, name).identities?.addresses.map(({ address }) => address),
+      tasksOf(name).map(({ spared }) => spared),
+    ]),
+    [
+      [['10.48.64.1'], [true]],
+      [['10.48.64.2'], [true]],
+      [['10.48.64.3'], [true]],
+    ],
+    'each member keeps its address, and is spared while it is unhealthy',
+  )
+
+  const networks = new Map(objects.network.map(network => [network.id, nameOf(network)]))
+  t.strictSame(
+    requireService(objects, 'post_worker').spec?.task?.networks.map(n => networks.get(n.target)),
+    ['post_jobs', 'post_back'],
+    'the worker keeps the network that its file dropped',
+  )
+
+  const typo = requireService(objects, 'typo')
+  t.equal(typo.updateStatus?.state, UpdateState.UPDATE_PAUSED)
+  t.strictSame(
+    [typo.spec?.task, typo.workingSpec?.task, ...tasksOf('typo').map(({ spec }) => spec)].map(
+      spec => spec?.container?.args[0],
+    ),
+    ['slep', 'sleep', 'sleep'],
+    'the failed revision is the newest, and the only task runs the working revision',
+  )
+  t.match(pauseFinding(typo, tasksOf('typo')), {
+    message: /^has an update that was paused because a new task exited with code 127/,
+  })
+}
+
+t.test('the data directory has the group, the kept network and the fallback', async t => {
+  const opened = await readDataDir(unpackState(t, RELEASE))
+  checkObjects(t, (opened as { readonly store: Objects }).store)
+})
+
+t.test('a restored backup has the group, the kept network and the fallback', async t => {
+  const restored = await readRestored(backup, directory(t))
+  checkObjects(t, (restored as { readonly store: Objects }).store)
+})
+
+t.test("this build's control loops keep them, and restart no task", async t => {
+  const { header, body } = readBackup(backup)
+  const state = readRestorable(body)
+  const world = await aWorld(t, [])
+  await world.stop()
+  world.clock.advance(header.createdAtMs - world.clock.now())
+  world.store.restore(state, state.version)
+  const before = world.store.captureSnapshot().objects
+  const [node] = before.node
+  if (!node?.description) throw new Error('the backup has no node')
+  t.equal(liveTasks(before).length, 13)
+
+  for (const loop of world.parts.loops) loop.start()
+  const agent = new FakeAgent(world, node.id)
+  agent.connect({ description: node.description })
+  // Longer than the minute for which the latest revision of post_worker is watched.
+  await world.run(90 * SECOND)
+
+  const after = world.store.captureSnapshot().objects
+  const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) => id).toSorted()
+  const assigned = [...agent.tasks.values()].filter(task => task.desiredState === TaskState.RUNNING)
+  t.strictSame(ids(assigned), ids(liveTasks(before)), 'the agent is told to run the same tasks')
+  t.strictSame(
+    ids(after.task).filter(id => !ids(before.task).includes(id)),
+    [],
+    'no task is created',
+  )
+  t.equal(requireService(after, 'post_worker').watch, null, 'the watch has ended')
+  checkObjects(t, after)
+})
