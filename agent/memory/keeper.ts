@@ -4,6 +4,7 @@ import { posix } from 'node:path'
 import type { MemoryCondition, MemoryUser, Task } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
+import { OOM_SCORE_MAX } from '../../runtime/oom-killer.ts'
 import { LOOP_FROM } from '../../services/model/crash.ts'
 import { isSystemPath } from '../../services/model/host-path.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../services/model/task.ts'
@@ -96,7 +97,7 @@ export class MemoryKeeper {
     this.#deps.killer.close()
   }
 
-  /** Returns the score to create the task's container with. It is 0 if the spec sets a score. */
+  /** Returns the score to create the task's container with. It is 0 if the spec's is negative. */
   scoreOf(taskId: string): number {
     return this.#scores(this.#deps.tasks()).get(taskId) ?? 0
   }
@@ -250,7 +251,10 @@ export class MemoryKeeper {
     changed()
   }
 
-  /** A score of 0 counts as unset, because Docker's clients always send it. */
+  /**
+   * A task's own positive score is added to its rank. In place of the rank, it could be lower than
+   * the scores of other stacks. A negative score requires the `host` permission, and is kept.
+   */
   #scores(tasks: readonly Task[]): ReadonlyMap<string, number> {
     const live = tasks.filter(task =>
       isStandalone(task)
@@ -264,7 +268,8 @@ export class MemoryKeeper {
       const own = isStandalone(task)
         ? this.#containers.get(task.id)?.inspect.score
         : task.spec?.container?.oomScoreAdj
-      if (own) scores.delete(task.id)
+      if (own && own < 0) scores.delete(task.id)
+      else if (own) scores.set(task.id, Math.min(OOM_SCORE_MAX, own + (scores.get(task.id) ?? 0)))
     }
     return scores
   }

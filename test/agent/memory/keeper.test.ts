@@ -115,7 +115,7 @@ t.test('scores follow the allowance, and the largest allowance gets 0', async t 
 })
 
 for (const version of [1, 2] as const) {
-  t.test(`v${version}: ranks running containers, unless they set a score`, async t => {
+  t.test(`v${version}: ranks running containers, and adds their own positive scores`, async t => {
     const { w, start, scores, tasks, texts, dir, memory } = aHost(version)
     const standalone = (id: string): Task => ({
       ...aTask(id),
@@ -128,13 +128,14 @@ for (const version of [1, 2] as const) {
     start(standalone('box'), 3)
     start(aTask('own', { score: 7 }), 4, 0, 7)
     start(standalone('set'), 5, 0, 7)
+    start(aTask('vital', { score: -7 }), 7, 0, -7)
     await w.run(100)
-    t.same(scores, { 1: 0, 2: 200, 3: 200 })
-    t.same([memory.scoreOf('web'), memory.scoreOf('own')], [200, 0])
+    t.same(scores, { 1: 0, 2: 200, 3: 200, 4: 207, 5: 207 })
+    t.same([memory.scoreOf('web'), memory.scoreOf('own'), memory.scoreOf('vital')], [200, 207, 0])
     await w.run(20_000)
     tasks.set('web', aTask('web', { priority: 1 }))
     await w.run(20_000)
-    t.same(scores, { 1: 300, 2: 0, 3: 500 })
+    t.same(scores, { 1: 300, 2: 0, 3: 500, 4: 507, 5: 507 })
     texts.set(`${dir('db')}/cgroup.procs`, '1\n6\n')
     await w.run(5_000)
     t.equal(scores[6], 300, 'a later exec is ranked too')
