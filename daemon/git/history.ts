@@ -1,5 +1,6 @@
 // Finds a commit in a branch. A server sends any commit whose ID is requested, even that of a
 // fork's pull request, so only the branch's history shows that a commit belongs to it.
+// Only first parents count: a merge's other commits may contain what its review never showed.
 import type { CheckoutRequest } from '../../manager/git/runner.ts'
 import { StatusError, hasCode } from '../../runtime/errors.ts'
 
@@ -19,7 +20,7 @@ export interface FetchingRepository {
 export async function fetchRequested(
   repository: FetchingRepository,
   ref: string,
-  { pin, branch }: CheckoutRequest,
+  { pin, branch, deployedCommits = [] }: CheckoutRequest,
 ): Promise<{ readonly revision: string; readonly head?: string }> {
   if (!pin || pin.isVerified)
     try {
@@ -29,15 +30,22 @@ export async function fetchRequested(
       // Before version 2 of Git's protocol, a server sends only the tips of its branches.
       if (!pin || !hasCode(error, 'Unavailable', 'NotFound', 'Unimplemented')) throw error
     }
+  const list = async (...flags: readonly string[]): Promise<readonly string[]> =>
+    (await repository.git('rev-list', ...flags, 'FETCH_HEAD', '--')).trim().split('\n')
+  const name = branch === '' ? 'the default branch' : `branch ${branch}`
+  let problem = `${name} has no commit ${pin.commit}`
   for (const depth of DEPTHS) {
     await repository.fetch(ref, depth)
-    const commits = (await repository.git('rev-list', 'FETCH_HEAD', '--')).trim().split('\n')
+    const [commits, firstParents] = [await list(), await list('--first-parent')]
     const [revision, other] = commits.filter(id => id.startsWith(pin.commit))
     if (other !== undefined)
       throw new StatusError('InvalidArgument', `${pin.commit} is ambiguous; give the full ID`)
-    if (revision !== undefined) return { revision, head: commits[0] ?? revision }
+    if (revision !== undefined) {
+      if (pin.isVerified || [...firstParents, ...deployedCommits].includes(revision))
+        return { revision, head: firstParents[0] ?? revision }
+      problem = `commit ${pin.commit} was only merged into ${name}; choose one that "git log --first-parent" lists, such as the merge`
+    }
     if (commits.length < depth) break
   }
-  const name = branch === '' ? 'the default branch' : `branch ${branch}`
-  throw new StatusError('InvalidArgument', `${name} has no commit ${pin.commit}`)
+  throw new StatusError('InvalidArgument', problem)
 }

@@ -13,9 +13,10 @@ import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { linkRoleName } from '../../services/git/role.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
+import { PermissionSet } from '../../services/model/permissions.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { requireGrantableRoles } from './deps.ts'
+import { requireGrantable, requireGrantableRoles } from './deps.ts'
 import { type Principal, permissionsOf } from './principal.ts'
 import { requireEverywhere } from './require.ts'
 import { checkRoles } from './roles.ts'
@@ -57,6 +58,25 @@ export function requireLinkAccess(
       'InvalidArgument',
       `a Git link needs the "view" and "deploy" permissions on stack ${name}, which ${spec.roles.join(', ')} does not grant; see: skein role ls`,
     )
+}
+
+/**
+ * A chosen commit is deployed with the link's roles, so choosing one requires their permissions.
+ * `logs` and `exec` are exempt, because they let a deploy do no more than replacing a command does.
+ * @throws StatusError PermissionDenied
+ */
+export function requireCommitChoice(tx: ReadTx, user: Principal | undefined, link: GitLink): void {
+  if (!user) return
+  const roles = link.spec?.roles ?? []
+  const grants = permissionsOf(tx, roles).grants.map(grant => ({
+    ...grant,
+    rights: grant.rights.filter(each => each !== 'logs' && each !== 'exec'),
+  }))
+  requireGrantable(
+    user,
+    new PermissionSet(grants),
+    `the commit that the roles ${roles.join(', ')} deploy`,
+  )
 }
 
 /** Returns the link's default role, if the link uses it and it does not exist yet. */

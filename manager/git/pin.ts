@@ -108,7 +108,7 @@ export function resumedLink(tx: ReadTx, link: GitLink): GitLink {
   return { ...withPin(resumed, pin), generation: link.generation + 1 }
 }
 
-function stackRevisions(tx: ReadTx, link: GitLink): readonly Revision[] {
+export function stackRevisions(tx: ReadTx, link: GitLink): readonly Revision[] {
   return revisionsOf(tx, tx.byName('stack', nameOf(link))[0]?.id ?? '')
 }
 

@@ -26,6 +26,7 @@ import type { AttemptHistory } from './history/history.ts'
 import { migratingService } from './migration.ts'
 import { OutputTail } from './output.ts'
 import { remoteOf } from './remote.ts'
+import { stackRevisions } from './pin.ts'
 import type { GitCheckout, GitDeployResult, GitRunner } from './runner.ts'
 import { issueAttemptToken } from './tokens.ts'
 
@@ -77,12 +78,21 @@ export class AttemptRun {
   }
 
   async #checkOut(): Promise<GitCheckout | undefined> {
-    const { git, clock } = this.#deps
+    const { git, clock, store } = this.#deps
     const { spec, head } = this.#link
     const pin = this.#pin
     const commit = pin?.commit ?? head
     const paths = spec ? watchedPaths(spec) : []
-    const request = { stack: nameOf(this.#link), branch: spec?.branch ?? '', paths, pin }
+    const deployedCommits = store
+      .view(tx => stackRevisions(tx, this.#link))
+      .flatMap(each => each.commit ?? [])
+    const request = {
+      stack: nameOf(this.#link),
+      branch: spec?.branch ?? '',
+      paths,
+      pin,
+      deployedCommits,
+    }
     try {
       return await git.checkOut(remoteOf(this.#link), request, this.#context.signal)
     } catch (error) {

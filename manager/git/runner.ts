@@ -20,6 +20,8 @@ export interface CheckoutRequest {
   readonly branch: string
   /** The commit to check out instead. */
   readonly pin?: Pick<GitPin, 'commit' | 'isVerified'> | undefined
+  /** The commits of the stack's revisions. A pin can name them wherever they are in the history. */
+  readonly deployedCommits?: readonly string[]
   /** The files and directories that `digest` covers. If empty, the whole repository. */
   readonly paths: readonly string[]
 }

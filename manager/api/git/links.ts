@@ -6,8 +6,11 @@ import type {
   ListGitLinksResponse,
   SyncGitRequest,
 } from '../../../proto/index.ts'
+import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { requireCommitChoice } from '../../access/git-links.ts'
+import { userOf } from '../../access/principal.ts'
 import { withoutPreparation, withPin } from '../../git/attempt.ts'
 import { requestedPin, resumedLink } from '../../git/pin.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
@@ -20,6 +23,7 @@ import { disabledInDrill, isDrill } from '../../../services/model/drill.ts'
 type Handler<Request = GitLinkRequest> = (
   deps: ControlDeps,
   request: Request,
+  caller: Caller,
 ) => Promise<GitLinkResponse>
 
 export async function listGitLinks(
@@ -39,10 +43,11 @@ export const pollGit: Handler = async (deps, { stack }) =>
     return { status: linkStatus(deps, tx, link) }
   })
 
-export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs) => {
+export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs, caller) => {
   const { stack, force } = request
   if (isDrill(tx)) throw disabledInDrill('Git links')
   const pin = requestedPin(tx, link, request)
+  if (pin) requireCommitChoice(tx, userOf(tx, caller, nowMs), link)
   if (link.paused !== '' && !pin)
     throw failedPrecondition(
       `the Git link of ${stack} is paused (${link.paused}); first run: skein git resume ${shellQuote(stack)}`,
@@ -64,12 +69,12 @@ export const resumeGit = changing((tx, link) => {
 export const unlinkGit = changing((tx, link) => tx.delete('link', link.id))
 
 export function changing<Request extends GitLinkRequest = GitLinkRequest>(
-  change: (tx: Tx, link: GitLink, request: Request, nowMs: number) => void,
+  change: (tx: Tx, link: GitLink, request: Request, nowMs: number, caller: Caller) => void,
 ): Handler<Request> {
-  return async (deps, request) => {
+  return async (deps, request, caller) => {
     const link = await deps.store.update(tx => {
       const before = linkOf(tx, request.stack)
-      change(tx, before, request, deps.clock.now())
+      change(tx, before, request, deps.clock.now(), caller)
       return tx.get('link', before.id) ?? before
     })
     deps.gitLinks?.()?.poller.request(link.id)

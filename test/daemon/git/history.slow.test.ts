@@ -13,7 +13,12 @@ const fork = server.git('commit-tree', '-p', 'HEAD', '-m', 'Fork', 'HEAD^{tree}'
 server.git('update-ref', 'refs/pull/1/head', fork)
 let clients = 0
 
-async function fetched(commit: string, isVerified = false, protocol = 2) {
+async function fetched(
+  commit: string,
+  isVerified = false,
+  protocol = 2,
+  deployedCommits: string[] = [],
+) {
   const client = new LocalRepository(join(base, `client-${clients++}`))
   const git = async (...args: readonly string[]) => client.git(...args)
   const fetch = async (ref: string, depth: number) => {
@@ -22,7 +27,13 @@ async function fetched(commit: string, isVerified = false, protocol = 2) {
       throw new StatusError('Unavailable', 'the fetch failed')
     })
   }
-  const request = { stack: 'shop', branch: 'main', paths: [], pin: { commit, isVerified } }
+  const request = {
+    stack: 'shop',
+    branch: 'main',
+    paths: [],
+    pin: { commit, isVerified },
+    deployedCommits,
+  }
   const { revision, head } = await fetchRequested({ fetch, git }, 'refs/heads/main', request)
   return [await git('rev-parse', revision), head]
 }
@@ -39,4 +50,13 @@ t.test('fetches the running commit from an old server, and after a force push', 
   t.equal((await fetched(oldest, true, 0))[0], oldest)
   server.git('commit', '-q', '--amend', '--allow-empty', '-m', 'Amended')
   t.equal((await fetched(later.at(-1) ?? '', true))[0], later.at(-1))
+})
+
+t.test('rejects a commit that was only merged, unless it has been deployed', async t => {
+  const merged = server.git('commit-tree', '-p', 'HEAD', '-m', 'Unreviewed', 'HEAD^{tree}')
+  const merge = server.git('commit-tree', '-p', 'HEAD', '-p', merged, '-m', 'Merge', 'HEAD^{tree}')
+  server.git('update-ref', 'HEAD', merge)
+  await t.rejects(fetched(merged), { code: 'InvalidArgument', message: /was only merged into/ })
+  t.same(await fetched(merge), [merge, merge])
+  t.same(await fetched(merged, false, 2, [merged]), [merged, merge])
 })
