@@ -22,10 +22,19 @@ const CONFLICTS_MAX = 3
 
 type KeptCopyDeps = Pick<TaskDeps, 'clock' | 'files' | 'fs' | 'pinDirectory' | 'stateDir'>
 
+/** Names are reused. A copy stays with its service, and passes to a later one only in that stack. */
+interface CopyOwner {
+  readonly serviceId: string
+  readonly stackCreatedAtMs?: number | undefined
+}
+
 interface MountedCopy {
   /** The path that the container mounts. */
   readonly source: string
-  /** Contains the node's copy, the `index` of the deployed files in it, and their `conflicts`. */
+  /**
+   * Contains the node's copy, its `owner`, the `index` of the deployed files in it, and their
+   * `conflicts`.
+   */
   readonly home: string
   readonly fresh: CopyRoot
   readonly kept: CopyRoot
@@ -58,6 +67,7 @@ export class KeptCopies {
   async link(inspect: ContainerInspectData | undefined): Promise<void> {
     const { files, fs } = this.#deps
     const { oneOffSource } = this.#task
+    for (const { home } of this.#mounts(inspect)) await this.#claim(home)
     await this.#forUnlinked(inspect, async copy => {
       const { home, kept } = copy
       const exists = await kept.tree.root.factsOf(CONTENT)
@@ -89,6 +99,9 @@ export class KeptCopies {
       await this.#moveHome(copy, index)
       await linkHome(copy)
     })
+    // 0.5 recorded no owner.
+    for (const { home } of this.#mounts(inspect))
+      if (!(await this.#ownerOf(home))) await this.#claim(home)
     const stored = await Promise.all(
       this.#mounts(inspect).map(({ home }) => fs.read(`${home}/conflicts`)),
     )
@@ -96,6 +109,26 @@ export class KeptCopies {
       .flatMap(data => (data?.length ? Buffer.from(data).toString() : []))
       .join(', ')
     return this.#conflicts
+  }
+
+  /** Records the task as the owner. Another owner's copy is set aside until it is pruned. */
+  async #claim(home: string): Promise<void> {
+    const { serviceId } = this.#task.oneOffSource ?? this.#task
+    const earlier = await this.#ownerOf(home)
+    const isSameService = earlier?.serviceId === serviceId
+    const stackCreatedAtMs =
+      this.#task.stackCreatedAtMs ?? (isSameService ? earlier?.stackCreatedAtMs : undefined)
+    const isSameStack = !!stackCreatedAtMs && earlier?.stackCreatedAtMs === stackCreatedAtMs
+    if (earlier && !isSameService && !isSameStack)
+      await this.#withRoot(home, ({ tree: { root }, name }) =>
+        root.rename(name, root, `${name}.${this.#deps.clock.now()}`),
+      )
+    await this.#deps.fs.write(`${home}/owner`, JSON.stringify({ serviceId, stackCreatedAtMs }))
+  }
+
+  async #ownerOf(home: string): Promise<CopyOwner | undefined> {
+    const stored = await this.#deps.fs.read(`${home}/owner`)
+    return stored && (JSON.parse(new TextDecoder().decode(stored)) as CopyOwner)
   }
 
   async #merge(copy: MountedCopy): Promise<void> {

@@ -66,3 +66,9 @@ export function ownerOfMounted(annotations: Annotations | null, stack: string): 
   const name = annotations?.name ?? ''
   return labelledStack(annotations) ?? (hasPrefix(name, stack) ? stack : name)
 }
+
+/** Returns when the stack that has this name now was created, which tells it from earlier ones. */
+export function stackCreationMs(tx: ReadTx, name: string): number | undefined {
+  const stack = tx.byName('stack', name).find(({ removing }) => !removing)
+  return stack?.recreatedAtMs ?? stack?.meta?.createdAtMs
+}

@@ -99,7 +99,12 @@ export const CLUSTER = message<P.Cluster>({
 
 export const NODE = message<P.Node>({
   ...status('id meta status manager role certificateExpiresAtMs certificateRequest'),
-  ...status('dispensable'),
+  dispensable: message<P.DispensableData>({
+    ...status('outageSinceMs outagePlanned'),
+    // These list the services and volumes of all stacks.
+    slots: { hide: (): readonly string[] => [] },
+    emptyVolumes: { hide: (): readonly string[] => [] },
+  }),
   // The memory condition lists the tasks of all stacks. Users see it as filtered problems.
   description: {
     redact: (all: P.NodeDescription) => (all.memory ? { ...all, memory: null } : all),
@@ -147,7 +152,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('groupWait routeHold spared priority'),
+  ...status('groupWait routeHold spared priority stackCreatedAtMs'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),

@@ -41,6 +41,7 @@ export const TASK_FIELDS = {
   spared: 731,
   routeHold: 841,
   priority: 782,
+  stackCreatedAtMs: 783,
   eviction: 561,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
@@ -68,8 +69,8 @@ export type Mutable<T> = { -readonly [K in keyof T]: T[K] }
  */
 export function differing<Name extends string>(
   numbers: Readonly<Record<Name, number>>,
-  before: NoInfer<Readonly<Record<Name, unknown>>>,
-  after: NoInfer<Readonly<Record<Name, unknown>>>,
+  before: NoInfer<Readonly<Partial<Record<Name, unknown>>>>,
+  after: NoInfer<Readonly<Partial<Record<Name, unknown>>>>,
 ): Name[] {
   const names: Name[] = []
   for (const name in numbers)

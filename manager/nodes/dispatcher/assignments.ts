@@ -8,6 +8,8 @@ import {
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { NO_PEERS, type Peers, joinedPeers } from './peers.ts'
+import { writableCopies } from '../../../services/model/carried-files.ts'
+import { stackCreationMs, storedOwner } from '../../state/owner.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
 
 /** The complete assignments of one node: its tasks and the objects they need. */
@@ -55,8 +57,7 @@ export function nodeSet(tx: ReadTx, nodeId: string, source: NetworkSource): Node
   const ids = new Set(source.neededBy(nodeId))
   for (const task of tx.tasksOnNode(nodeId)) {
     if (observedState(task) < TaskState.ASSIGNED) continue
-    const priority = priorityOf(tx.get('service', task.serviceId))
-    tasks.set(task.id, priority === 0 ? task : { ...task, priority })
+    tasks.set(task.id, assignedTask(tx, task))
     if (!isLive(task)) continue
     for (const { secretId } of task.spec?.container?.secrets ?? []) {
       const secret = tx.get('secret', secretId)
@@ -69,6 +70,16 @@ export function nodeSet(tx: ReadTx, nodeId: string, source: NetworkSource): Node
     for (const { networkId } of task.networks) ids.add(networkId)
   }
   return { tasks, secrets, configs, ...networksOf(ids, source) }
+}
+
+/** Adds what the agent needs to know about the task's service and stack. */
+function assignedTask(tx: ReadTx, task: Task): Task {
+  const service = tx.get('service', task.serviceId)
+  const priority = priorityOf(service)
+  const assigned = priority === 0 ? task : { ...task, priority }
+  if (!service || writableCopies({ task: task.spec }).length === 0) return assigned
+  const stackCreatedAtMs = stackCreationMs(tx, storedOwner(service))
+  return stackCreatedAtMs === undefined ? assigned : { ...assigned, stackCreatedAtMs }
 }
 
 /** Returns a copy of the assignments with up-to-date endpoint tables. */

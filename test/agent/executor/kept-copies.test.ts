@@ -104,7 +104,7 @@ t.test("an update follows no container's link, and replaces no directory with da
 t.test('the writes of a task from 0.4 and of a command stay with their service', async t => {
   const { write, read, run } = rig(t)
   await run({ '/conf': '1' }, { serviceName: 'a' }, { '/own': '1' })
-  await run({ '/conf': '1' }, { slot: 1, oneOffSource: { serviceName: 'a' } })
+  await run({ '/conf': '1' }, { slot: 1, oneOffSource: { serviceId: 's1', serviceName: 'a' } })
   write({ '/command': '1' })
   await run({ '/conf': '2' }, { serviceName: 'b' })
   t.same(read(), { '/conf': '2' })
@@ -119,6 +119,19 @@ t.test('writes survive when the node leaves and joins again', async t => {
   await systemFs.remove(stateDir)
   await run({ '/state': '0' })
   t.same(read(), { '/state': '7' })
+})
+
+t.test('writes pass to a recreated service, and are set aside for a recreated stack', async t => {
+  const { stateDir, write, read, run } = rig(t)
+  await run({ '/state': '0' }, { serviceId: 'first', stackCreatedAtMs: 1 })
+  write({ '/state': '7' })
+  await run({ '/state': '0' }, { serviceId: 'second', stackCreatedAtMs: 1 })
+  t.same(read(), { '/state': '7' })
+  await run({ '/state': '0' }, { serviceId: 'third', stackCreatedAtMs: 2 })
+  t.same(read(), { '/state': '0' })
+  const kept = `${dirname(stateDir)}/kept-files`
+  const states = fs.readdirSync(kept).map(name => `${kept}/${name}/content/state`)
+  t.same(states.map(path => fs.readFileSync(path, 'utf8')).toSorted(), ['0', '7'])
 })
 
 t.test('a prune removes the files only when their service is gone', async t => {
