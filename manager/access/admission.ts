@@ -16,6 +16,7 @@ import type { FieldPolicy, SpecReference } from '../../services/fields/field.ts'
 import { isLinkRole } from '../../services/git/role.ts'
 import { PermissionSet } from '../../services/model/permissions.ts'
 import { DESCRIPTORS } from '../../services/kinds/descriptors.ts'
+import { hostVolumes, runsWithHostAccess } from '../state/host-access.ts'
 import type { ReferringWorkload } from '../state/name-binding.ts'
 import { labelledStack, type OwnedObject, ownerOf } from '../state/owner.ts'
 import { describe, nameOf } from '../state/store/kinds.ts'
@@ -30,7 +31,7 @@ import { allowsHostName } from './host-names.ts'
 import { requireNoLinkImage } from './link-images.ts'
 import { admitNames } from './names.ts'
 import type { Principal } from './principal.ts'
-import { hostVolumes, requireReference } from './references.ts'
+import { requireReference } from './references.ts'
 import {
   permissionDenied,
   requireEverywhere,
@@ -254,6 +255,26 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   for (const reference of used) requireReference(tx, user, reference, { what, owner })
   if (!user.rights.allows('host', owner))
     requireHostAccess(user, hostVolumes(tx, used), owner, what)
+  if (kind === 'service' && stored && !isSame && !user.rights.allows('host', owner))
+    if (exposesHostAccess(tx, stored as Service, requested as Service)) {
+      const change = `${what}: changing the routes or ports of tasks with host access`
+      const hint = 'first deploy the service without host access, and wait for that update to work'
+      throw permissionDenied(user, 'host', change, owner, hint)
+    }
+}
+
+/**
+ * A new spec's routes and ports lead to the old tasks too, until those are replaced. So an update
+ * that drops host access and then fails would expose the tasks that still have it.
+ */
+function exposesHostAccess(tx: ReadTx, stored: Service, requested: Service): boolean {
+  const entrances = ({ spec }: Service): readonly unknown[] => [
+    ...(spec?.routes ?? []),
+    ...(spec?.endpoint?.ports ?? []),
+  ]
+  const before = entrances(stored)
+  const isNew = (entrance: unknown): boolean => !before.some(each => equal(each, entrance))
+  return runsWithHostAccess(tx, stored) && entrances(requested).some(isNew)
 }
 
 /** Returns the host path that a change to the volume would make a node read or replace. */

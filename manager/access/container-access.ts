@@ -2,7 +2,7 @@ import type { StandaloneContainer, Task } from '../../proto/index.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { declaredAccess, joinedAccess } from './admission.ts'
-import { hostVolumes } from './references.ts'
+import { hostVolumes } from '../state/host-access.ts'
 
 /** A container's owner and its access to the host, according to the managers' records. */
 export interface ContainerAccess {

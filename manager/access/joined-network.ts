@@ -5,7 +5,7 @@ import type { Service, StandaloneContainer, TaskSpec } from '../../proto/index.t
 import { objectError } from '../../runtime/errors.ts'
 import { fromBody, objectOf, textOf } from '../../services/docker/containers/run-body.ts'
 import { JOINED_CONTAINER } from '../../services/fields/docker-container.ts'
-import { STANDALONE_CONTAINER_SPEC, TASK_SPEC } from '../../services/fields/specs.ts'
+import { STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
 import { serviceOfMode } from '../../services/model/joined.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isTerminal, observedState } from '../../services/model/task.ts'
@@ -14,7 +14,7 @@ import { foldName } from '../state/store/kinds.ts'
 import { requireFeature } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
-import { hostVolumes } from './references.ts'
+import { hasHostAccess, hostVolumes } from '../state/host-access.ts'
 import { retainedSpecs } from '../../services/model/working-revision.ts'
 
 type OptionalTaskSpec = TaskSpec | null | undefined
@@ -131,8 +131,7 @@ function exposesHost(tx: ReadTx, task: OptionalTaskSpec): boolean {
   const capAdd = task.container.capAdd.filter(name => !/^(?:CAP_)?NET_ADMIN$/i.test(name))
   const devices = task.container.devices.filter(({ pathOnHost }) => pathOnHost !== '/dev/net/tun')
   const rest = { ...task, logDriver: null, container: { ...task.container, capAdd, devices } }
-  const volumes = hostVolumes(tx, TASK_SPEC.references?.(rest) ?? [])
-  return volumes.length > 0 || !!TASK_SPEC.hostAccess?.(rest).length
+  return hasHostAccess(tx, rest)
 }
 
 function joinedContainerId({ spec }: StandaloneContainer): string | undefined {

@@ -10,6 +10,7 @@ import { ALL_STACKS } from '../../services/model/permissions.ts'
 import { bindsAllAddresses, portKey, PortSet } from '../../services/model/port.ts'
 import { DNS_PORT, reservedPortProblem } from '../../services/net/reserved-ports.ts'
 import { skeinPorts, sshPorts } from '../allocator/node-ports.ts'
+import { portsOfWorkingTask } from '../allocator/working-ports.ts'
 import { storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
@@ -37,8 +38,10 @@ export function requirePublishablePorts(
   const problem = reservedPortProblem(gained, skeinPorts(tx))
   if (problem) throw objectError('InvalidArgument', what, `${problem}; publish another port`)
 
+  if (!user) return
+  requireNoWorkingPort(tx, user, gained, what)
   const owner = storedOwner(requested)
-  if (!user || user.rights.allows('host', owner)) return
+  if (user.rights.allows('host', owner)) return
   const deny = (port: number, hint: string): never => {
     throw permissionDenied(user, 'host', `${what}: publishing port ${port}`, owner, hint)
   }
@@ -54,6 +57,28 @@ export function requirePublishablePorts(
   const proxyPort = proxyPortAmong(tx, gained)
   if (proxyPort !== undefined && !user.rights.allowsAnyDomain(ALL_STACKS))
     deny(proxyPort, 'the routes of all stacks need it, so use a route or publish another port')
+}
+
+/** A working revision's port yields to any claim, so only its stack's users may claim it. */
+function requireNoWorkingPort(
+  tx: ReadTx,
+  user: Principal,
+  gained: readonly Port[],
+  what: string,
+): void {
+  const working = new PortSet(
+    tx
+      .list('service')
+      .filter(service => service.watch && !user.rights.allows('deploy', storedOwner(service)))
+      .flatMap(service => portsOfWorkingTask(tx, service)),
+  )
+  const taken = gained.find(port => working.has(port))
+  if (taken)
+    throw objectError(
+      'PermissionDenied',
+      what,
+      `another stack still serves port ${portKey(taken)}, or may fall back to it; publish another port, or try again after that stack's update has worked`,
+    )
 }
 
 function portsOf(workload: Publisher | undefined): readonly Port[] {

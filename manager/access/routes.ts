@@ -4,11 +4,19 @@ import { StatusError } from '../../runtime/errors.ts'
 import { ALL_STACKS } from '../../services/model/permissions.ts'
 import { isHostPattern, isInDomain, matchingHosts } from '../../services/routes/hosts.ts'
 import { routeId } from '../../services/routes/identity.ts'
-import { allClaims } from '../nodes/routes/claims.ts'
+import { workingRoutes } from '../../services/routes/working.ts'
+import { routedWorkloads } from '../nodes/routed-workloads.ts'
+import { allClaims, type RoutedWorkload, serviceClaim } from '../nodes/routes/claims.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import type { Referrer } from './references.ts'
 import { permissionDenied } from './require.ts'
+
+interface ForeignRoutes {
+  readonly hosts: ReadonlySet<string>
+  /** The routes that only an earlier revision has. The check for conflicts does not reserve them. */
+  readonly outgoingIds: ReadonlySet<string>
+}
 
 /**
  * Checks the routes that a workload gains. A route that it already has, perhaps from an
@@ -24,11 +32,12 @@ export function requireRoutableHosts(
   if (routes.after.length === 0 || user.rights.allowsAnyDomain(ALL_STACKS)) return
   const keyOf = (route: WebRoute): string => `${routeId(route)} ${route.tls}`
   const kept = new Set(routes.before.map(keyOf))
-  const hosts = new Set(routes.after.flatMap(route => (kept.has(keyOf(route)) ? [] : route.host)))
+  const gained = routes.after.filter(route => !kept.has(keyOf(route)))
+  if (gained.length === 0) return
   const consoleHost = tx.list('cluster')[0]?.spec?.proxy?.consoleHost
   const domains = user.rights.domainsOf(by.owner)
-  let foreign: ReadonlySet<string> | undefined
-  for (const host of hosts) {
+  const foreign = foreignRoutes(tx, user)
+  for (const host of new Set(gained.map(route => route.host))) {
     const what = `${by.what}: route ${host}`
     const denied = (why: string): StatusError =>
       permissionDenied(user, 'deploy', what, ALL_STACKS, why)
@@ -40,22 +49,36 @@ export function requireRoutableHosts(
     if (!user.rights.allowsAnyDomain(by.owner)) throw outsideDomains(user, what, domains)
     const remedy = 'alternatively, use a role whose domains include it'
     if (isHostPattern(host)) throw denied(`a wildcard matches the names of other stacks; ${remedy}`)
-    const served = (foreign ??= foreignHosts(tx, user))
-    if (matchingHosts(host).some(each => served.has(each)))
+    if (matchingHosts(host).some(each => foreign.hosts.has(each)))
       throw new StatusError(
         'PermissionDenied',
         `${what}: another stack already serves this name; use another host name, or remove it from that stack (sharing it requires a role whose domains include it)`,
       )
   }
+  const taken = gained.map(routeId).find(id => foreign.outgoingIds.has(id))
+  if (taken !== undefined)
+    throw new StatusError(
+      'PermissionDenied',
+      `${by.what}: route ${taken}: another stack still serves it, or may fall back to it; try again after that stack's update has worked`,
+    )
 }
 
-/** Returns the hosts that are routed by stacks in which the user could not add them. */
-function foreignHosts(tx: ReadTx, user: Principal): ReadonlySet<string> {
-  return new Set(
-    allClaims(tx).flatMap(({ owner, routes, heldRoutes }) =>
-      user.rights.allows('deploy', owner) ? [] : [...routes, ...heldRoutes].map(({ host }) => host),
-    ),
-  )
+/** Returns the routes of the stacks in which the user could not add them. */
+function foreignRoutes(tx: ReadTx, user: Principal): ForeignRoutes {
+  const isForeign = ({ owner }: RoutedWorkload): boolean => !user.rights.allows('deploy', owner)
+  const declared = allClaims(tx)
+    .filter(isForeign)
+    .flatMap(({ routes, heldRoutes }) => [...routes, ...heldRoutes])
+  const working = tx.list('service').map(service => ({
+    ...serviceClaim(tx, service),
+    routes: workingRoutes(service),
+  }))
+  const served = [...routedWorkloads(tx), ...working].filter(isForeign).flatMap(each => each.routes)
+  const ids = new Set(declared.map(routeId))
+  return {
+    hosts: new Set([...declared, ...served].map(({ host }) => host)),
+    outgoingIds: new Set(served.map(routeId).filter(id => !ids.has(id))),
+  }
 }
 
 function outsideDomains(user: Principal, what: string, domains: readonly string[]): StatusError {

@@ -99,8 +99,9 @@ export async function removePayload(
       kind === 'secret'
         ? (container?.secrets ?? []).some(({ secretId }) => secretId === id)
         : (container?.configs ?? []).some(({ configId }) => configId === id)
-    requireUnused(`${kind} ${specName(spec) || id}`, usersOf(tx, uses))
-    const user = kind === 'secret' ? (backupSecrets(tx).get(id) ?? routeUsing(tx, id)) : undefined
+    requireUnused(deps, tx, `${kind} ${specName(spec) || id}`, usersOf(tx, uses))
+    const user =
+      kind === 'secret' ? (backupSecrets(tx).get(id) ?? routeUsing(deps, tx, id)) : undefined
     if (user !== undefined)
       throw failedPrecondition(`secret ${spec?.annotations?.name} is in use by ${user}`)
     tx.delete(kind, id)
@@ -111,10 +112,12 @@ export async function removePayload(
 }
 
 /** Describes a route whose certificate is in the secret, if there is one. */
-function routeUsing(tx: ReadTx, secretId: string): string | undefined {
-  for (const { kind, name, routes, heldRoutes } of allClaims(tx))
+function routeUsing({ permits }: ControlDeps, tx: ReadTx, secretId: string): string | undefined {
+  for (const { kind, name, owner, routes, heldRoutes } of allClaims(tx))
     for (const route of [...routes, ...heldRoutes])
       if (route.certificate.some(each => each.secretId === secretId))
-        return `route ${routeId(route)} of ${kind} ${name}`
+        return permits?.('view', owner) === false
+          ? 'another stack'
+          : `route ${routeId(route)} of ${kind} ${name}`
   return undefined
 }

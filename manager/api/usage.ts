@@ -3,6 +3,9 @@ import type { Service, ServiceSpec, Task, TaskSpec } from '../../proto/index.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { ownerOf } from '../state/owner.ts'
+import type { ControlDeps } from './deps.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
 import { failedPrecondition } from './sequence.ts'
 import { hasFallenBack, NO_WATCH } from '../../services/model/working-revision.ts'
@@ -63,10 +66,38 @@ export async function endWatchesUsing(
 }
 
 /** @throws StatusError FailedPrecondition, for example "secret key is in use by service api" */
-export function requireUnused(what: string, users: ObjectUsers): void {
-  const parts = [list('service', users.services), list('task', users.tasks)].filter(Boolean)
-  if (parts.length === 0) return
-  throw failedPrecondition(`${what} is in use by ${parts.join(' and ')}`)
+export function requireUnused(
+  deps: Pick<ControlDeps, 'permits'>,
+  tx: ReadTx,
+  what: string,
+  { services, tasks }: ObjectUsers,
+): void {
+  if (services.length + tasks.length === 0) return
+  const hidden = hiddenNames(deps, tx)
+  const isShown = (name: string): boolean => !hidden.has(name)
+  const parts = [
+    list('service', services.filter(isShown)),
+    list('task', tasks.filter(isShown)),
+    [...services, ...tasks].every(isShown) ? '' : 'another stack',
+  ]
+  throw failedPrecondition(`${what} is in use by ${parts.filter(Boolean).join(' and ')}`)
+}
+
+/** Returns the names of the services and tasks that the caller may not view. */
+export function hiddenNames(
+  { permits }: Pick<ControlDeps, 'permits'>,
+  tx: ReadTx,
+): ReadonlySet<string> {
+  if (!permits) return new Set()
+  const named = [
+    ...tx.list('service').map(each => [ownerOf(tx, 'service', each), displayName(each)] as const),
+    ...tx.list('task').map(each => [ownerOf(tx, 'task', each), taskName(each)] as const),
+  ]
+  return new Set(
+    [...groupBy(named, ([owner]) => owner)].flatMap(([owner, all]) =>
+      permits('view', owner) ? [] : all.map(([, name]) => name),
+    ),
+  )
 }
 
 function list(kind: string, names: readonly string[]): string {

@@ -45,6 +45,11 @@ export function outgoingRoutes(service: Service): readonly WebRoute[] {
     })
 }
 
+/** Returns the routes that a fallback to the working revision would serve. */
+export function workingRoutes({ workingSpec, watch }: Service): readonly WebRoute[] {
+  return workingSpec?.routes.filter(route => !watch?.withdrawnRoutes.includes(routeId(route))) ?? []
+}
+
 /** Adds the access rules of `wider`, each of which replaces a rule of the same kind. */
 export function withRulesOf(route: WebRoute, wider: WebRoute): WebRoute {
   return {

@@ -94,7 +94,7 @@ export async function removeNetwork(
       .filter(task => !isTerminal(observedState(task)) && !idle.includes(task))
       .filter(task => !users.services.includes(task.serviceName))
       .map(taskName)
-    requireUnused(`network ${name}`, {
+    requireUnused(deps, tx, `network ${name}`, {
       services: network.spec?.ingress ? publishers(tx) : users.services,
       tasks: [...new Set([...users.tasks, ...attached])],
     })

@@ -75,6 +75,7 @@ function storedStatus(
     wanted: wantedCertificates(tx),
     nodeProblem: nodeProblemOf(nodes),
     paths: brokenPaths(tx.list('node')),
+    mayView: (owner: string): boolean => deps.permits?.('view', owner) ?? true,
   }
   const routes = visible.map(route => routeStatus(around, route))
   return { routes: routes.sort((a, b) => naturalCompare(a.id, b.id)), nodes }

@@ -33,6 +33,7 @@ export interface RouteSurroundings {
   /** Set if no node serves routes. */
   readonly nodeProblem: RouteProblem | undefined
   readonly paths: readonly BrokenPath[]
+  readonly mayView: (owner: string) => boolean
 }
 
 export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute): RouteStatus {
@@ -64,7 +65,7 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     problems: [
       ...failures.flatMap(each => each?.problem ?? []),
       ...warnings,
-      ...moveProblems(around.tx, resolved),
+      ...moveProblems(around, resolved),
       ...sharedMiddlewareWarnings(around.tx, around.tx.get(workload.kind, workload.id)).map(
         reason => ({ part: 'route', reason, next: '' }),
       ),
@@ -75,10 +76,15 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
 }
 
 /** A successor with a wrong port runs without an error, and never takes over. */
-function moveProblems(tx: ReadTx, { move, entry }: ResolvedRoute): readonly RouteProblem[] {
+function moveProblems(
+  { tx, mayView }: RouteSurroundings,
+  { move, entry }: ResolvedRoute,
+): readonly RouteProblem[] {
   if (!move) return []
   const { from, to, declared } = move
   const workload = serviceClaim(tx, to)
+  if (!mayView(workload.owner))
+    return [{ part: 'tasks', reason: routeMoveText(move, 'to'), next: '' }]
   const { failure } = backendsOf(tx, { workload, route: declared, entry, peers: [] })
   const isSettled = !isUpdating(to) && !isRolloutHeld(to) && !outgoingSpec(to)
   if (!isSettled || !failure || !['no port', 'not listening'].includes(failure.state))

@@ -51,6 +51,7 @@ import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
 import { requireBundles } from '../service/bundles.ts'
 import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
 import { inDryRun } from './dry-run.ts'
+import { storedOwner } from '../../state/owner.ts'
 import type { ControlDeps } from '../deps.ts'
 import { copyWarnings } from '../../workloads/stack/data-checks.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
@@ -270,12 +271,17 @@ export async function removeStack(
   const removed = await deps.store.update(tx => {
     const warnings = pauseLink(tx, request.name, 'the stack was removed', deps.clock.now())
     forgetRevisions(tx, request.name)
-    return { ...removeFrom(tx, request.name, id), warnings }
+    return { ...removeFrom(deps, tx, request.name, id), warnings }
   })
   return { ...removed, services: removed.services.map(service => redact('service', service)) }
 }
 
-function removeFrom(tx: Tx, name: string, id: string): Omit<RemoveStackResponse, 'warnings'> {
+function removeFrom(
+  deps: ControlDeps,
+  tx: Tx,
+  name: string,
+  id: string,
+): Omit<RemoveStackResponse, 'warnings'> {
   const stack = byName(tx, name)
   const services = partsOf(tx, 'service', name)
   const kinds = ['network', 'secret', 'config'] as const
@@ -285,7 +291,7 @@ function removeFrom(tx: Tx, name: string, id: string): Omit<RemoveStackResponse,
   if (!stack && services.length + leaving.length === 0) {
     throw new StatusError('NotFound', `stack ${name} not found`)
   }
-  requireUnusedByOthers(tx, name, leaving)
+  requireUnusedByOthers(deps, tx, name, leaving)
   leaving.push(...beginRemoval(tx, services))
   if (stack) for (const { id: gone } of revisionsOf(tx, stack.id)) tx.delete('revision', gone)
   deleteSources(tx, name)
@@ -307,7 +313,12 @@ function removeFrom(tx: Tx, name: string, id: string): Omit<RemoveStackResponse,
   }
 }
 
-function requireUnusedByOthers(tx: ReadTx, name: string, parts: readonly StackPart[]): void {
+function requireUnusedByOthers(
+  deps: ControlDeps,
+  tx: ReadTx,
+  name: string,
+  parts: readonly StackPart[],
+): void {
   const ids = new Map(parts.map(part => [part.id, part.kind as PartKind]))
   for (const service of tx.list('service')) {
     if (stackOf(service) === name) continue
@@ -315,8 +326,10 @@ function requireUnusedByOthers(tx: ReadTx, name: string, parts: readonly StackPa
     const kind = ids.get(used ?? '')
     if (used === undefined || kind === undefined) continue
     const what = tx.get(kind, used)?.spec?.annotations?.name ?? used
+    const isHidden = deps.permits?.('view', storedOwner(service)) === false
+    const user = isHidden ? 'a service' : `service ${displayName(service)}`
     throw failedPrecondition(
-      `stack ${name}: ${kind} ${what} is in use by service ${displayName(service)}, which is not part of the stack; nothing was removed`,
+      `stack ${name}: ${kind} ${what} is in use by ${user}, which is not part of the stack; nothing was removed`,
     )
   }
 }

@@ -20,7 +20,7 @@ import { tasksUsing, volumeUses } from '../../data/volumes/users.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
-import { requireUnused, endWatchesUsing } from '../usage.ts'
+import { hiddenNames, requireUnused, endWatchesUsing } from '../usage.ts'
 import { findMark, marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
@@ -122,7 +122,7 @@ export async function settleVolume(
       )
     requireNoReplicaCopies(tx, volume)
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
-    for (const other of others) requireUnusedCopy(tx, volume, tx.get('node', other))
+    for (const other of others) requireUnusedCopy(deps, tx, volume, tx.get('node', other))
     const leavesDirectory = boundDirectory(volume) && otherCopyNodeIds(volume).includes(node.id)
     const obstacle = leavesDirectory && relocationObstacle(tx, volume, node)
     if (obstacle) throw failedPrecondition(obstacle)
@@ -144,12 +144,18 @@ export async function settleVolume(
 }
 
 /** What the task writes from now on would disappear at its next restart. */
-function requireUnusedCopy(tx: ReadTx, volume: Volume, node: Node | undefined): void {
+function requireUnusedCopy(
+  deps: ControlDeps,
+  tx: ReadTx,
+  volume: Volume,
+  node: Node | undefined,
+): void {
   if (!node || !isEngineUp(node)) return
   const task = tasksUsing(tx, nameOf(volume), node.id).find(it => isDesired(it) && !isPerNode(it))
   if (task) {
+    const user = hiddenNames(deps, tx).has(taskName(task)) ? 'another stack' : taskName(task)
     throw failedPrecondition(
-      `${taskName(task)} is using the copy of volume ${displayName(volume)} on node ${nodeName(node)}; to switch to another copy, first stop its stack, scale its service to 0, or remove the container`,
+      `${user} is using the copy of volume ${displayName(volume)} on node ${nodeName(node)}; to switch to another copy, first stop its stack, scale its service to 0, or remove the container`,
     )
   }
 }
@@ -190,7 +196,7 @@ export async function removeVolume(
     const users = { services: [...services], tasks: [...tasks, ...containers] }
     // Without the record, services would return to the files that a move left behind.
     if (!request.force || (volume.directory && users.services.length > 0))
-      requireUnused(`volume ${name}`, users)
+      requireUnused(deps, tx, `volume ${name}`, users)
     if (left.length > 0) tx.update('volume', rest)
     else tx.delete('volume', volume.id)
     return name

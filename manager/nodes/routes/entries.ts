@@ -4,6 +4,8 @@ import { groupBy } from '../../../runtime/collections.ts'
 import { isServing } from '../../../services/model/task.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { routedWorkloads } from '../routed-workloads.ts'
+import { runsWithHostAccess } from '../../state/host-access.ts'
+import { stackCreationMs } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { authFallbackResolver } from './auth-fallbacks.ts'
 import { areRivals, type RoutedWorkload, serviceClaim } from './claims.ts'
@@ -53,64 +55,76 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       ? [{ workload: serviceClaim(tx, move.from), route: move.route }]
       : all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
     if (!first) return []
-    const { workload } = first
     const peers = others
       .map(other => other.workload)
-      .filter(other => other.id !== workload.id && !areRivals(workload, other))
-    const asked =
+      .filter(other => other.id !== first.workload.id && !areRivals(first.workload, other))
+    const retiring = handovers.find(
+      ({ to, routes }) => to.id === first.workload.id && routes.some(each => routeId(each) === id),
+    )?.from
+    const served = retiring ? servedBy(tx, retiring, first) : first
+    const { workload } = served
+    const successor =
       move && isWithinStack(move)
-        ? resolve({ workload: serviceClaim(tx, move.to), route: move.declared })
-        : undefined
-    const otherProtocol = otherProtocolOf(tx, workload.id, first.route)
+        ? { workload: serviceClaim(tx, move.to), route: move.declared }
+        : retiring && first
+    const previous = retiring ?? move?.from
+    const combine = previous && runsWithHostAccess(tx, previous) ? withAddedRules : withNewerRules
+    const otherProtocol = otherProtocolOf(tx, first.workload.id, first.route)
     const entry = {
       id,
       ownerId: workload.id,
       ownerName: workload.name,
       stack: workload.owner,
-      stackCreatedAtMs: stackCreatedAtMs(tx, workload),
+      stackCreatedAtMs: stackCreatedAtMs(tx, first.workload),
       peerIds: peers.map(peer => peer.id).sort(),
       ...(otherProtocol && { otherProtocol }),
-      ...restricted(resolve(first), asked),
+      ...(successor ? combine(resolve(served), resolve(successor)) : resolve(served)),
     }
-    const handover = handovers.find(
-      ({ to, routes }) => to.id === workload.id && routes.some(each => routeId(each) === id),
-    )
-    const resolved = { ...first, entry: withFallbacks(entry), peers, ...(move && { move }) }
-    return [handover ? servedBy(handover.from, resolved) : resolved]
+    return [{ ...served, entry: withFallbacks(entry), peers, ...(move && { move }) }]
   })
 }
 
 /** A moving route keeps its access rules, and gets those of a successor in its stack. */
-function restricted(own: RouteRules, asked: RouteRules | undefined): RouteRules {
-  if (!own.route || !asked?.route) return own
+function withNewerRules(own: RouteRules, asked: RouteRules): RouteRules {
+  if (!own.route || !asked.route) return own
   const { authOwnerId } = asked.route.forwardAuth ? asked : own
   return { route: withRulesOf(own.route, asked.route), authOwnerId }
 }
 
-/** No current reader of the stack's logs has a later cutoff. See logCutoffs(). */
-function stackCreatedAtMs(tx: ReadTx, { kind, id, owner }: RoutedWorkload): number {
-  const stack = tx.byName('stack', owner).find(({ removing }) => !removing)
-  return stack?.recreatedAtMs ?? (stack ?? tx.get(kind, id))?.meta?.createdAtMs ?? 0
+/**
+ * A user without the `host` permission can write the successor. So it replaces no rule of a service
+ * with host access, and its auth service cannot set that service's request headers.
+ */
+function withAddedRules(own: RouteRules, asked: RouteRules): RouteRules {
+  if (!own.route || !asked.route) return own
+  const { allow, basicAuth, forwardAuth, closed } = asked.route
+  const added = {
+    allow,
+    basicAuth,
+    forwardAuth: forwardAuth && { ...forwardAuth, responseHeaders: [] },
+    closed,
+  }
+  const { authOwnerId } = own.route.forwardAuth ? own : asked
+  return { route: withRulesOf({ ...own.route, ...added }, own.route), authOwnerId }
 }
 
-/** Sends the route's requests to the tasks of a retiring service. */
-function servedBy(
-  service: Service,
-  { workload, route, entry, peers }: ResolvedRoute,
-): ResolvedRoute {
-  const [id, name] = [service.id, nameOf(service)]
+/** Sends the requests of a successor's route to the tasks of a retiring service. */
+function servedBy(tx: ReadTx, service: Service, { workload, route }: Declaration): Declaration {
   const earlier = effectiveService(service).spec?.routes ?? []
+  const own = earlier.find(each => routeId(each) === routeId(route))
+  const { tls, certificate, allowHttp } = route
   return {
-    workload: { ...workload, id, name },
-    route: withBackendOf(route, earlier),
-    entry: {
-      ...entry,
-      ownerId: id,
-      ownerName: name,
-      route: entry.route && withBackendOf(entry.route, earlier),
-    },
-    peers,
+    workload: { ...workload, id: service.id, name: nameOf(service) },
+    route:
+      own && runsWithHostAccess(tx, service)
+        ? { ...own, tls, certificate, allowHttp }
+        : withBackendOf(route, earlier),
   }
+}
+
+/** No current reader of the stack's logs has a later cutoff. See logCutoffs(). */
+function stackCreatedAtMs(tx: ReadTx, { kind, id, owner }: RoutedWorkload): number {
+  return stackCreationMs(tx, owner) ?? tx.get(kind, id)?.meta?.createdAtMs ?? 0
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   type TraefikOptions,
   type TraefikSection,
 } from '../../../services/routes/labels/sections.ts'
+import { runsWithHostAccess } from '../../state/host-access.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { trafficSpec } from '../../../services/routes/working.ts'
@@ -34,7 +35,12 @@ export function middlewareDefinitions(
     sections.set(spec, section)
     for (const [name, options] of section) addTo(found, name, { owner: owner(), options })
   }
-  const successors = new Set([...trafficHandovers(tx), ...pendingMoves(tx)].map(({ to }) => to.id))
+  const handovers = [...trafficHandovers(tx), ...pendingMoves(tx)]
+  const successors = new Set(handovers.map(({ to }) => to.id))
+  // A successor must not redefine the rules of a service with host access that is still serving.
+  for (const { from } of handovers)
+    if (from.retiring && runsWithHostAccess(tx, from))
+      add(specOf(from), () => ownerOf(tx, 'service', from))
   for (const service of tx.list('service'))
     if (!service.retiring)
       add(specOf(service) ?? (successors.has(service.id) ? service.spec : null), () =>

@@ -79,8 +79,10 @@ export function isRecalled({ from, lastVersion, handedOver }: RouteMove): boolea
   return isLastResort(from) ? !handedOver : Boolean(from.watch?.failedSuccessor)
 }
 
-export function routeMoveText(move: RouteMove): string {
-  const [from, to] = [move.from, move.to].map(nameOf)
+/** @param hidden the side of the move that the reader may not view */
+export function routeMoveText(move: RouteMove, hidden?: 'from' | 'to'): string {
+  const from = hidden === 'from' ? 'another stack' : `service ${nameOf(move.from)}`
+  const to = hidden === 'to' ? 'another stack' : nameOf(move.to)
   const end = isRecalled(move) ? 'the stack is deployed again' : `${to} can take over`
-  return `service ${from} keeps serving it until ${end}`
+  return `${from} keeps serving it until ${end}`
 }

@@ -1,7 +1,7 @@
 // Pairs the services that a deploy has removed with those that take over their routes and ports.
 // @see docs/design/handover.md#renamed-services
 import type { Port, Service, WebRoute } from '../../../proto/index.ts'
-import { portsConflict } from '../../../services/model/port.ts'
+import { addressesOf, bindsAllAddresses, portsConflict } from '../../../services/model/port.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { storedOwner } from '../../state/owner.ts'
@@ -13,7 +13,7 @@ export interface TrafficHandover {
   readonly to: Service
   /** As the successor declares them. */
   readonly routes: readonly WebRoute[]
-  /** On the successor's addresses, with the retiring service's modes and targets. */
+  /** On the addresses that both publish, with the retiring service's modes and targets. */
   readonly ports: readonly Port[]
 }
 
@@ -37,7 +37,15 @@ function handoverOf(from: Service, to: Service): TrafficHandover {
   const routes = (to.spec?.routes ?? []).filter(route => forwards(route) && ids.has(routeId(route)))
   const ports = (to.spec?.endpoint?.ports ?? []).flatMap(port => {
     const old = spec?.endpoint?.ports.find(each => portsConflict(each, port))
-    return old ? { ...port, mode: old.mode, target: old.target, clientIp: old.clientIp } : []
+    if (!old) return []
+    const { mode, target, clientIp } = old
+    return { ...port, mode, target, clientIp, hostIp: narrower(old, port).hostIp }
   })
   return { from, to, routes, ports }
+}
+
+/** @param b a port whose addresses overlap those of `a` */
+function narrower(a: Port, b: Port): Port {
+  const prefixOf = (port: Port): number => (bindsAllAddresses(port) ? 0 : addressesOf(port).prefix)
+  return prefixOf(a) > prefixOf(b) ? a : b
 }

@@ -73,7 +73,7 @@ export function withWorkingRevision(
 }
 
 /** Whether the working revision is needed, and can be stored beside the other specs. */
-export function isWorthKeeping(service: Service): boolean {
+function isWorthKeeping(service: Service): boolean {
   if (!service.workingSpec || isBackAtWorking(service)) return false
   const bytes = retainedSpecs(service).reduce((sum, spec) => sum + serviceBytes(spec), 0)
   return bytes <= 2 * LIMITS.specBytes.most

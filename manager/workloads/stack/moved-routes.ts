@@ -3,6 +3,8 @@
 import { make } from '../../../proto/codec.ts'
 import { type MovingRoute, type Service, v1, type WebRoute } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { hasCode } from '../../../runtime/errors.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import {
@@ -64,7 +66,20 @@ export function recordMovedRoutes(
   const written = services.flatMap(({ id }) => tx.get('service', id) ?? [])
   return routeMoves(tx, written)
     .filter(({ handedOver }) => !handedOver)
-    .map(move => `route ${routeId(move.route)}: ${routeMoveText(move)}`)
+    .map(
+      move =>
+        `route ${routeId(move.route)}: ${routeMoveText(move, isVisible(tx, move.from) ? undefined : 'from')}`,
+    )
+}
+
+/** A name resolves only to a service that the caller may view. */
+function isVisible(tx: ReadTx, service: Service): boolean {
+  try {
+    return tx.resolve('service', nameOf(service)).id === service.id
+  } catch (error) {
+    if (hasCode(error, 'NotFound')) return false
+    throw error
+  }
 }
 
 /**

@@ -1,7 +1,6 @@
 // Defers the removal of a pruned service until its successors are ready and its name is unused.
 // @see docs/design/handover.md#renamed-services
 import {
-  DependencyCondition,
   type NetworkAlias,
   type Retirement,
   type Service,
@@ -13,8 +12,7 @@ import { publishedTcpPorts, routedPorts } from '../../../services/model/listenin
 import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
-import { effectiveService, isRolloutHeld } from '../../../services/model/rollout.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { checkPorts } from '../../allocator/ports.ts'
@@ -23,17 +21,15 @@ import { type TrafficHandover, trafficHandovers } from '../../nodes/routes/retir
 import { SPEC_CHANGED } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deleteService } from '../revisions/history.ts'
-import { hasWorked, isWorthKeeping } from '../rollout/working.ts'
-import { portsConflict } from '../../../services/model/port.ts'
+import { hasWorked } from '../rollout/working.ts'
 import { make } from '../../../proto/codec.ts'
-import { withBackendOf } from '../../../services/routes/working.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
 import { awaitedGroup } from '../../gate/predecessors.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { isServer } from './data-checks.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
-import { canTakeOver, closestSuccessor, hasServingTask, successorsOf } from './takeover.ts'
+import { canTakeOver, hasServingTask, successorsOf } from './takeover.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
 
@@ -70,7 +66,7 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
   if (!first) return
   const kept = new Map<string, Retirement>()
   for (const old of retiring) {
-    const waitsFor = handOver(tx, old, nowMs)
+    const waitsFor = awaitedTakeover(tx, old, nowMs)
     if (waitsFor !== '') kept.set(old.id, make(v1.Retirement, { ...old.retirement, waitsFor }))
   }
   const clients = tx
@@ -123,18 +119,14 @@ function exclusiveNamesOf(old: Service, others: readonly Service[]): readonly Ne
 }
 
 /** Returns what the service's successors have yet to do, or '' once they take over. */
-function handOver(tx: Tx, old: Service, nowMs: number): string {
+function awaitedTakeover(tx: Tx, old: Service, nowMs: number): string {
   const successors = successorsOf(tx, old)
   if (successors.length > 0) {
     const late = successors.filter(next => !canTakeOver(tx, old, next)).map(nameOf)
     if (late.length > 0)
       return `${namesText(late)} can start in its place, which requires the image and a node with room`
     const group = awaitedGroup(tx, old, successors)
-    if (group) return `the other members of group ${group.name} are healthy`
-    const to = closestSuccessor(old, successors)
-    const ports = effectiveService(old).spec?.endpoint?.ports ?? []
-    if (to) passOnRevision(tx, { from: old, to, routes: to.spec?.routes ?? [], ports }, nowMs)
-    return ''
+    return group ? `the other members of group ${group.name} are healthy` : ''
   }
   const own = trafficHandovers(tx).filter(({ from }) => from.id === old.id)
   const awaited = [
@@ -142,42 +134,7 @@ function handOver(tx: Tx, old: Service, nowMs: number): string {
     ...routeMoves(tx, [old]).filter(({ handedOver }) => !handedOver),
   ]
   const late = [...new Set(awaited.map(({ to }) => nameOf(to)))]
-  if (late.length > 0) return `${namesText(late)} can take over`
-  if (exclusiveReason(effectiveService(old).spec) === '')
-    for (const handover of own) passOnRevision(tx, handover, nowMs)
-  return ''
-}
-
-/** A new service gets its first requests only now, so it may still have to fall back. */
-function passOnRevision(tx: Tx, handover: TrafficHandover, nowMs: number): void {
-  const { from, ports } = handover
-  const [to, old] = [tx.get('service', handover.to.id), effectiveService(from)]
-  const workingVersion = old.meta?.specVersion ?? 0
-  if (!to?.spec?.task || !old.spec?.task || to.watch) return
-  if ((to.meta?.specVersion ?? 0) <= workingVersion) return
-  const { task, routes, endpoint, rollout } = to.spec
-  // A service that has served other routes before is no rename.
-  if (to.previousSpec && routes.length > handover.routes.length) return
-  // The tasks keep the aliases of the new name.
-  const networks = old.spec.task.networks.map(
-    each => task.networks.find(({ target }) => target === each.target) ?? each,
-  )
-  const workingSpec = {
-    ...to.spec,
-    task: { ...old.spec.task, networks },
-    routes: routes.map(route => withBackendOf(route, old.spec?.routes ?? [])),
-    endpoint: endpoint && {
-      ...endpoint,
-      ports: endpoint.ports.map(port => ports.find(each => portsConflict(each, port)) ?? port),
-    },
-  }
-  const hasJob = rollout?.dependsOn.some(
-    ({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED,
-  )
-  const hookRan = Boolean(rollout?.before || rollout?.after || hasJob)
-  const watch = make(v1.RevisionWatch, { workingVersion, hookRan, startedAtMs: nowMs })
-  const next = { ...to, workingSpec, watch }
-  if (isWorthKeeping(next)) tx.update('service', next)
+  return late.length > 0 ? `${namesText(late)} can take over` : ''
 }
 
 export function retiringWarning(service: Service): string {

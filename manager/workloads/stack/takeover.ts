@@ -72,11 +72,6 @@ export function similarity(old: Service, next: Service): number {
   return same.length + Number(hasSameRepository(old, next))
 }
 
-/** Returns the successor that is most likely to be the old service under a new name. */
-export function closestSuccessor(old: Service, all: readonly Service[]): Service | undefined {
-  return all.toSorted((a, b) => similarity(old, b) - similarity(old, a))[0]
-}
-
 export function successorsOf(tx: ReadTx, { id }: Service): readonly Service[] {
   return tx
     .list('service')

@@ -157,7 +157,10 @@ for (const name of ['default settings', 'a previous service that rolls back']) {
     recover()
     await run(140 * SECOND)
     t.match(served()['a.test'], /^(v1:80,?)+$/, 'it may need the revision that was undone')
-    t.match(w.store.view(pendingMoves).map(routeMoveText), [/until the stack is deployed again/])
+    t.match(
+      w.store.view(pendingMoves).map(move => routeMoveText(move)),
+      [/until the stack is deployed again/],
+    )
     await release('f1')
     t.same([served()['a.test'], new Set(images('api'))], ['f1:90', new Set(['v2'])])
   })

@@ -147,17 +147,13 @@ t.test('successors that depend on each other both start', async t => {
   t.same([images('pg'), images('dump')], [['v1'], ['v1']])
 })
 
-for (const [image, expected] of [
-  ['v1', ['v1']],
-  ['v2', []],
-] as const)
-  t.test(`a successor that crashes falls back only if its image is the same: ${image}`, async t => {
-    const { deploy, images, agent, run } = await aShop(t, DATA)
-    agent.outcome = task =>
-      task.spec?.container?.env.includes('TYPO=1') ? TaskState.FAILED : TaskState.RUNNING
-    await deploy(
-      spec('pg', image, { task: { networks, container: { mounts: [mount], env: ['TYPO=1'] } } }),
-    )
-    await run(20 * SECOND)
-    t.same(images('pg'), expected)
-  })
+t.test("a successor that crashes does not run the old service's revision", async t => {
+  const { deploy, images, agent, run } = await aShop(t, DATA)
+  agent.outcome = task =>
+    task.spec?.container?.env.includes('TYPO=1') ? TaskState.FAILED : TaskState.RUNNING
+  await deploy(
+    spec('pg', 'v1', { task: { networks, container: { mounts: [mount], env: ['TYPO=1'] } } }),
+  )
+  await run(20 * SECOND)
+  t.same(images('pg'), [])
+})
