@@ -18,7 +18,6 @@ import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
-import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import { checkChangedMounts } from '../../data/paths/changed-mounts.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
@@ -36,6 +35,7 @@ import { admitNewService, admitServiceUpdate } from '../admission/service.ts'
 import { failoverWarnings } from '../failover/policy.ts'
 import { destinationWarnings } from '../failover/readiness.ts'
 import { recordRevision } from '../revisions/history.ts'
+import { adviceFor, type ServiceReplacement } from './advice.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep, newPortTexts } from './change-step.ts'
 import { checkData } from './data-checks.ts'
@@ -115,6 +115,8 @@ class Deploy {
   readonly #kept: Record<PartKind, string[]> = { network: [], secret: [], config: [], service: [] }
   /** Maps each declared secret or config name to the name of the version that services use. */
   readonly #versions = { secret: new Map<string, string>(), config: new Map<string, string>() }
+  /** The services whose tasks are replaced, by name. */
+  readonly #replaced = new Map<string, ServiceReplacement>()
   readonly #updates: StackServiceUpdates
 
   constructor(tx: Tx, declared: DeclaredStack) {
@@ -172,7 +174,8 @@ class Deploy {
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
     this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
-    const steps = restartDependents(this.#tx, this.#steps, this.#before, (service, spec) =>
+    const advised = this.#steps.map(step => this.#advised(step))
+    const steps = restartDependents(this.#tx, advised, this.#before, (service, spec) =>
       this.#updates.changed(service, spec, admitServiceUpdate),
     )
     const stack = this.#stack()
@@ -295,8 +298,14 @@ class Deploy {
     const causes = changedFileTargets(tx, this.#declared, found).map(
       target => `restarts because ${target} changes`,
     )
-    const advice = step.replacesTasks && next.spec ? orderSuggestions(spec, next.spec) : []
-    this.#steps.push({ ...step, details: [...causes, ...step.details, ...advice] })
+    if (step.replacesTasks)
+      this.#replaced.set(name, { requested: spec, before: found, after: next })
+    this.#steps.push({ ...step, details: [...causes, ...step.details] })
+  }
+
+  #advised(step: StackStep): StackStep {
+    const change = step.kind === 'service' && this.#replaced.get(step.name)
+    return change ? { ...step, details: [...step.details, ...adviceFor(this.#tx, change)] } : step
   }
 
   /**
