@@ -250,19 +250,28 @@ t.test("a new stack does not get the kept files of its name's earlier user", asy
     fs.mkdirSync(source, { recursive: true })
     fs.writeFileSync(`${source}/conf`, '1')
     const inspect = {
-      ...{ Created: new Date().toISOString(), State: { Status: 'created' } },
-      ...{ Config: {}, HostConfig: {}, NetworkSettings: { Ports: {} } },
+      Created: new Date().toISOString(),
+      State: { Status: 'created' },
+      Config: {},
+      HostConfig: {},
+      NetworkSettings: { Ports: {} },
       Mounts: [{ Source: source, Destination: '/x' }],
     }
     const deps = {
-      ...{ stateDir, fs: systemFs, clock: new SimClock(), pinDirectory: systemPinDirectory },
+      stateDir,
+      fs: systemFs,
+      clock: new SimClock(),
+      pinDirectory: systemPinDirectory,
       files: { grant: async () => undefined },
       processes: { hasExited: () => false },
       adapter: { inspect: async () => inspect, start: async () => undefined },
     }
     const task = anAgentTask({
-      ...{ serviceId, serviceName: 'shop_a_agent', serviceLabels: { [STACK_LABEL]: stack } },
-      ...{ slot: 0, status: { state: TaskState.READY } },
+      serviceId,
+      serviceName: 'shop_a_agent',
+      serviceLabels: { [STACK_LABEL]: stack },
+      slot: 0,
+      status: { state: TaskState.READY },
       spec: { container: { configs: [{ file: { name: '/x', writable: true } }] } },
     })
     const objects = { node: () => make(v1.Node, {}) }
