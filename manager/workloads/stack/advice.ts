@@ -1,8 +1,12 @@
 // Tells the user which line of the file would make a change safer. Advice only adds text to the
 // plan, and only for a service whose tasks this deploy replaces.
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { hasHealthcheck } from '../../../services/model/monitor.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { isRunnable } from '../../../services/model/task.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { partsOf, stackOf } from './labels.ts'
 
 export interface ServiceReplacement {
   /** The spec as the file declares it, without defaults. */
@@ -14,7 +18,7 @@ export interface ServiceReplacement {
 /** Returns the risk and the line that removes it, or nothing. */
 type Adviser = (tx: ReadTx, change: ServiceReplacement) => readonly string[]
 
-const ADVISERS: readonly Adviser[] = [startFirstAdvice]
+const ADVISERS: readonly Adviser[] = [healthCheckAdvice, startFirstAdvice]
 
 /** Call this once all services of the stack have been written to `tx`. */
 export function adviceFor(tx: ReadTx, change: ServiceReplacement): readonly string[] {
@@ -23,4 +27,33 @@ export function adviceFor(tx: ReadTx, change: ServiceReplacement): readonly stri
 
 function startFirstAdvice(_: ReadTx, { requested, after }: ServiceReplacement): readonly string[] {
   return after.spec ? orderSuggestions(requested, after.spec) : []
+}
+
+/** Without a route, a published port or a health check, only an exit shows that a task is broken. */
+function healthCheckAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
+  const { spec } = after
+  if (!spec || isJob(spec) || hasHealthcheck(spec)) return []
+  if (spec.routes.length > 0 || spec.endpoint?.ports.length) return []
+  // A task reports its health if the image has a check.
+  const isUncheckedServer = tx
+    .tasksOfService(after.id)
+    .filter(isRunnable)
+    .some(({ status }) => status?.container?.sockets?.names.length && !status.container.health)
+  return isUncheckedServer && hasNeighbour(tx, after)
+    ? [
+        'a new task that runs but does not serve its clients counts as working; to detect that, add a healthcheck',
+      ]
+    : []
+}
+
+function hasNeighbour(tx: ReadTx, service: Service): boolean {
+  const networksOf = ({ spec }: Service): readonly string[] =>
+    spec?.task?.networks.map(({ target }) => target) ?? []
+  const own = networksOf(service)
+  return partsOf(tx, 'service', stackOf(service) ?? '').some(
+    other =>
+      other.id !== service.id &&
+      !other.rollout?.hookOf &&
+      networksOf(other).some(id => own.includes(id)),
+  )
 }
