@@ -1,13 +1,13 @@
 // A drain interrupts a task only after the tasks on its node that depend on it have stopped.
 // @see docs/design/replacement.md#the-gate
-import { type Service, type Task, TaskState } from '../../proto/index.ts'
-import type { GroupWait } from '../../services/model/group-members.ts'
+import { type Service, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
 import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { exclusiveReason } from '../../services/model/overlap.ts'
 import { isDesired, isSameSlot, observedState, taskName } from '../../services/model/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isDrainedFor } from '../../services/model/node.ts'
+import { waitOf } from '../../services/model/wait.ts'
 
 /** How long a dependent may take to be replaced, and to exit after its grace period. */
 const LIMIT_MS = 120_000
@@ -21,7 +21,7 @@ export function dependentWait(
   stopping: readonly Task[],
   nowMs: number,
   isDrainMove = false,
-): GroupWait | undefined {
+): Wait | undefined {
   const node = tx.get('node', stopping[0]?.nodeId ?? '')
   if (!node || !(isDrainMove || stopping.some(each => isDrainedFor(node, each.serviceId))))
     return undefined
@@ -36,8 +36,17 @@ export function dependentWait(
       if (isDesired(task) && !isAboutToLeave(service, task, tasks)) continue
       const sinceMs = task.leaving?.sinceMs ?? beganMs ?? 0
       const graceMs = isDesired(task) ? 0 : (task.spec?.container?.stopGraceMs ?? 0)
-      if (nowMs < sinceMs + graceMs + LIMIT_MS || isMigrating(tx, task, nowMs))
-        return { text: `waiting for ${taskName(task)}, which depends on it, to stop`, sinceMs }
+      const limitMs = sinceMs + graceMs + LIMIT_MS
+      const deadlineMs = Math.max(
+        limitMs,
+        isMigrating(tx, task, nowMs) ? migrationDeadlineMs(task) : 0,
+      )
+      if (nowMs >= deadlineMs) continue
+      return waitOf(WaitReason.WAIT_DEPENDENT, {
+        subject: taskName(task),
+        deadlineMs,
+        progressAtMs: sinceMs,
+      })
     }
   }
   return undefined

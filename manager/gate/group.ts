@@ -1,23 +1,29 @@
 // The gate's last check: whether a group can spare a member.
 // @see docs/design/groups.md#the-check
 import { make } from '../../proto/codec.ts'
-import { NodeAvailability, type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
+import {
+  NodeAvailability,
+  type Service,
+  type Task,
+  TaskState,
+  v1,
+  type Wait,
+  WaitReason,
+} from '../../proto/index.ts'
 import { groupOf, type MemberGroup, mayBeInGroup } from '../../services/model/group.ts'
 import {
   type GroupMember,
-  type GroupWait,
   groupWait,
   isWorkingMember,
   membersOf,
 } from '../../services/model/group-members.ts'
-import { GROUP_LIMIT_LABEL } from '../../services/model/group-settings.ts'
 import { nodeReference } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
-import { shellQuote } from '../../runtime/text.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { statusIn } from '../state/task-status.ts'
+import { waitOf } from '../../services/model/wait.ts'
 
 export interface GroupCheckOptions {
   /** Set if successors have taken over, so that only the tasks that join these are interrupted. */
@@ -35,7 +41,7 @@ export function groupObstacle(
   tx: ReadTx,
   stopping: readonly Task[],
   { overlaps = false, parallelism = 1, latest, staysDown = false }: GroupCheckOptions = {},
-): GroupWait | undefined {
+): Wait | undefined {
   const [node, other] = tx.list('node')
   // Draining the only node is a request to stop everything.
   if (!other && (staysDown || node?.spec?.availability === NodeAvailability.DRAIN)) return undefined
@@ -79,7 +85,7 @@ function sharedNodeWait(
   members: readonly GroupMember[],
   stopping: readonly Task[],
   limit: number,
-): GroupWait | undefined {
+): Wait | undefined {
   const [task] = stopping
   const node = task && tx.get('node', task.nodeId)
   if (!node) return undefined
@@ -95,9 +101,13 @@ function sharedNodeWait(
   const missing = others.filter(each => each.trouble !== '' || local.includes(each))
   const [peer] = local
   if (!peer || missing.length < limit) return undefined
-  const host = shellQuote(nodeReference(node, tx.list('node')))
-  const text = `waiting for ${peer.name} to leave ${host}, because their group cannot spare both; to move their volumes, run: skein node drain --move-data ${host}; to stop both, even if the application loses its quorum, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${shellQuote(task.serviceName)}`
-  return { text, sinceMs: peer.task.move?.sinceMs ?? 0 }
+  return waitOf(WaitReason.WAIT_GROUP_NODE, {
+    subject: nodeReference(node, tx.list('node')),
+    detail: peer.name,
+    service: task.serviceName,
+    count: missing.length + 1,
+    progressAtMs: peer.task.move?.sinceMs ?? 0,
+  })
 }
 
 /** Repeats the transaction that stops the tasks if a member that it counts on changes first. */

@@ -8,6 +8,8 @@ import {
   TaskState,
   type UpdateConfig,
   UpdateOrder,
+  type Wait,
+  WaitReason,
 } from '../../proto/index.ts'
 import { hasExclusiveVolume } from '../../services/model/fencing.ts'
 import {
@@ -24,6 +26,7 @@ import type { StopCause } from '../../services/model/stop-cause.ts'
 import { observedState, taskLabel } from '../../services/model/task.ts'
 import { hasDefaultOrder } from '../../services/spec/default-order.ts'
 import type { TaskStop } from './stop.ts'
+import { waitOf } from '../../services/model/wait.ts'
 
 export interface Handover {
   readonly cause: StopCause
@@ -43,13 +46,7 @@ export interface GateContext {
   /** Whether the successor's image exists, and only the predecessor keeps it from a node. */
   fitsOnlyAfterStop(handover: Handover): boolean
   /** Returns why the slot must not be without a running task now, or undefined if it may. */
-  gapObstacle(handover: Handover): GateWait | undefined
-}
-
-/** The gate is closed. `waitsFor` is for users, and is empty while everything takes its course. */
-export interface GateWait {
-  readonly waitsFor: string
-  readonly isForGroup?: true
+  gapObstacle(handover: Handover): Wait | undefined
 }
 
 export type HandoverOrder =
@@ -100,7 +97,7 @@ function leavesHostMode({ predecessor, successor }: Handover, { spec }: GateCont
 }
 
 /** Returns how to stop the predecessor, or why it keeps running. */
-export function passGate(handover: Handover, context: GateContext): TaskStop | GateWait {
+export function passGate(handover: Handover, context: GateContext): TaskStop | Wait {
   const { cause, successor } = handover
   const order = orderOf(handover, context)
   if (order.overlaps)
@@ -117,22 +114,31 @@ export function isWrittenOff(task: Task, node: Node | undefined): boolean {
   return isLostNode(node) && (!hasExclusiveVolume(task) || hasEnforcedLeases(node))
 }
 
-function awaitSuccessor(successor: Task, context: GateContext): GateWait {
+function awaitSuccessor(successor: Task, context: GateContext): Wait {
   const { error = '' } = successor.status ?? {}
   const isStuck = error !== '' && observedState(successor) < TaskState.READY
-  const name = taskLabel(successor, context.node(successor.nodeId))
-  return { waitsFor: isStuck ? `waiting for the new task of ${name}: ${error}` : '' }
+  const subject = taskLabel(successor, context.node(successor.nodeId))
+  const service = successor.serviceName
+  return isStuck
+    ? waitOf(WaitReason.WAIT_NEW_TASK, { subject, service, detail: error })
+    : waitOf(WaitReason.WAIT_START, { subject, service })
 }
 
 /** A gap ends only if one node can stop the predecessor, and the other can start the successor. */
 function nodeObstacle(
   { predecessor, successor }: Handover,
   context: GateContext,
-): GateWait | undefined {
+): Wait | undefined {
   const [from, to] = [context.node(predecessor.nodeId), context.node(successor.nodeId)]
   if (from && !isEngineUp(from) && !isWrittenOff(predecessor, from))
-    return { waitsFor: `waiting for node ${nodeName(from)}, which cannot stop the old task` }
+    return waitOf(WaitReason.WAIT_NODE, {
+      subject: nodeName(from),
+      detail: 'cannot stop the old task',
+    })
   if (to && !isReady(to))
-    return { waitsFor: `waiting for node ${nodeName(to)}, which cannot start the new task` }
+    return waitOf(WaitReason.WAIT_NODE, {
+      subject: nodeName(to),
+      detail: 'cannot start the new task',
+    })
   return undefined
 }

@@ -1,9 +1,14 @@
 // The members of a group, and whether each of them can be counted on.
-import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
+import {
+  type Node,
+  type Service,
+  type Task,
+  TaskState,
+  type Wait,
+  WaitReason,
+} from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
-import { shellQuote } from '../../runtime/text.ts'
 import type { MemberGroup } from './group.ts'
-import { GROUP_LIMIT_LABEL } from './group-settings.ts'
 import { isMonitored } from './monitor.ts'
 import { isEngineUp, isLostNode } from './node.ts'
 import { nameOf, nodeName } from './object-names.ts'
@@ -12,6 +17,7 @@ import { isCanarySlot } from './rollout.ts'
 import { appliedAtMs, byAge, isDesired, observedState } from './task.ts'
 import { LOOP_FROM } from './crash.ts'
 import { inheritsVolumes } from './kept-volumes.ts'
+import { waitOf } from './wait.ts'
 
 export interface GroupState {
   tasksOf(service: Service): readonly Task[]
@@ -30,15 +36,6 @@ export interface GroupMember {
   /** When the member last made progress, in Unix ms. */
   readonly sinceMs: number
 }
-
-export interface GroupWait {
-  /** Names the awaited member, and the override. */
-  readonly text: string
-  readonly sinceMs: number
-}
-
-/** A shorter wait is the normal course of a change. */
-const LASTING_MS = 20_000
 
 /** A slot that never had a node, or whose work is done, is not a member. */
 export function membersOf(group: MemberGroup, state: GroupState): readonly GroupMember[] {
@@ -97,18 +94,17 @@ export function groupWait(
   members: readonly GroupMember[],
   stopping: readonly Task[],
   limit: number,
-): GroupWait | undefined {
+): Wait | undefined {
   const isStopping = ({ task }: GroupMember): boolean =>
     stopping.some(each => each.serviceId === task.serviceId && each.slot === task.slot)
   const missing = members.filter(member => member.trouble !== '' && !isStopping(member))
   const [first] = missing.toSorted((a, b) => a.sinceMs - b.sinceMs)
   if (!first || missing.length < limit) return undefined
-  const service = shellQuote(stopping[0]?.serviceName ?? '')
-  const text = `waiting for ${first.name} of group ${group.name}, which ${first.trouble}; only if the application keeps its quorum with ${missing.length + 1} members down, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${service}`
-  return { text, sinceMs: first.sinceMs }
-}
-
-/** Returns the wait's text once it is worth reporting, and '' before that. */
-export function lastingText(wait: GroupWait | undefined, nowMs: number): string {
-  return wait && nowMs - wait.sinceMs >= LASTING_MS ? wait.text : ''
+  return waitOf(WaitReason.WAIT_GROUP, {
+    subject: first.name,
+    detail: `of group ${group.name}, which ${first.trouble}`,
+    service: stopping[0]?.serviceName ?? '',
+    count: missing.length + 1,
+    progressAtMs: first.sinceMs,
+  })
 }

@@ -34,6 +34,7 @@ export const TASK_FIELDS = {
   newPaths: 30,
   routePorts: 140,
   groupWait: 177,
+  wait: 1150,
   storage: 220,
   portWait: 221,
   oneOffSource: 520,
@@ -136,6 +137,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     priority: task.priority,
     groupWait: task.groupWait,
     routeHold: task.routeHold,
+    wait: task.wait,
   }
 }
 

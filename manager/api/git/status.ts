@@ -8,10 +8,11 @@ import { willFetch } from '../../git/decide.ts'
 import { migratingService } from '../../git/migration.ts'
 import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { waitReason } from '../../workloads/orchestrator/update/wait.ts'
 import { revisionsOf, servicesOf } from '../../workloads/stack/history.ts'
 import { changedServices } from '../../workloads/stack/outcome-state.ts'
 import type { ControlDeps } from '../deps.ts'
+import { updateWait } from '../../../services/model/stored-waits.ts'
+import { waitText } from '../../../services/model/wait.ts'
 
 export function linkStatus(
   { gitLinks }: ControlDeps,
@@ -54,6 +55,9 @@ function isDeployed({ deployedRevision }: GitLink, revision: number | undefined)
 /** Returns why the attempt's rollout is waiting, if it is. */
 function rolloutObstacle(tx: ReadTx, link: GitLink): string {
   if (link.attempt?.state !== GitState.GIT_ROLLING_OUT) return ''
-  const waiting = servicesOf(tx, nameOf(link)).find(service => waitReason(service) !== '')
-  return waiting ? `is in progress; ${nameOf(waiting)} is ${waitReason(waiting)}` : ''
+  for (const service of servicesOf(tx, nameOf(link))) {
+    const wait = updateWait(service)
+    if (wait) return `is in progress; ${nameOf(service)} is ${waitText(wait)}`
+  }
+  return ''
 }

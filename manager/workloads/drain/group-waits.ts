@@ -3,6 +3,7 @@ import { type DrainStep, type Task, TaskState } from '../../../proto/index.ts'
 import { groupObstacle } from '../../gate/group.ts'
 import { statusIn } from '../../state/task-status.ts'
 import type { DrainDryRun } from './dry-run.ts'
+import { waitText } from '../../../services/model/wait.ts'
 
 /** @param steps in the order of their slots. A member that stays down holds up the later ones. */
 export function withGroupWaits(
@@ -19,12 +20,17 @@ export function withGroupWaits(
     const task = tx.get('task', step.taskId)
     if (task && step.action === 'stop-then-move') {
       const wait = groupObstacle(tx, [task])
-      return wait ? { ...step, text: `${step.text}, after ${wait.text}` } : step
+      return wait ? { ...step, text: `${step.text}, after ${waitText(wait)}` } : step
     }
     if (!task || step.action !== 'stop') return step
     const wait = groupObstacle(tx, [task], { latest, staysDown: true })
     if (wait)
-      return { ...step, action: 'stay', blocked: true, text: `keeps running here, ${wait.text}` }
+      return {
+        ...step,
+        action: 'stay',
+        blocked: true,
+        text: `keeps running here, ${waitText(wait)}`,
+      }
     down.add(task.id)
     return step
   })

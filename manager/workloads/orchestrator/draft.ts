@@ -1,10 +1,12 @@
-import {
-  type Node,
-  type Service,
-  type Task,
-  type TaskSpec,
-  type TaskStorage,
-  type UpdateConfig,
+import type {
+  Node,
+  Service,
+  Task,
+  TaskSpec,
+  TaskStorage,
+  UpdateConfig,
+  Wait,
+  WaitReason,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, TaskState, v1 } from '../../../proto/index.ts'
@@ -30,6 +32,13 @@ import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 import type { SlotKey, TaskSlot } from './slots.ts'
 import { withLastNode } from '../../data/slot-data.ts'
 import { hasMovedPort, taskRoutes } from '../../../services/routes/moving.ts'
+import {
+  storedWaitText,
+  type WaitFacts,
+  waitOf,
+  waitToStore,
+} from '../../../services/model/wait.ts'
+import { equal } from '../../../runtime/equal.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 
@@ -285,8 +294,18 @@ export class PlanDraft {
     this.#put({ ...task, spec })
   }
 
-  setGroupWait(task: Task, groupWait: string): void {
-    if (task.groupWait !== groupWait) this.#put({ ...this.latest(task), groupWait })
+  /** Returns a wait of this service. Its subject defaults to the service. */
+  waitFor(reason: WaitReason, facts: Partial<WaitFacts> = {}): Wait {
+    const service = nameOf(this.service)
+    return waitOf(reason, { subject: service, service, ...facts })
+  }
+
+  /** Stores why the task has to keep running, once that wait is lasting. */
+  setWait(task: Task, current: Wait | undefined): void {
+    const wait = waitToStore(current, this.nowMs)
+    const groupWait = storedWaitText(wait)
+    if (task.groupWait !== groupWait || !equal(task.wait, wait))
+      this.#put({ ...this.latest(task), wait, groupWait })
   }
 
   setStorage(task: Task, change: Partial<TaskStorage>): void {

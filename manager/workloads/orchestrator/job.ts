@@ -7,7 +7,7 @@ import { coverNodes } from './global.ts'
 import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
 import { decideSlots } from './slot/decide.ts'
 import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
-import { isMigrating, WAITING } from './update/wait.ts'
+import { isMigrating, migrationWait } from './update/wait.ts'
 
 /**
  * Plans the changes to the tasks of a job. Only tasks of the current iteration are considered, and
@@ -46,7 +46,7 @@ function endEarlierRuns(draft: PlanDraft): boolean {
   for (const task of earlier)
     if (!migrating.includes(task)) draft.stop(task, { cause: 'request', removes: true })
   for (const task of migrating) {
-    draft.setGroupWait(task, WAITING.migration)
+    draft.setWait(task, migrationWait(draft, task))
     draft.due(migrationDeadlineMs(task))
   }
   return migrating.length === 0

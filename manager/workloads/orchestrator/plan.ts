@@ -1,7 +1,6 @@
 // The input and the result of one reconciliation.
-import type { LogDriver, Node, Service, ServiceSpec, Task } from '../../../proto/index.ts'
+import type { LogDriver, Node, Service, ServiceSpec, Task, Wait } from '../../../proto/index.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
-import type { GroupWait } from '../../../services/model/group-members.ts'
 import type { GroupCheckOptions } from '../../gate/group.ts'
 
 /** The input to one reconciliation: a service, its tasks, the nodes and the current time. */
@@ -49,7 +48,7 @@ export interface ReconcileInput {
   /** How long a stopped service's dependents may take to stop, or undefined once they have. */
   dependentsStopMs?(): number | undefined
   /** Returns why a drain must not interrupt the task yet. */
-  dependentWait?(task: Task): GroupWait | undefined
+  dependentWait?(task: Task): Wait | undefined
   /** Whether another service waits for this one to complete. */
   isMigration?(): boolean
   /** Whether the service's image is older than that of its working revision. */
@@ -64,7 +63,7 @@ export interface ReconcileInput {
   failedPeer?(): string | undefined
   isInGroup?(serviceId: string): boolean
   /** Returns why the task's group cannot spare it, or undefined if it can. */
-  groupObstacle?(task: Task, options: GroupCheckOptions): GroupWait | undefined
+  groupObstacle?(task: Task, options: GroupCheckOptions): Wait | undefined
   /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
   readonly awaitsPredecessor?: boolean
   /** Whether new tasks may stay STARTING until they listen. */

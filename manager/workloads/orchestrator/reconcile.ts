@@ -54,8 +54,8 @@ function runService(draft: PlanDraft, global: boolean): void {
   // A rollback changes the spec version in the store, so the tasks for the restored spec are
   // created in the next reconciliation.
   if (draft.rolledBack) return
-  const waitsFor = decideSlots(draft, slots, chooseRevisions(draft, slots, update?.turns))
+  const wait = decideSlots(draft, slots, chooseRevisions(draft, slots, update?.turns))
   for (const slot of slots) fitReturningTask(draft, slot)
-  if (update) reportWait(draft, update.waitsFor || waitsFor)
+  if (update) reportWait(draft, update.wait ?? wait)
   advanceWatch(draft)
 }

@@ -6,7 +6,6 @@ import {
   type TaskStorage,
   type Volume,
 } from '../../../proto/index.ts'
-import { lastingText } from '../../../services/model/group-members.ts'
 import { isEngineUp, isLostNode, isDrainedFor } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isStandby } from '../../../services/model/standby.ts'
@@ -34,6 +33,7 @@ import { passesAll } from '../scheduler/filters/filter.ts'
 import { anchorFilters } from '../scheduler/filters/local-data.ts'
 import type { SchedulerNodeInfo } from '../scheduler/node-info.ts'
 import { yieldsToMember } from './precedence.ts'
+import { storedWaitText, waitToStore } from '../../../services/model/wait.ts'
 
 /** How long a task waits for a node that cannot start tasks. Enough for an engine upgrade. */
 const UNABLE_LIMIT_MS = 120_000
@@ -137,7 +137,7 @@ function planMove(
   // The copies of a volume's replicas move one at a time.
   if (volumes.some(({ move }) => move)) return {}
   const wait = yieldsToMember(tx, volumes.map(nameOf), from.id)
-  if (wait) return { moveObstacle: lastingText(wait, nowMs) }
+  if (wait) return { moveObstacle: storedWaitText(waitToStore(wait, nowMs)) }
   const required = requiredVolumeObstacle(tx, volumes, from)
   if (required !== '') return { moveObstacle: required }
   if (!isDrainedNode(from) && awaitsSibling(tx, task)) return {}

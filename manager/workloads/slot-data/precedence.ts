@@ -1,7 +1,7 @@
 // The copies of a volume move one at a time. A move that waits for its group must yield to
 // the copy of a member that is down, or each would wait for the other.
-import type { Task } from '../../../proto/index.ts'
-import { type GroupWait, isWorkingMember } from '../../../services/model/group-members.ts'
+import type { Task, Wait } from '../../../proto/index.ts'
+import { isWorkingMember } from '../../../services/model/group-members.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { dataVolumeNames } from '../../data/volumes/mounted.ts'
@@ -14,7 +14,7 @@ export function yieldsToMember(
   tx: ReadTx,
   names: readonly string[],
   fromNodeId: string,
-): GroupWait | undefined {
+): Wait | undefined {
   const wait = groupObstacle(tx, tasksUsingAny(tx, names, fromNodeId))
   const awaitsOtherCopy = (task: Task): boolean => {
     const nodeId = task.storage?.awaitsDataFrom

@@ -2,7 +2,6 @@
 import type { Task, Volume } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { lastingText } from '../../../../services/model/group-members.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { groupObstacle, groupsOfTasks } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -10,6 +9,7 @@ import type { NodeLoopDeps } from '../node-orders.ts'
 import { tasksUsing } from '../users.ts'
 import type { SetMember } from './set.ts'
 import { pausesIfNeeded } from '../../../../services/model/backup-mode.ts'
+import { storedWaitText, waitText, waitToStore } from '../../../../services/model/wait.ts'
 
 /** After this wait, the backup fails, so that users learn why they have none. */
 const WAIT_LIMIT_MS = 5 * 60_000
@@ -33,7 +33,7 @@ export function groupKeys(tx: ReadTx, set: readonly SetMember[]): readonly strin
 
 /** Returns what a backup that stops the volume's tasks would have to wait for, or ''. */
 export function groupWaitText(tx: ReadTx, volume: Volume, nowMs: number): string {
-  return lastingText(groupObstacle(tx, usersOfAll(tx, [volume])), nowMs)
+  return storedWaitText(waitToStore(groupObstacle(tx, usersOfAll(tx, [volume])), nowMs))
 }
 
 /** @throws StatusError FailedPrecondition if the groups cannot spare the volumes' tasks in time */
@@ -47,7 +47,7 @@ export async function awaitGroups(
     const wait = store.view(tx => groupObstacle(tx, usersOfAll(tx, volumes)))
     if (!wait) return
     if (clock.monotonic() >= endMs)
-      throw new StatusError('FailedPrecondition', `timed out ${wait.text}`)
+      throw new StatusError('FailedPrecondition', `timed out ${waitText(wait)}`)
     await sleep(clock, POLL_MS, signal)
   }
 }

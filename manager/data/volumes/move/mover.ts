@@ -42,12 +42,12 @@ import {
 import { stopForMove } from '../stop-tasks.ts'
 import { type CompanionVolumes, companionsOf, movingWith } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
-import { lastingText } from '../../../../services/model/group-members.ts'
 import { groupObstacle, requireMembers } from '../../../gate/group.ts'
 import { completeMove, omittedVolumes } from './members.ts'
 import { rehomeKeptSlot } from '../anonymous.ts'
 import { dependentWait } from '../../../gate/dependents.ts'
 import { isDrainMove, hasRunningDependent, withLeavingDependents } from './drain-order.ts'
+import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 
 const RECHECK_MS = 2_000
 
@@ -128,7 +128,7 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       : (groupObstacle(tx, stopping) ??
         dependentWait(tx, stopping, clock.now(), isDrainMove(tx, volume)))
     return nextMoveStep({
-      groupWait: wait && lastingText(wait, clock.now()),
+      groupWait: wait && storedWaitText(waitToStore(wait, clock.now())),
       ...inputFor(tx, volume, volume.move, companions),
       progress,
       nowMs: clock.monotonic(),

@@ -3,13 +3,13 @@
 import type { Task, Volume } from '../../../../proto/index.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
-import { lastingText } from '../../../../services/model/group-members.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDesired, taskName } from '../../../../services/model/task.ts'
 import { groupObstacle, groupsOfTasks, storedMembers } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { tasksThatUsed } from '../users.ts'
 import { isOutOfService } from './state.ts'
+import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 
 /**
  * Returns undefined if the users of the volumes may stop, '' while the member that they wait for
@@ -25,7 +25,7 @@ export function restoreGroupObstacle(
   )
   const wait = groupObstacle(tx, stopping)
   if (!wait) return undefined
-  const text = lastingText(wait, nowMs)
+  const text = storedWaitText(waitToStore(wait, nowMs))
   const names = stopping.map(taskName).join(', ')
   return (
     text &&

@@ -13,35 +13,46 @@ import { verdictOf } from './rules.ts'
 import { mayStart } from './start.ts'
 import { classify, type SlotMember, type SlotState } from './state.ts'
 import { needsSuccessor, restartLabel, successorOf } from './successor.ts'
+import { type Wait, WaitReason } from '../../../../proto/index.ts'
+import { isLasting } from '../../../../services/model/wait.ts'
+
+/** These waits also hold up drains and moves, which have no update to report them. */
+const TASK_WAITS: ReadonlySet<WaitReason> = new Set([
+  WaitReason.WAIT_GROUP,
+  WaitReason.WAIT_GROUP_NODE,
+  WaitReason.WAIT_DEPENDENT,
+  WaitReason.WAIT_DRAINED_MIGRATION,
+])
 
 /**
- * Returns what the first outdated task that has to stay is waiting for, or ''.
+ * Returns what the first outdated task that has to stay is waiting for, if that is lasting.
  * @param turns the slots with which the update may begin now
  */
 export function decideSlots(
   draft: PlanDraft,
   slots: readonly TaskSlot[],
   turns: ReadonlySet<SlotKey> = new Set(),
-): string {
+): Wait | undefined {
   const gate = gateContext(draft, slots)
   const waits = slots.map(slot => {
     cancelBlockedMove(draft, slot)
     return decideSlot(classify(draft, gate, draft.reread(slot), turns.has(keyOf(slot))))
   })
-  return waits.find(Boolean) ?? ''
+  return waits.find(Boolean)
 }
 
-function decideSlot(state: SlotState): string {
+function decideSlot(state: SlotState): Wait | undefined {
   const { draft } = state
   const kept: SlotMember[] = []
-  let waitsFor = ''
+  let first: Wait | undefined
   let lacksRoom = false
   for (const member of state.members) {
     const verdict = verdictOf(member, state)
-    draft.setGroupWait(member.task, 'isForGroup' in verdict ? verdict.waitsFor : '')
-    if ('waitsFor' in verdict) {
+    const wait = 'reason' in verdict ? verdict : undefined
+    draft.setWait(member.task, wait && TASK_WAITS.has(wait.reason) ? wait : undefined)
+    if (!('cause' in verdict)) {
       kept.push(member)
-      if (draft.isDirty(member.task)) waitsFor ||= verdict.waitsFor
+      if (wait && isLasting(wait, draft.nowMs) && draft.isDirty(member.task)) first ??= wait
       continue
     }
     draft.stop(member.task, verdict, verdict.because)
@@ -56,9 +67,9 @@ function decideSlot(state: SlotState): string {
   for (const task of [...kept.map(member => member.task), ...(lacksRoom ? [] : created)])
     if (mayStart(state, kept, task)) draft.start(task)
   endFallbacks(draft, state.slot, created)
-  if (lacksRoom || waitsFor === '') return ''
+  if (lacksRoom || !first) return undefined
   // Most waits end before a user could read their reason.
-  return !state.successor || hasWaited(draft, state.successor) ? waitsFor : ''
+  return !state.successor || hasWaited(draft, state.successor) ? first : undefined
 }
 
 function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext {

@@ -1,12 +1,12 @@
 // Applies the group check to the decisions of one plan.
-import type { Task } from '../../../../proto/index.ts'
-import { isWorkingMember, lastingText } from '../../../../services/model/group-members.ts'
+import type { Task, Wait } from '../../../../proto/index.ts'
+import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { servesErrors } from '../../../../services/model/working-revision.ts'
 import type { GroupCheckOptions } from '../../../gate/group.ts'
-import type { GateWait } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { type TaskSlot, wanted } from '../slots.ts'
+import { isLasting } from '../../../../services/model/wait.ts'
 
 /** A change in another service of the group does not wake this one. */
 const RECHECK_MS = 500
@@ -16,29 +16,28 @@ export function awaitGroup(
   draft: PlanDraft,
   task: Task,
   options: GroupCheckOptions = {},
-): GateWait | undefined {
+): Wait | undefined {
   const latest = (each: Task): Task => draft.latest(each)
   const wait = draft.situation.groupObstacle?.(task, { ...options, latest })
   if (!wait) return options.overlaps ? undefined : awaitDependents(draft, task)
   draft.due(draft.nowMs + RECHECK_MS)
   // Otherwise the pending successor would be reported as the reason why the drain is waiting.
-  const waitsFor = options.staysDown ? wait.text : lastingText(wait, draft.nowMs)
-  return { waitsFor, isForGroup: true }
+  return options.staysDown ? { ...wait, progressAtMs: 0 } : wait
 }
 
-function awaitDependents(draft: PlanDraft, task: Task): GateWait | undefined {
+function awaitDependents(draft: PlanDraft, task: Task): Wait | undefined {
   const wait =
     isWorkingMember(task, draft.node(task.nodeId)) && draft.situation.dependentWait?.(task)
   if (!wait) return undefined
   draft.due(draft.nowMs + RECHECK_MS)
-  return { waitsFor: lastingText(wait, draft.nowMs), isForGroup: true }
+  return wait
 }
 
 /** Like awaitGroup(), for a task whose successor serves. Members may have joined its namespaces. */
-export function awaitJoiners(draft: PlanDraft, task: Task): GateWait | undefined {
+export function awaitJoiners(draft: PlanDraft, task: Task): Wait | undefined {
   if (!draft.situation.sidecars?.length) return undefined
   const wait = awaitGroup(draft, task, { overlaps: true })
-  return wait?.waitsFor && servesErrors(draft.service) ? undefined : wait
+  return wait && isLasting(wait, draft.nowMs) && servesErrors(draft.service) ? undefined : wait
 }
 
 /**

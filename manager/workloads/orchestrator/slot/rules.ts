@@ -1,17 +1,23 @@
 // The ordered table that decides what happens to each desired task of a slot.
 // @see docs/design/replacement.md#the-decision
-import { RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import {
+  RestartCondition,
+  type Task,
+  TaskState,
+  type Wait,
+  WaitReason,
+} from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { keptVolumesOf, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { exclusiveReason, overlapConflict } from '../../../../services/model/overlap.ts'
 import { byAge, holdsResources, observedState } from '../../../../services/model/task.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
-import { type GateWait, passGate } from '../../../gate/handover.ts'
+import { passGate } from '../../../gate/handover.ts'
 import type { TaskStop } from '../../../gate/stop.ts'
 import { onDrainedNode, onLostNode } from '../draft.ts'
 import { isExcluded } from '../global.ts'
 import { isRunning, mayBeRunning } from '../slots.ts'
-import { awaitsDaemon, WAITING } from '../update/wait.ts'
+import { awaitsDaemon, daemonWait, migrationWait } from '../update/wait.ts'
 import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
 import { isUnconfirmed, awaitsUnfencedWriter } from './lost-node.ts'
@@ -30,12 +36,13 @@ export interface SlotStop extends TaskStop {
   readonly lacksRoom?: true
 }
 
-export type Verdict = SlotStop | GateWait
+/** Nothing is asking for the task to stop, so it is not waiting for anything. */
+const KEEP = { keeps: true } as const
+
+export type Verdict = SlotStop | Wait | typeof KEEP
 
 /** Returns undefined if the row does not match. */
 type Row = (member: SlotMember, state: SlotState) => Verdict | undefined
-
-const KEEP: GateWait = { waitsFor: '' }
 
 const ROWS: readonly Row[] = [
   backoff,
@@ -125,7 +132,7 @@ function drainedMigration(
     return { cause: 'drain', ...(!isFinal && { stopFirst: 'a migration must run only once' }) }
   }
   draft.due(migrationDeadlineMs(task))
-  return { waitsFor: 'waiting up to ten minutes for this migration to end', isForGroup: true }
+  return migrationWait(draft, task, WaitReason.WAIT_DRAINED_MIGRATION)
 }
 
 /** The predecessor's node has returned, its drain or move was cancelled, or its work is done. */
@@ -220,7 +227,7 @@ function surplus(member: SlotMember, state: SlotState): Verdict | undefined {
   if (member === predecessor) return undefined
   const because = [successor, predecessor?.task].find(each => each && draft.serves(each))
   if (!because) return member.cause === 'lost' ? undefined : KEEP
-  if (awaitsDaemon(draft, member.task)) return { waitsFor: WAITING.daemon }
+  if (awaitsDaemon(draft, member.task)) return daemonWait(draft, member.task)
   return awaitJoiners(draft, member.task) ?? { cause: member.cause ?? 'surplus', because }
 }
 
@@ -228,7 +235,7 @@ function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | unde
   // Even an outdated task is better than one on a lost node.
   const successor = (cause === 'lost' ? state.predecessor?.task : undefined) ?? state.successor
   if (!successor || noData({ task: successor, cause: undefined }, state)) return undefined
-  if (cause === 'update' && awaitsDaemon(state.draft, task)) return { waitsFor: WAITING.daemon }
+  if (cause === 'update' && awaitsDaemon(state.draft, task)) return daemonWait(state.draft, task)
   const verdict = passGate({ cause: cause ?? 'surplus', predecessor: task, successor }, state.gate)
   if (!('cause' in verdict)) return verdict
   return awaitJoiners(state.draft, task) ?? { ...verdict, because: successor }

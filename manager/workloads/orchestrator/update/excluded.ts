@@ -1,6 +1,6 @@
 // Removes a global service from the nodes that its new constraints exclude. These tasks have no
 // successor in their own slot, so they stay until the new revision works on another node.
-import { type Task, TaskState } from '../../../../proto/index.ts'
+import { type Task, TaskState, type Wait, WaitReason } from '../../../../proto/index.ts'
 import { awaitsEligibleNode } from '../../../../services/model/global.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import {
@@ -14,7 +14,6 @@ import { type PlanDraft, onLostNode } from '../draft.ts'
 import { isStopped } from '../slots.ts'
 import { fitsOnlyAfterStop } from '../slot/room.ts'
 import { parallelismOf } from './gaps.ts'
-import { WAITING } from './wait.ts'
 
 /** Returns a global service's tasks on excluded nodes, including those that have stopped. */
 export function excludedTasks(draft: PlanDraft): readonly Task[] {
@@ -42,12 +41,15 @@ export function excludedTurns(draft: PlanDraft): readonly string[] {
   return left.slice(0, Math.max(0, free)).map(({ nodeId }) => nodeId)
 }
 
-/** Returns why a global service cannot leave the nodes that it now excludes, or ''. */
-export function placementObstacle(draft: PlanDraft): string {
+/** Returns why a global service cannot leave the nodes that it now excludes, if it cannot. */
+export function placementObstacle(draft: PlanDraft): Wait | undefined {
   const { service, tasks, situation } = draft
-  if (awaitsEligibleNode(service, tasks, situation.nodes)) return WAITING.placement
+  if (awaitsEligibleNode(service, tasks, situation.nodes))
+    return draft.waitFor(WaitReason.WAIT_CONSTRAINTS)
   const left = excludedTasks(draft).filter(isDesired).length
-  return left > 0 && left === tasks.filter(isDesired).length ? WAITING.elsewhere : ''
+  return left > 0 && left === tasks.filter(isDesired).length
+    ? draft.waitFor(WaitReason.WAIT_ELIGIBLE_TASK)
+    : undefined
 }
 
 function hasSuccessor(draft: PlanDraft, left: readonly Task[]): boolean {

@@ -1,21 +1,21 @@
 // A slot whose task has stopped first is in a gap until its successor runs. Turns limit how many
 // successors an update creates, but those may all become prepared at once, so gaps are limited too.
-import { UpdateOrder } from '../../../../proto/index.ts'
+import { UpdateOrder, WaitReason } from '../../../../proto/index.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
-import { appliedAtMs, byAge, isDesired } from '../../../../services/model/task.ts'
+import { appliedAtMs, byAge, isDesired, taskLabel } from '../../../../services/model/task.ts'
 import { mayFailRevision, servesErrors } from '../../../../services/model/working-revision.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
-import { WAITING } from './wait.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { awaitGroup } from '../slot/group.ts'
 import { LASTING_MS } from '../../rollout/watch/error-rate.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isOfNewRevision } from './blame.ts'
+import { isLasting } from '../../../../services/model/wait.ts'
 
 const RECHECK_MS = 500
 /** With few requests, or errors that the working revision also has, there is never a verdict. */
@@ -28,23 +28,26 @@ export function gapKeeper(
 ): GateContext['gapObstacle'] {
   let free: number | undefined
   return ({ cause, predecessor, successor }) => {
+    const subject = taskLabel(successor, draft.node(successor.nodeId))
     const isDataMissing = draft.situation.isDataMissing?.(successor)
     if (isDataMissing || draft.situation.awaitsFileRollback?.()) {
       draft.due(draft.nowMs + RECHECK_MS)
-      return { waitsFor: isDataMissing ? WAITING.data : '' }
+      return isDataMissing
+        ? draft.waitFor(WaitReason.WAIT_MISSING_DATA, { subject })
+        : draft.waitFor(WaitReason.WAIT_FILE_ROLLBACK)
     }
     if (cause !== 'update') return awaitGroup(draft, predecessor)
-    if (draft.isPausedAt(successor)) return { waitsFor: '' }
+    if (draft.isPausedAt(successor)) return draft.waitFor(WaitReason.WAIT_PAUSE)
     if (!isWorkingMember(predecessor, draft.node(predecessor.nodeId))) return undefined
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
     const wait = awaitGroup(draft, predecessor, { parallelism: limit })
     // A task that returns mostly errors is kept only for a member that is about to return.
-    if (servesErrors(draft.service)) return wait?.waitsFor === '' ? wait : undefined
+    if (servesErrors(draft.service)) return wait && !isLasting(wait, draft.nowMs) ? wait : undefined
     if (wait) return wait
-    if (awaitsVerdict(draft)) return { waitsFor: '' }
+    if (awaitsVerdict(draft)) return draft.waitFor(WaitReason.WAIT_VERDICT)
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
-    return free-- > 0 ? undefined : { waitsFor: '' }
+    return free-- > 0 ? undefined : draft.waitFor(WaitReason.WAIT_TURN, { subject })
   }
 }
 

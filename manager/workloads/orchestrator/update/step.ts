@@ -111,7 +111,7 @@ function complete(
     progress.map(p => p.slot),
   )
   reportWait(draft, obstacle)
-  if (obstacle !== '') return
+  if (obstacle) return
   const delayMs = config?.delayMs ?? 0
   const monitorMs = config?.monitorMs ?? 0
   const lastMs = Math.max(-Infinity, ...progress.flatMap(p => p.doneAtMs ?? []))

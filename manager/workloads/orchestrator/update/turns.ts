@@ -12,11 +12,12 @@ import { earlierAttempt, isFailingSlot } from './retry.ts'
 import { turnObstacle } from './wait.ts'
 import { isBrokenMember } from '../slot/group.ts'
 import { isLastResort } from '../../../../services/model/working-revision.ts'
+import { type Task, type Wait, WaitReason } from '../../../../proto/index.ts'
 
 export interface UpdateTurns {
   readonly turns: ReadonlySet<SlotKey>
-  /** Why a slot cannot take its turn, or ''. */
-  readonly waitsFor: string
+  /** Why a slot cannot take its turn. */
+  readonly wait: Wait | undefined
 }
 
 /** A slot that only needs new files gets them here, instead of a turn. */
@@ -24,23 +25,27 @@ export function chooseTurns(draft: PlanDraft, all: readonly SlotProgress[]): Upd
   const progress = withEarlierAttempts(draft, all)
   const turns = new Set<SlotKey>(excludedTurns(draft))
   let free = parallelismOf(draft) - progress.filter(each => usesTurn(draft, each)).length
-  let waitsFor = placementObstacle(draft)
+  let wait = placementObstacle(draft)
   for (const { slot, dirty, underWay, isUnplaced, givenUp, refreshable } of progress) {
     if (!dirty || underWay) continue
     if (givenUp) {
-      waitsFor ||= `waiting for another revision: the new task of ${taskLabel(givenUp, draft.node(givenUp.nodeId))} failed (${crashText(givenUp)}), and its restart policy allows no more attempts`
+      wait ??= failureWait(draft, WaitReason.WAIT_NEXT_REVISION, givenUp)
       continue
     }
     if (!isUnplaced && free-- <= 0 && !isBrokenMember(draft, slot)) continue
     const obstacle = turnObstacle(draft, slot)
     if (refreshable.length > 0) for (const task of refreshable) draft.refresh(task)
-    else if (obstacle !== '') waitsFor = obstacle
+    else if (obstacle) wait = obstacle
     else turns.add(keyOf(slot))
   }
   const failed = progress.find(p => p.keepsOldTask && p.failed)?.failed
-  if (failed)
-    waitsFor ||= `waiting for the new task of ${taskLabel(failed, draft.node(failed.nodeId))}: ${crashText(failed)}`
-  return { turns, waitsFor }
+  if (failed) wait ??= failureWait(draft, WaitReason.WAIT_NEW_TASK, failed)
+  return { turns, wait }
+}
+
+function failureWait(draft: PlanDraft, reason: WaitReason, task: Task): Wait {
+  const subject = taskLabel(task, draft.node(task.nodeId))
+  return draft.waitFor(reason, { subject, detail: crashText(task) })
 }
 
 function usesTurn(draft: PlanDraft, progress: SlotProgress): boolean {

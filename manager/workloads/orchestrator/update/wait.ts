@@ -1,6 +1,6 @@
 // Why an update does not begin with a slot, and how it shows what it is waiting for.
 import { isLastResort } from '../../../../services/model/working-revision.ts'
-import { RolloutCode, type Service, type Task } from '../../../../proto/index.ts'
+import { RolloutCode, type Task, type Wait, WaitReason } from '../../../../proto/index.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../../services/model/update.ts'
@@ -13,34 +13,45 @@ import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { awaitsReturn } from '../slot/lost-node.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { supports } from '../../../../proto/log-format.ts'
+import { waitText, waitToStore } from '../../../../services/model/wait.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { nodeName } from '../../../../services/model/object-names.ts'
+import { updateWait } from '../../../../services/model/stored-waits.ts'
 
 const RECHECK_MS = 2_000
-/** These reasons have no codes, so that managers of an earlier release can display them. */
-export const WAITING = {
-  disk: 'waiting for disk space: a node is nearly full and no other node can run the new task',
-  unavailable:
-    'waiting for a node that is down or unable to run tasks: it may still be serving, and no other node can take over',
-  data: 'waiting for missing data: the new task could not start; for the remedy, run: skein why SERVICE',
-  daemon:
-    'waiting for a node whose daemon is not running: its host would keep sending requests to the old task; start the daemon or, to continue without that node, run: skein node update --availability pause NODE',
-  placement: 'waiting for a node that satisfies the new constraints; correct them, or roll back',
-  elsewhere:
-    'waiting for a task on a node that satisfies the new constraints; if those have ended, run: skein service update --force SERVICE',
-  migration:
-    'waiting up to ten minutes for the running migration to end; to interrupt it, run: skein service update --force SERVICE',
-  report:
-    "waiting for a node to report a task's anonymous volumes; drain the node to continue without them",
+
+/** Returns why even preparing the slot's successor could do harm, or undefined if it cannot. */
+export function turnObstacle(draft: PlanDraft, slot: TaskSlot): Wait | undefined {
+  const live = wanted(slot)
+  const unreported = unreportedTask(draft, slot)
+  if (unreported) return nodeWait(draft, WaitReason.WAIT_VOLUME_REPORT, unreported)
+  const lost = live.find(task => onLostNode(draft, task) && awaitsReturn(draft, slot, task))
+  if (lost) return nodeWait(draft, WaitReason.WAIT_LOST_NODE, lost)
+  const addressed = live.find(task => awaitsDaemon(draft, task))
+  if (addressed) return daemonWait(draft, addressed)
+  const migrating = live.find(task => isMigrating(draft, task))
+  if (migrating) return migrationWait(draft, migrating)
+  const cramped = live.find(task => couldFillDisk(draft, slot, task))
+  return cramped && nodeWait(draft, WaitReason.WAIT_DISK, cramped)
 }
 
-/** Returns why even preparing the slot's successor could do harm, or '' if it cannot. */
-export function turnObstacle(draft: PlanDraft, slot: TaskSlot): string {
-  const live = wanted(slot)
-  if (awaitsVolumeReport(draft, slot)) return WAITING.report
-  if (live.some(task => onLostNode(draft, task) && awaitsReturn(draft, slot, task)))
-    return WAITING.unavailable
-  if (live.some(task => awaitsDaemon(draft, task))) return WAITING.daemon
-  if (live.some(task => isMigrating(draft, task))) return WAITING.migration
-  return live.some(task => couldFillDisk(draft, slot, task)) ? WAITING.disk : ''
+function nodeWait(draft: PlanDraft, reason: WaitReason, { nodeId }: Task): Wait {
+  const node = draft.node(nodeId)
+  return draft.waitFor(reason, { subject: node ? nodeName(node) : nodeId })
+}
+
+export function daemonWait(draft: PlanDraft, task: Task): Wait {
+  const subject = taskLabel(task, draft.node(task.nodeId))
+  return draft.waitFor(WaitReason.WAIT_DAEMON, { subject })
+}
+
+export function migrationWait(
+  draft: PlanDraft,
+  task: Task,
+  reason: WaitReason = WaitReason.WAIT_MIGRATION,
+): Wait {
+  const subject = taskLabel(task, draft.node(task.nodeId))
+  return draft.waitFor(reason, { subject, deadlineMs: migrationDeadlineMs(task) })
 }
 
 /** A migration gets as much time as a hook, unless a rollback or a forced update ends it. */
@@ -57,9 +68,10 @@ export function isMigrating(draft: PlanDraft, task: Task): boolean {
   return nowMs < migrationDeadlineMs(task) && isRunningMigration(draft, task)
 }
 
-/** Returns why an update whose new tasks all run cannot stop the last old ones, or '' if it can. */
-export function completionObstacle(draft: PlanDraft, slots: readonly TaskSlot[]): string {
-  return slots.flatMap(wanted).some(task => awaitsDaemon(draft, task)) ? WAITING.daemon : ''
+/** Returns why an update whose new tasks all run cannot stop the last old ones, if it cannot. */
+export function completionObstacle(draft: PlanDraft, slots: readonly TaskSlot[]): Wait | undefined {
+  const addressed = slots.flatMap(wanted).find(task => awaitsDaemon(draft, task))
+  return addressed && daemonWait(draft, addressed)
 }
 
 /**
@@ -75,8 +87,12 @@ export function awaitsDaemon(draft: PlanDraft, task: Task): boolean {
 
 /** A task that started before its service kept anonymous volumes has to report them first. */
 export function awaitsVolumeReport(draft: PlanDraft, slot: TaskSlot): boolean {
-  if (!draft.service.keptVolumes) return false
-  return wanted(slot).some(
+  return unreportedTask(draft, slot) !== undefined
+}
+
+function unreportedTask(draft: PlanDraft, slot: TaskSlot): Task | undefined {
+  if (!draft.service.keptVolumes) return undefined
+  return wanted(slot).find(
     task =>
       isRunning(task) &&
       !task.status?.anonymousVolumes &&
@@ -94,13 +110,6 @@ function couldFillDisk(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   return draft.situation.roomFor(withKeptVolumes(successor, draft.service), wanted(slot)) === 'none'
 }
 
-/** Returns the reason that the service's update shows for waiting, or ''. */
-export function waitReason(service: Service): string {
-  const { updateReason } = rolloutOf(service)
-  const isWaiting = isUpdating(service) && !isRollback(service)
-  return isWaiting && updateReason?.code === RolloutCode.REASON_TEXT ? updateReason.detail : ''
-}
-
 /** Shows that a start-first update has no room for the successor beside its predecessor. */
 export function reportStopFirst(draft: PlanDraft, successor: Task): void {
   const { service, nowMs } = draft
@@ -114,12 +123,11 @@ export function reportStopFirst(draft: PlanDraft, successor: Task): void {
 }
 
 /** Shows or clears the reason in the update's status. A rollback keeps the reason for it. */
-export function reportWait(draft: PlanDraft, detail: string): void {
+export function reportWait(draft: PlanDraft, current: Wait | undefined): void {
   const { service, nowMs } = draft
-  if (detail !== '') draft.due(nowMs + RECHECK_MS)
-  if (isRollback(service) || detail === waitReason(service)) return
-  const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
-  draft.setService(
-    transition(service, { kind: 'replace', ...(detail !== '' && { reason }) }, nowMs),
-  )
+  const wait = waitToStore(current, nowMs)
+  if (wait) draft.due(nowMs + RECHECK_MS)
+  if (isRollback(service) || equal(wait, updateWait(service) ?? null)) return
+  const reason = wait && reasonOf(RolloutCode.REASON_TEXT, { detail: waitText(wait), wait })
+  draft.setService(transition(service, { kind: 'replace', ...(reason && { reason }) }, nowMs))
 }

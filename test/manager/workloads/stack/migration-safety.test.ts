@@ -1,18 +1,19 @@
 // Goal: a failed rollback leaves the newer image serving, and deploys wait for running migrations.
 // Method: run the leader's loops in virtual time, with tasks that end when the test says so.
 import t, { type Test } from 'tap'
-import { waitReason } from '../../../../manager/workloads/orchestrator/update/wait.ts'
 import {
   DependencyCondition,
   MountType,
   RestartCondition,
   TaskState,
+  WaitReason,
 } from '../../../../proto/index.ts'
 import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
 import { caller } from '../../api/fixture.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
+import { updateWait } from '../../../../services/model/stored-waits.ts'
 
 const mounts = [{ type: MountType.BIND, source: '/srv/data', target: '/data' }]
 const site = (image: string) => [
@@ -90,7 +91,7 @@ for (const until of ['ends', 'times out', 'is forced'])
       await s.run(40 * SECOND)
     }
     t.equal(s.running()['migrate'], 'v1')
-    t.match(waitReason(s.service('migrate')), /running migration/)
+    t.equal(updateWait(s.service('migrate'))?.reason, WaitReason.WAIT_MIGRATION)
     if (until === 'ends') s.end('migrate', TaskState.COMPLETE)
     else if (until === 'times out') await s.run(HOOK_LIMIT_MS - 80 * SECOND)
     else {
