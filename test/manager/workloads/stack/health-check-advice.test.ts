@@ -22,7 +22,7 @@ async function isAdvised(
   ]
   await s.deploy(release('v1'), declared)
   const { steps } = await s.start(release('v2'), { ...declared, dryRun: true })
-  return steps.some(({ details }) => details.some(line => line.includes('add a healthcheck')))
+  return JSON.stringify(steps).includes('add a healthcheck')
 }
 
 t.test('an internal server without a health check gets advice', async t => {
