@@ -18,6 +18,7 @@ import {
   sendRequests,
 } from './ingress/requests.ts'
 import { startTraefik, TRAEFIK_PORT, type Traefik } from './ingress/traefik.ts'
+import { compareWindows } from './ingress/windows.ts'
 import type { Benchmark, Row } from './report.ts'
 import { onLab } from './system.ts'
 import { atMost, rateVsPeer } from './targets.ts'
@@ -38,6 +39,7 @@ interface Setup {
 }
 
 export const ingressBenchmark: Benchmark = async ({ rounds, only, log }) => {
+  if (only === 'windows') return compareWindows(rounds, log)
   await ensurePackages(['haproxy', 'nghttp2-client'], log)
   if (only === 'access-log') return onLab(lab => accessLogCost(lab, rounds, log), log, 1)
   return onLab(async lab => {

@@ -1,15 +1,19 @@
 // Goal: a host with none of the required tools can become a node by running the Skein image. That
-// node supports container networks, published ports, volume moves and backups, and keeps its
-// containers when the Skein container is replaced.
+// node supports container networks, published ports, gRPC routes, volume moves and backups, and
+// keeps its containers when the Skein container is replaced.
 // Method: run the manual's commands on a lab host, while the other node runs the daemon as usual.
 // Private directories are bind-mounted over the host paths that the manual uses.
+import { join } from 'node:path'
+import { buildSync } from 'esbuild'
 import t from 'tap'
 import { ensurePackages } from '../lab/install.ts'
 import type { Host } from '../lab/lab.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 import { ManualPage } from '../support/manual-page.ts'
+import { NODE_MOUNTS, nodeInside } from '../support/node-inside.ts'
 import { builtPackages, RUN_IMAGE } from '../support/packages.ts'
+import { untilServed } from '../support/sites.ts'
 
 const page = new ManualPage('docs/start/install.md')
 
@@ -126,4 +130,32 @@ t.test("the image's node updates the host's packet filter, so published ports wo
   const create = 'service create --name open --publish 8090:80 --constraint node.hostname==h1'
   await cluster.run(h1, ...create.split(' '), 'skein/tools:1', 'web')
   t.match((await h1.exec([...FETCH, `http://${h2.address}:8090`])).stdout, /\w/)
+})
+
+t.test("the image's proxy serves gRPC", async t => {
+  const script = join(h1.dir, 'grpc-peer.cjs')
+  const entryPoints = [join(import.meta.dirname, '../support/grpc-peer.ts')]
+  buildSync({ entryPoints, outfile: script, bundle: true, platform: 'node' })
+  const create = 'service create --name api --constraint node.hostname==h1 --stop-signal SIGKILL'
+  const mounts = [...NODE_MOUNTS, `--mount=type=bind,source=${script},target=/peer.cjs,readonly`]
+  const command = ['skein/tools:1', ...nodeInside(), '/peer.cjs', 'serve', '50051']
+  const route = ['--route', 'api.test:50051,h2c']
+  await cluster.run(h1, ...create.split(' '), ...mounts, ...route, ...command)
+  const rootPem = await cluster.run(h1, 'certificate', 'authority')
+  // A gRPC server rejects other content types.
+  await untilServed(lab, 'https://api.test/', rootPem, { status: '415', hosts: [h2] })
+  const call = async (): Promise<unknown> =>
+    JSON.parse((await h2.exec([process.execPath, script, 'call', 'api.test', rootPem])).stdout)
+  t.strictSame(await call(), { replies: [50_000], chats: [30] })
+
+  // After a reload, the task's server comes from the configuration file.
+  const worker = (): Promise<string> => run('ss -Hltnp sport = :443 | grep -o "pid=[0-9]*"')
+  const before = await worker()
+  await cluster.run(h1, 'proxy', 'update', '--idle-timeout', '5m')
+  await until(
+    async () => (await worker()) !== before,
+    60_000,
+    () => 'the proxy was not reloaded',
+  )
+  t.strictSame(await call(), { replies: [50_000], chats: [30] }, 'after a reload')
 })

@@ -3,23 +3,11 @@
 import { HTTPS_PORT } from '../../../../services/routes/settings.ts'
 import type { AccessLogRules } from './access-log.ts'
 import { HOST } from './frontend-rules.ts'
-import { GRPC_SERVER_ERRORS } from './lua/grpc.ts'
 import { LAST_RESORTS_MAP } from './names.ts'
 import { pageReply } from './pages.ts'
 
 /** `use-server` is not allowed in a defaults section, so every backend repeats this rule. */
 export const STICKY_RULE = 'use-server %[var(txn.server)] if { var(txn.server) -m found }'
-
-/**
- * Counts gRPC calls that fail with UNKNOWN, INTERNAL or UNAVAILABLE.
- * Failed rewrites (`wrew`) are the only counter of a server that a rule can increase without
- * affecting the response, and adding a header always fails if its name exceeds 255 bytes. These
- * rules must come last, because they turn off strict mode.
- */
-const COUNT_GRPC_ERRORS = `  http-response lua.watch_trailers if { res.hdr(content-type) -m beg application/grpc } { status 200 } !{ res.hdr(grpc-status) -m found }
-  http-response strict-mode off
-  http-response add-header ${'x'.repeat(256)} 1 if { res.hdr(grpc-status) -m str ${GRPC_SERVER_ERRORS} } { status 200 } || { var(txn.grpc_failed) -m found }
-`
 
 export function backendRules(dir: string, httpsPort: number, log: AccessLogRules): string {
   const field = (index: number): string => `var(txn.route),field(${index},:)`
@@ -53,5 +41,5 @@ ${log.success('is_redirect')}  ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%
   http-response lua.set_response_headers if { var(txn.has_response_headers) -m found }
   http-response set-var(res.server) srv_name if { var(txn.cookie) -m found }
   http-response add-header set-cookie "%[var(txn.cookie)]=%[srv_name]; %[var(txn.cookie_attributes)]" if { var(res.server) -m found } !{ var(txn.server),strcmp(res.server) eq 0 }
-${COUNT_GRPC_ERRORS}`
+`
 }

@@ -12,6 +12,7 @@ import { CERTIFICATE_LIST_FILE, type HaproxyHost, RUNTIME_SOCKET } from '../type
 import { accessLogRules, RING_SECTION } from './access-log.ts'
 import { backendRules, STICKY_RULE } from './backend-rules.ts'
 import { frontendRules } from './frontend-rules.ts'
+import { http2Settings } from './http2.ts'
 import { luaScript } from './lua/script.ts'
 import {
   AUTH_SERVER_HEADER,
@@ -22,7 +23,7 @@ import {
   WAITING_TABLE,
 } from './names.ts'
 import { PAGE_FILES, pageReply } from './pages.ts'
-import { bodyRules, unansweredRules, UNANSWERED_DEFAULTS } from './unanswered.ts'
+import { bodyRules, RESPONSE_RULES, unansweredRules, UNANSWERED_DEFAULTS } from './unanswered.ts'
 
 /** The longest timeout that HAProxy accepts, about 24 days. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
@@ -75,10 +76,10 @@ ${commonDefaults(host.dir, idleMs)}
   balance roundrobin
   # With "always", a client that stops reading blocks the others on an HTTP/2 connection to a task.
   http-reuse safe
-  retries 3
+${http2Settings(host).backend}  retries 3
   option redispatch 1
   retry-on conn-failure empty-response
-${UNANSWERED_DEFAULTS}${log.backend}${backendRules(host.dir, ports.https, log)}
+${UNANSWERED_DEFAULTS}${RESPONSE_RULES}${log.backend}${backendRules(host.dir, ports.https, log)}
 ${backends}`
 }
 
@@ -87,7 +88,9 @@ export function directoryOf(config: string): string {
   return /^# Directory: (.*)$/m.exec(config)?.[1] ?? '.'
 }
 
-function globalSection({ dir, user, version: [major, minor] }: HaproxyHost): string {
+function globalSection(host: HaproxyHost): string {
+  const { dir, user } = host
+  const [major, minor] = host.version
   const optional = [
     ...(user ? [`uid ${user.uid}`, `gid ${user.gid}`] : []),
     // Newer versions warn unless this is set. The script reads no boolean samples.
@@ -108,9 +111,7 @@ ${optional.map(line => `  ${line}\n`).join('')}  stats socket ${dir}/${RUNTIME_S
   tune.bufsize 36864
   tune.maxrewrite 12288
   tune.http.maxhdr 512
-  # An HTTP/2 upload sends at most this much in each round trip.
-  tune.h2.${major * 100 + minor >= 208 ? 'fe.' : ''}initial-window-size 1048576
-  ssl-default-bind-options ssl-min-ver TLSv1.2
+${http2Settings(host).global}  ssl-default-bind-options ssl-min-ver TLSv1.2
   ssl-default-bind-ciphers ${CIPHERS}
   ssl-load-extra-files none
   tune.lua.session-timeout 60s
@@ -167,7 +168,7 @@ function successors(dir: string, idleMs: number): string {
   return SCHEMES.map(
     scheme => `backend successor_${scheme} from common
   http-reuse never
-${UNANSWERED_DEFAULTS}${unansweredRules(idleMs)}  server current unix@${dir}/${scheme}.sock send-proxy-v2
+${UNANSWERED_DEFAULTS}${unansweredRules(idleMs)}${RESPONSE_RULES}  server current unix@${dir}/${scheme}.sock send-proxy-v2
 `,
   ).join('')
 }

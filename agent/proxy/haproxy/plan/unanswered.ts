@@ -14,7 +14,10 @@ export const UNANSWERED_DEFAULTS = `  # A request that may have reached a task i
   tcp-response inspect-delay ${UNLIMITED}
   tcp-response content set-var(txn.sent_ms,ifnotexists) date(0,ms) unless ${IS_SAFE}
   tcp-response content lua.await_early_response if { var(txn.is_upload) -m found }
-  http-response set-var(txn.has_response) int(1),lua.skip_filter
+`
+
+/** For a backend or its defaults. HAProxy warns if a tcp-response rule follows these. */
+export const RESPONSE_RULES = `  http-response set-var(txn.has_response) int(1),lua.skip_filter
   http-after-response set-var(txn.has_response) int(1)
 `
 

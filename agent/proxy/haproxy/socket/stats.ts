@@ -82,15 +82,13 @@ export function parseStats(csv: string): readonly HaproxyStatRow[] {
 type Column = (name: string) => number
 
 function countsOf(value: Column): ProxyCounts {
-  // See COUNT_GRPC_ERRORS in plan/backend-rules.ts.
-  const grpcErrors = Math.min(value('wrew'), value('hrsp_2xx'))
   return {
     requests: responsesOf(value),
     status_1xx: value('hrsp_1xx'),
-    status_2xx: value('hrsp_2xx') - grpcErrors,
+    status_2xx: value('hrsp_2xx'),
     status_3xx: value('hrsp_3xx'),
     status_4xx: value('hrsp_4xx'),
-    status_5xx: value('hrsp_5xx') + grpcErrors,
+    status_5xx: value('hrsp_5xx'),
   }
 }
 

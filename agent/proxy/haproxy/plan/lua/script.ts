@@ -10,7 +10,6 @@ import { PATHS_LUA } from './paths.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
 import { ROUTES_LUA } from './routes.ts'
-import { GRPC_LUA } from './grpc.ts'
 import { HOLD_LUA } from './hold.ts'
 import { UNANSWERED_LUA } from './unanswered.ts'
 
@@ -28,7 +27,6 @@ export function luaScript(): string {
     PATHS_LUA,
     ACTIONS_LUA,
     UNANSWERED_LUA,
-    GRPC_LUA,
   ].join('')
   return script
 }

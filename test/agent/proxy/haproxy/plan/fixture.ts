@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
+import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { filesOf } from '../../../../../agent/proxy/haproxy/plan/files.ts'
@@ -21,7 +21,12 @@ import {
 } from '../../../../../agent/proxy/haproxy/types.ts'
 import { checkerCommand } from '../../../../../daemon/proxy/password-checker.ts'
 import { freePort } from '../../../../daemon/node-fixture.ts'
-import { HAPROXY_VERSIONS, haproxyBinary, type HaproxyVersion } from '../../../../lab/haproxy.ts'
+import {
+  HAPROXY_VERSIONS,
+  haproxyBinary,
+  haproxyRelease,
+  type HaproxyVersion,
+} from '../../../../lab/haproxy.ts'
 import { until } from '../../../../support/cluster.ts'
 import { proxyState, type ProxyStateParts } from '../../states.ts'
 
@@ -107,10 +112,11 @@ export async function startProxy(
 ): Promise<PlannedProxy> {
   const dir = mkdtempSync(join(tmpdir(), 'skein-plan-'))
   const ports = { httpPort: await freePort(), httpsPort: await freePort() }
-  const [major = 0, minor = 0] = version.split('.').map(Number)
+  const binary = await haproxyBinary(version, line => t.comment(line))
   const host: HaproxyHost = {
     dir,
-    version: [major, minor],
+    version: await haproxyRelease(binary),
+    user: userInfo(),
     bindAddress: '127.0.0.1',
     hasIpv6: false,
   }
@@ -125,7 +131,7 @@ export async function startProxy(
   }
   let plan = write(parts)
   if (parts.routes?.some(({ route }) => route?.basicAuth)) await runChecker(t, dir)
-  const output = await runHaproxy(t, version, dir)
+  const output = runHaproxy(t, binary, dir)
   const command = (line: string): Promise<string> => send(join(dir, RUNTIME_SOCKET), line)
   const workerAfter = (former?: string): Promise<string> =>
     until(
@@ -161,8 +167,7 @@ export async function startProxy(
 }
 
 /** Returns a function that returns HAProxy's output so far. */
-async function runHaproxy(t: Test, version: HaproxyVersion, dir: string): Promise<() => string> {
-  const binary = await haproxyBinary(version, line => t.comment(line))
+function runHaproxy(t: Test, binary: string, dir: string): () => string {
   const args = ['-W', '-db', '-S', join(dir, MASTER_SOCKET), '-f', join(dir, CONFIG_FILE)]
   const child = spawn(binary, args, { stdio: ['ignore', 'ignore', 'pipe'] })
   const closed = once(child, 'close')
