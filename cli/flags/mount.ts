@@ -9,10 +9,10 @@ const PROPAGATIONS = ['rprivate', 'private', 'rshared', 'shared', 'rslave', 'sla
 const CONSISTENCIES = ['default', 'consistent', 'cached', 'delegated'] as const
 
 /**
- * Parses `--mount type=volume,source=data-{{.Task.Slot}},target=/data`. Skein adds three options to
+ * Parses `--mount type=volume,source=data-{{.Task.Slot}},target=/data`. Skein adds options to
  * Docker's. `volume-locality=preferred` and `bind-locality=preferred` allow a task to start without
  * its data if the node that stores the data is lost. `volume-exclusive` allows only one task at a
- * time to use the volume.
+ * time to use the volume. `volume-shared` and `bind-shared` declare whether replicas share one copy.
  * @throws Failure (usage)
  */
 export function parseMount(text: string, flag = '--mount'): Mount {
@@ -93,6 +93,9 @@ function changeOf(
       return { volumeLocality: choice(flag, text, ['required', 'preferred']) }
     case 'volume-exclusive':
       return { volumeExclusive: truth(flag, key, value) }
+    case 'bind-shared':
+    case 'volume-shared':
+      return { volumeShared: truth(flag, key, value) }
     case 'tmpfs-size':
       return { tmpfsSizeBytes: read(flag, text, parseBytes) }
     case 'tmpfs-mode':

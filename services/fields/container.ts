@@ -21,6 +21,7 @@ const MOUNT_FIELDS = message<P.Mount>({
   ...plain('bindPropagation bindCreateSource bindMustExist bindNonRecursive'),
   ...plain('bindReadOnlyNonRecursive bindReadOnlyForceRecursive'),
   ...plain('volumeNoCopy volumeLocality volumeSubpath volumeCreateSubpath volumeExclusive'),
+  ...plain('volumeShared'),
   ...plain('tmpfsSizeBytes tmpfsMode tmpfsOptions'),
   // A bundle is looked up only within the task's stack, and `bindVolume` requires host access.
   ...plain('bundle bindVolume'),

@@ -37,6 +37,7 @@ import { validateRollout } from './validate-rollout.ts'
 import { validateTask } from './validate-task.ts'
 import { validateEnums } from './validate-enums.ts'
 import { validateServiceRoutes } from '../routes/workload.ts'
+import { validateSharedMounts } from './validate-shared.ts'
 import { validateAutoscale } from './validate-autoscale.ts'
 import { PRIORITY_MAX } from '../model/priority.ts'
 import {
@@ -74,6 +75,7 @@ export function validateService(spec: ServiceSpec): void {
   validateAgainstNetworks(spec, fail)
   validateMotion(spec, fail)
   validateRollout(spec, fail)
+  validateSharedMounts(spec, fail)
 }
 
 function validateGroup(spec: ServiceSpec, fail: FailValidation): void {

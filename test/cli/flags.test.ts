@@ -86,10 +86,11 @@ t.test('--mount', async t => {
   })
   t.match(
     parseMount(
-      'source=d,target=/d,"volume-opt=o=addr=10.0.0.1,rw",volume-locality=preferred,volume-exclusive',
+      'source=d,target=/d,"volume-opt=o=addr=10.0.0.1,rw",volume-locality=preferred,volume-exclusive,volume-shared=false',
     ),
     {
       volumeExclusive: true,
+      volumeShared: false,
       volumeOptions: { o: 'addr=10.0.0.1,rw' },
       volumeLocality: VolumeLocality.PREFERRED,
     },

@@ -91,6 +91,7 @@ t.test('every field of a mount is shown', async t => {
     volumeOptions: { o: 'p' },
     volumeLocality: 1,
     volumeExclusive: true,
+    volumeShared: false,
     tmpfsSizeBytes: 5,
     tmpfsMode: 0o700,
     tmpfsOptions: ['exec'],

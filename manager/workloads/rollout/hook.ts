@@ -94,6 +94,10 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
         hostname: '',
         labels: { ...labelsOf(container.labels), [COMMAND_LABEL]: 'true' },
         healthcheck: make(v1.Healthcheck, { test: ['NONE'] }),
+        // A command uses a replica's copy, and needs none of its own.
+        mounts: container.mounts.map(({ volumeShared, ...mount }) =>
+          volumeShared ? { ...mount, volumeShared } : mount,
+        ),
       },
       networks: task.networks.map(network => ({
         ...network,

@@ -5,18 +5,18 @@ import { isTemplate } from '../../template/parser.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { mountsOf, withContainer } from '../stack.ts'
-import { pruned } from '../write/values.ts'
+import { explicit, pruned } from '../write/values.ts'
 import type { ComposeExtension } from './extension.ts'
 
-const KEYS = keys('per_slot locality exclusive')
-const PATH_KEYS = keys('locality')
+const KEYS = keys('per_slot locality exclusive shared')
+const PATH_KEYS = keys('locality shared')
 const HAS_DATA: ReadonlySet<MountInit['type']> = new Set([MountType.VOLUME, MountType.BIND])
 export const SLOT_SUFFIX = '-{{.Task.Slot}}'
 
 /**
  * Settings for named volumes: whether each slot has a separate volume, how strictly tasks are
- * scheduled on the node that holds the data, and whether only one task may use the volume at a
- * time. Host paths support only `locality`.
+ * scheduled on the node that holds the data, whether only one task may use the volume at a time,
+ * and whether replicas share one copy. Host paths support only `locality` and `shared`.
  */
 export const volumes: ComposeExtension = {
   keys: { 'volumes.NAME': KEYS },
@@ -59,22 +59,26 @@ export const volumes: ComposeExtension = {
 function changesOf({ type, source }: MountInit, settings: ComposeReader): MountInit {
   settings.only(type === MountType.BIND ? PATH_KEYS : KEYS)
   const locality = settings.get('locality')
+  const volumeShared = settings.get('shared')?.boolean()
   return {
     ...(isPerSlot(settings) && !isTemplate(source ?? '') && { source: `${source}${SLOT_SUFFIX}` }),
     volumeLocality:
       locality?.attempt(undefined, () => locality.word(LOCALITIES)) ?? VolumeLocality.REQUIRED,
     volumeExclusive: settings.get('exclusive')?.boolean() ?? false,
+    ...(volumeShared !== undefined && { volumeShared }),
   }
 }
 
 const isPerSlot = (settings: ComposeReader): boolean => settings.get('per_slot')?.boolean() === true
 
-function settingsOf({ type, source, volumeLocality, volumeExclusive }: Mount): object {
+function settingsOf(mount: Mount): object {
+  const { type, source, volumeLocality, volumeExclusive, volumeShared } = mount
   if (!HAS_DATA.has(type) || source === '') return {}
   return {
     per_slot: type === MountType.VOLUME && source.endsWith(SLOT_SUFFIX),
     locality: volumeLocality === VolumeLocality.PREFERRED ? 'preferred' : undefined,
     exclusive: volumeExclusive,
+    shared: volumeShared === undefined ? undefined : explicit(volumeShared),
   }
 }
 

@@ -57,15 +57,17 @@ export function readMount(fields: JsonFieldReader, before: readonly Mount[]): Mo
 }
 
 function readVolumeOptions(given: JsonFieldReader, kept: Mount): Partial<Mount> {
+  const volumeShared = given.optionalFlag('Shared') ?? kept.volumeShared
   const options = {
     ...given.section('DriverConfig', config => ({
       volumeDriver: config.text('Name'),
       volumeOptions: config.map('Options'),
     })),
-    // Docker clients do not send these two fields, so an update that omits them preserves the
+    // Docker clients do not send these fields, so an update that omits them preserves the
     // current values.
     volumeExclusive: given.optionalFlag('Exclusive') ?? kept.volumeExclusive,
     volumeLocality: given.word('Locality', LOCALITIES) ?? kept.volumeLocality,
+    ...(volumeShared !== undefined && { volumeShared }),
     volumeNoCopy: given.flag('NoCopy'),
     volumeLabels: given.map('Labels'),
     volumeSubpath: given.text('Subpath'),

@@ -63,15 +63,18 @@ function mountObject(mount: Mount): Json {
         MustExist: mount.bindMustExist,
         Volume: mount.bindVolume,
       }),
-      VolumeOptions: omitEmpty({
-        NoCopy: mount.volumeNoCopy,
-        Labels: mount.volumeLabels,
-        Subpath: mount.volumeSubpath,
-        CreateSubpath: mount.volumeCreateSubpath,
-        DriverConfig: omitEmpty({ Name: mount.volumeDriver, Options: mount.volumeOptions }),
-        Locality: mount.volumeLocality === 1 ? 'preferred' : '',
-        Exclusive: mount.volumeExclusive,
-      }),
+      VolumeOptions: {
+        ...omitEmpty({
+          NoCopy: mount.volumeNoCopy,
+          Labels: mount.volumeLabels,
+          Subpath: mount.volumeSubpath,
+          CreateSubpath: mount.volumeCreateSubpath,
+          DriverConfig: omitEmpty({ Name: mount.volumeDriver, Options: mount.volumeOptions }),
+          Locality: mount.volumeLocality === 1 ? 'preferred' : '',
+          Exclusive: mount.volumeExclusive,
+        }),
+        ...(mount.volumeShared !== undefined && { Shared: mount.volumeShared }),
+      },
       ImageOptions: omitEmpty({ Subpath: mount.imageSubpath }),
       TmpfsOptions: omitEmpty({
         SizeBytes: mount.tmpfsSizeBytes,

@@ -29,6 +29,7 @@ const mount = fc.oneof(
     volumeDriver: fc.constantFrom('', 'local'),
     volumeLocality: fc.constantFrom(0, 1),
     volumeExclusive: fc.boolean(),
+    volumeShared: maybe(fc.boolean()),
   }),
   fc.record({
     type: fc.constant(MountType.BIND),

@@ -140,6 +140,7 @@ export function mountFlag(mount: Partial<Mount>): CommandWord {
       [`${type}-locality`, mount.volumeLocality && 'preferred'],
       ['volume-nocopy', mount.volumeNoCopy],
       ['volume-exclusive', mount.volumeExclusive],
+      [`${type}-shared`, mount.volumeShared === false ? 'false' : mount.volumeShared === true],
       ['volume-driver', mount.volumeDriver],
       ['volume-subpath', mount.volumeSubpath],
       ...pairs('volume-label', mount.volumeLabels),
