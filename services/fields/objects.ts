@@ -206,6 +206,7 @@ export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
 
 export const STACK = message<P.Stack>({
   ...status('id meta spec removing recreatedAtMs leaving atomic sourceId'),
+  formerNames: secret<readonly string[]>([]),
   logins: secret<P.RegistryLogins>(undefined as never),
 })
 

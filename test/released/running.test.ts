@@ -3,16 +3,18 @@
 // Method: open its recorded data directory and backup with the same code as the daemon. Then run
 // this build's control loops on the backup's state, in virtual time.
 import { readFileSync } from 'node:fs'
+import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
 import { readRestorable } from '../../manager/data/cluster-restore/state.ts'
 import type { CapturedState } from '../../manager/state/store/snapshot.ts'
 import { readBackup } from '../../proto/backup-file.ts'
-import { type Service, TaskState, UpdateState } from '../../proto/index.ts'
+import { type Service, type StackStep, TaskState, UpdateState } from '../../proto/index.ts'
 import { groupsOf } from '../../services/model/group.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isTerminal, observedState } from '../../services/model/task.ts'
 import { pauseFinding } from '../../services/status/updates.ts'
 import { FakeAgent } from '../manager/fake-agent.ts'
+import { apiOf, ROOT } from '../manager/isolation/fixture.ts'
 import { aWorld, SECOND } from '../manager/world.ts'
 import { readDataDir, readRestored } from './open.ts'
 import { releaseFile } from './releases.ts'
@@ -79,7 +81,8 @@ t.test('a restored backup has the group, the kept network and the fallback', asy
   checkObjects(t, (restored as { readonly store: Objects }).store)
 })
 
-t.test("this build's control loops keep them, and restart no task", async t => {
+/** Runs this build's control loops on the backup's state. */
+async function anUpgradedCluster(t: Test) {
   const { header, body } = readBackup(backup)
   const state = readRestorable(body)
   const world = await aWorld(t, [])
@@ -93,10 +96,19 @@ t.test("this build's control loops keep them, and restart no task", async t => {
 
   for (const loop of world.parts.loops) loop.start()
   const agent = new FakeAgent(world, node.id)
+  // An update waits until the old task's anonymous volumes have been reported.
+  agent.details = ({ id }) => {
+    const anonymousVolumes = before.task.find(task => task.id === id)?.status?.anonymousVolumes
+    return anonymousVolumes ? { anonymousVolumes } : {}
+  }
   agent.connect({ description: node.description })
   // Longer than the minute for which the latest revision of post_worker is watched.
   await world.run(90 * SECOND)
+  return { world, agent, before, node }
+}
 
+t.test("this build's control loops keep them, and restart no task", async t => {
+  const { world, agent, before } = await anUpgradedCluster(t)
   const after = world.store.captureSnapshot().objects
   const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) => id).toSorted()
   const assigned = [...agent.tasks.values()].filter(task => task.desiredState === TaskState.RUNNING)
@@ -108,4 +120,31 @@ t.test("this build's control loops keep them, and restart no task", async t => {
   )
   t.equal(requireService(after, 'post_worker').watch, null, 'the watch has ended')
   checkObjects(t, after)
+})
+
+t.test('the next deploy of the unchanged file removes the kept network, and says so', async t => {
+  const { world, before, node } = await anUpgradedCluster(t)
+  const { sourceId } = before.stack.find(each => nameOf(each) === 'post') ?? {}
+  const file = before.source.find(({ id }) => id === sourceId)?.content?.text ?? ''
+  const api = await apiOf({ ...world.deps, registry: new Registry(), nodeId: () => node.id })
+  const deployed = api.deploy(ROOT, 'post', file)
+  await world.run(60 * SECOND)
+  const steps: readonly StackStep[] = (await deployed).steps
+  const replaced = steps.filter(({ replacesTasks }) => replacesTasks)
+  t.strictSame(
+    replaced.map(({ name }) => name),
+    ['post_worker'],
+  )
+  t.match(
+    replaced[0]?.details.join('\n'),
+    /leaves network post_back\nloses its last network in common with post_mail/,
+  )
+  const after = world.store.captureSnapshot().objects
+  const networks = new Map(after.network.map(network => [network.id, nameOf(network)]))
+  t.strictSame(
+    liveTasks(after)
+      .filter(task => task.serviceName === 'post_worker')
+      .map(task => task.networks.map(({ networkId }) => networks.get(networkId))),
+    [['post_jobs']],
+  )
 })

@@ -15,7 +15,6 @@ import {
   admitNewService,
   withHiddenValues,
   admitServiceUpdate,
-  type SpecOrigin,
 } from '../../workloads/admission/service.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
@@ -47,7 +46,7 @@ import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
 import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
-import { keepNetworksOf, withFormerAliases } from '../../workloads/stack/kept-networks.ts'
+import { attachmentWarnings } from '../../workloads/stack/lost-peers.ts'
 import { reserveNamesAfter } from '../../workloads/stack/reserved-names.ts'
 import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
@@ -132,9 +131,9 @@ export async function updateService(
     if (service.stopped) requireNoRemoval(tx, stackOf(service) ?? '')
     const nowMs = deps.clock.now()
     const peers = mayBeInGroup(service) ? groupOf(tx.list('service'), service.id)?.services : []
-    const { next, kept } = requested
-      ? admitConnected(tx, service, requested, { nowMs, images, message })
-      : { next: rolledBack(tx, service, request, { nowMs, message }), kept: [] }
+    const next = requested
+      ? admitServiceUpdate(tx, service, requested, { nowMs, images, message })
+      : rolledBack(tx, service, request, { nowMs, message })
     const moves = next
       ? withMovedRoutes(tx, next, nowMs, () =>
           saveService(tx, next, authorOf(caller), { spec: true }),
@@ -155,7 +154,7 @@ export async function updateService(
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
       ...fileWarnings,
-      ...kept,
+      ...attachmentWarnings(tx, service),
       ...moves,
       ...reserveNamesAfter(tx, service),
       ...autoscaleWarnings(service, next),
@@ -173,24 +172,6 @@ export async function updateService(
     ...notices,
   ])
   return { ...response, dataWarnings }
-}
-
-/** Admits an update with the networks that its stack still needs, and warns about each. */
-function admitConnected(
-  tx: Tx,
-  service: Service,
-  requested: ServiceSpec,
-  origin: SpecOrigin,
-): { readonly next: Service | undefined; readonly kept: readonly string[] } {
-  const admit = (spec: ServiceSpec): Service | undefined => {
-    const admitted = admitServiceUpdate(tx, service, spec, origin)
-    return admitted && withFormerAliases(service, admitted)
-  }
-  const next = admit(requested)
-  const kept = next?.spec && keepNetworksOf(tx, service, next.spec, requested)
-  if (!kept || !requested.task) return { next, kept: [] }
-  const spec = { ...requested, task: { ...requested.task, networks: kept.networks } }
-  return { next: admit(spec), kept: kept.warnings }
 }
 
 /** Applies requireBundles() to the spec that an update or rollback leads to. */

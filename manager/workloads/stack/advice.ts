@@ -6,6 +6,7 @@ import { isJob } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
 import { partsOf, stackOf } from './labels.ts'
 
 export interface ServiceReplacement {
@@ -13,12 +14,20 @@ export interface ServiceReplacement {
   readonly requested: ServiceSpec
   readonly before: Service
   readonly after: Service
+  /** All services of the stack before the deploy. */
+  readonly stored: readonly Service[]
 }
 
 /** Returns the risk and the line that removes it, or nothing. */
 type Adviser = (tx: ReadTx, change: ServiceReplacement) => readonly string[]
 
-const ADVISERS: readonly Adviser[] = [healthCheckAdvice, startFirstAdvice]
+const ADVISERS: readonly Adviser[] = [
+  lostPeerTexts,
+  lostAliasTexts,
+  prunedPeerTexts,
+  healthCheckAdvice,
+  startFirstAdvice,
+]
 
 /** Call this once all services of the stack have been written to `tx`. */
 export function adviceFor(tx: ReadTx, change: ServiceReplacement): readonly string[] {

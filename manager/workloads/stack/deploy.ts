@@ -43,7 +43,6 @@ import type { DeclaredResource, DeclaredService, DeclaredStack } from './declare
 import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
 import { groupSteps } from './group-steps.ts'
 import { recordStackRevision } from './history.ts'
-import { keepNetworks } from './kept-networks.ts'
 import { deployKeptVolumes } from './kept-volumes.ts'
 import { PART_KINDS, type PartKind, partsOf, stackOf } from './labels.ts'
 import { deployNetwork } from './networks.ts'
@@ -116,7 +115,7 @@ class Deploy {
   /** Maps each declared secret or config name to the name of the version that services use. */
   readonly #versions = { secret: new Map<string, string>(), config: new Map<string, string>() }
   /** The services whose tasks are replaced, by name. */
-  readonly #replaced = new Map<string, ServiceReplacement>()
+  readonly #replaced = new Map<string, Omit<ServiceReplacement, 'stored'>>()
   readonly #updates: StackServiceUpdates
 
   constructor(tx: Tx, declared: DeclaredStack) {
@@ -138,15 +137,11 @@ class Deploy {
     const earlier = stored.filter(({ retiring }) => !retiring)
     const served = resolveRoutes(this.#tx)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
-    const connected = keepNetworks(this.#tx, this.#declared, {
-      resolved: spec => withVersions(spec, this.#versions),
-      admitted: (old, spec) => this.#updates.preview(old, spec),
-    })
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
     const leaving = this.#takeOut(superseded)
     const errors = new ErrorCollector()
-    const kept = keepAnonymousVolumes(this.#tx, connected.services, (stored, requested) =>
+    const kept = keepAnonymousVolumes(this.#tx, services, (stored, requested) =>
       this.#updates.replaces(stored, requested),
     )
     for (const service of kept.services) errors.run(() => this.#service(service))
@@ -166,7 +161,6 @@ class Deploy {
     if (!this.#declared.isRollback) for (const old of earlier) checkChangedMounts(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
-      ...connected.warnings,
       ...reserveNames(this.#tx, name, stored, this.#declared.isRollback),
       ...(this.#declared.isRollback ? [] : checkLeavingMembers(this.#tx, name, earlier)),
       ...quorumWarnings(this.#tx, earlier),
@@ -174,7 +168,7 @@ class Deploy {
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
     this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
-    const advised = this.#steps.map(step => this.#advised(step))
+    const advised = this.#steps.map(step => this.#advised(step, stored))
     const steps = restartDependents(this.#tx, advised, this.#before, (service, spec) =>
       this.#updates.changed(service, spec, admitServiceUpdate),
     )
@@ -303,9 +297,10 @@ class Deploy {
     this.#steps.push({ ...step, details: [...causes, ...step.details] })
   }
 
-  #advised(step: StackStep): StackStep {
+  #advised(step: StackStep, stored: readonly Service[]): StackStep {
     const change = step.kind === 'service' && this.#replaced.get(step.name)
-    return change ? { ...step, details: [...step.details, ...adviceFor(this.#tx, change)] } : step
+    if (!change) return step
+    return { ...step, details: [...step.details, ...adviceFor(this.#tx, { ...change, stored })] }
   }
 
   /**
@@ -314,7 +309,7 @@ class Deploy {
    * @returns the resources whose removal is deferred
    */
   #takeOut(superseded: ReadonlySet<string>): readonly StackPart[] {
-    const { prune, services } = this.#declared
+    const { prune, services, nowMs } = this.#declared
     const earlier = new Set(this.#stack()?.leaving.map(({ id }) => id))
     const declared = new Set(services.map(({ spec }) => spec.annotations?.name.toLowerCase()))
     const leaving: StackPart[] = []
@@ -326,7 +321,7 @@ class Deploy {
         if ('rollout' in object && object.rollout?.hookOf) continue
         if (kind === 'service' && declared.has(name.toLowerCase())) continue
         const shouldRemove = prune || superseded.has(object.id) || earlier.has(object.id)
-        if (shouldRemove && kind === 'service') takeOutService(this.#tx, object.id)
+        if (shouldRemove && kind === 'service') takeOutService(this.#tx, object.id, nowMs)
         else if (shouldRemove) leaving.push({ kind, id: object.id })
         else this.#keep(kind, object.id)
         if (!superseded.has(object.id) && !earlier.has(object.id))

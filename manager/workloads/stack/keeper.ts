@@ -12,7 +12,7 @@ import { releasePredecessors } from './takeover.ts'
 import { advanceMovedRoutes } from './moved-routes.ts'
 
 const DEBOUNCE_MS = 50
-/** A successor that has crashed before becomes ready by running for long enough. */
+/** A successor that has crashed becomes ready by running for long enough, and names expire. */
 const RECHECK_MS = 10_000
 
 /**
@@ -75,9 +75,10 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
       isWaiting = store.view(waitingStacks).length > 0
       await writer.all(heirs, {
         subject: id => ({ kind: 'service', id }),
-        change: releasePredecessors,
+        change: (tx, id) => releasePredecessors(tx, id, clock.now()),
       })
-      return successors.size > 0 ? clock.now() + RECHECK_MS : undefined
+      const isRetiring = store.view(tx => tx.list('service').some(({ retiring }) => retiring))
+      return successors.size > 0 || isRetiring ? clock.now() + RECHECK_MS : undefined
     },
   })
 }

@@ -1,12 +1,28 @@
-// Finds the services that still need a name which their stack no longer declares.
+// Finds the services that may still need the names of a service which their stack has pruned.
 // @see docs/design/handover.md#names
-import type { NetworkAlias, Service, TaskSpec } from '../../../proto/index.ts'
+import type { NetworkAlias, Service, ServiceSpec } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
-import { holdsResources } from '../../../services/model/task.ts'
+import { holdsResources, isDesired } from '../../../services/model/task.ts'
+import { replacesTasks } from '../../../services/spec/diff.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { wordListOf } from '../rollout/watch/dependencies.ts'
-import { dependsOn, hasOtherFiles, isOn } from './host-references.ts'
+import { isOn } from './attachments.ts'
+
+/** How long a renamed service's names are kept for clients that do not declare that they use it. */
+export const NAME_GRACE_MS = 600_000
+
+/** @param untilMs 0 if release 0.5 began the rename, and announced no limit */
+export function isInGrace(untilMs: number | undefined, nowMs: number): boolean {
+  return !untilMs || nowMs < untilMs
+}
+
+/** Whether a task of the service listens on a port, or its node has not reported that. */
+export function acceptsConnections(tx: ReadTx, { id }: Service): boolean {
+  return tx
+    .tasksOfService(id)
+    .some(task => isDesired(task) && task.status?.container?.listeners?.ports.length !== 0)
+}
 
 export function dnsNamesOf(service: Service): readonly NetworkAlias[] {
   const own = (effectiveService(service).spec?.task?.networks ?? []).flatMap(
@@ -16,32 +32,35 @@ export function dnsNamesOf(service: Service): readonly NetworkAlias[] {
   return [...own, ...service.predecessors.flatMap(({ aliases }) => aliases)]
 }
 
-/**
- * Whether a revision that the client runs or may return to has a reference that its newest spec has
- * dropped. References are counted, because `postgres` is also a URL scheme and a user name.
- * @param isRename whether an outgoing image or file counts as a reference too
- */
-export function stillUses(
-  tx: ReadTx,
-  client: Service,
-  aliases: readonly NetworkAlias[],
-  isRename: boolean,
-): boolean {
+/** Whether the client runs, or may return to, a `depends_on` entry that its newest spec dropped. */
+export function stillDependsOn(client: Service, names: readonly NetworkAlias[]): boolean {
   const newest = client.retiring ? null : client.spec
-  const specs = [client.workingSpec, effectiveService(client).spec]
-  const running = tx.tasksOfService(client.id).filter(holdsResources)
-  const tasks = [...new Set([...specs.map(spec => spec?.task), ...running.map(({ spec }) => spec)])]
-  const outgoing = tasks.filter(
-    task => isRename && newest && task && hasOtherFiles(task, newest.task),
-  )
-  return aliases.some(
-    ({ name, networkId }) =>
-      outgoing.some(task => isOn(task, networkId)) ||
-      tasks.some(task => mentions(task, name) > mentions(newest?.task, name)) ||
-      (specs.some(spec => dependsOn(spec, name)) && !dependsOn(newest, name)),
+  const dependsOn = (spec: ServiceSpec | null, name: string): boolean =>
+    spec?.rollout?.dependsOn.some(({ service }) => service === name) ?? false
+  return names.some(
+    ({ name }) => revisionsOf(client).some(it => dependsOn(it, name)) && !dependsOn(newest, name),
   )
 }
 
-function mentions(task: TaskSpec | null | undefined, name: string): number {
-  return ` ${wordListOf(task).join('  ')} `.split(` ${name.replaceAll('.', '  ')} `).length - 1
+/** Whether the client runs, or may return to, an outdated revision that can resolve the names. */
+export function hasOutdatedRevisionOn(
+  tx: ReadTx,
+  client: Service,
+  names: readonly NetworkAlias[],
+): boolean {
+  const newest = client.retiring ? null : client.spec
+  const outdated = [
+    ...revisionsOf(client)
+      .filter(spec => !newest || (spec !== newest && replacesTasks(spec, newest)))
+      .map(({ task }) => task),
+    ...tx
+      .tasksOfService(client.id)
+      .filter(task => holdsResources(task) && isDirty(task, client, tx.get('node', task.nodeId)))
+      .map(({ spec }) => spec),
+  ]
+  return outdated.some(task => names.some(({ networkId }) => isOn(task, networkId)))
+}
+
+function revisionsOf(client: Service): readonly ServiceSpec[] {
+  return [client.workingSpec, effectiveService(client).spec].flatMap(spec => spec ?? [])
 }

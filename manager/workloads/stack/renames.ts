@@ -43,7 +43,7 @@ export function deployRenames(
   const blocked: Service[] = []
   for (const old of pruned.filter(isServer)) {
     const obstacle = handoverObstacle(tx, old, stored, declared)
-    linkSuccessors(tx, old, declared)
+    linkSuccessors(tx, old, declared, nowMs)
     if (obstacle === undefined || !tx.get('service', old.id)) continue
     if (!isRollback) errors.run(() => requireStopped(tx, name, old, obstacle))
     blocked.push(old)

@@ -1,13 +1,15 @@
 // A client that cannot reach its own stack's `db` must not get another stack's `db` instead.
 // @see docs/design/handover.md#reserved-names
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { addTo } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { replacesTasks } from '../../../services/spec/diff.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { aliasesOf, dependsOn, isOn, mayReferTo, refersTo } from './host-references.ts'
+import { aliasesOf, networksOf } from './attachments.ts'
 import { partsOf, stackOf } from './labels.ts'
+
+type Names = ReadonlySet<string>
 
 /** Calls reserveNames() for one service whose update or removal has been written to `tx`. */
 export function reserveNamesAfter(tx: Tx, old: Service): readonly string[] {
@@ -19,9 +21,9 @@ export function reserveNamesAfter(tx: Tx, old: Service): readonly string[] {
 }
 
 /**
- * Updates `Service.reserved_names` after a change to the stack's services.
+ * Updates `Service.reserved_names` and `Stack.former_names` after a change to the stack's services.
  * @param stored all services of the stack before the change
- * @returns warnings about names that a service refers to and can no longer resolve
+ * @returns warnings about reserved names that another stack has on a service's networks
  */
 export function reserveNames(
   tx: Tx,
@@ -33,67 +35,101 @@ export function reserveNames(
     each => storedOwner(each) === stack && !each.rollout?.hookOf && !each.oneOff,
   )
   const current = all.filter(({ retiring }) => !retiring)
-  const owned = shortNames([...stored, ...all].flatMap(({ spec }) => aliasesOf(spec)))
-  const known = [...owned, ...stored.flatMap(({ reservedNames }) => reservedNames)]
-  const declared = shortNames(current.flatMap(({ spec }) => aliasesOf(spec)))
-  const earliest = current.map(each => stored.find(({ id }) => id === each.id) ?? each)
-  const isShared = sharedNetworks(tx, stack)
+  const { known, undone } = recordNames(tx, stack, stored, current, isRollback)
+  const previous = new Map(stored.map(each => [each.id, each]))
+  const [namesBefore, namesAfter] = [nameFinder(stored), nameFinder(current)]
+  const namesEarly = nameFinder(current.map(each => previous.get(each.id) ?? each))
+  const outside = tx.list('service').filter(each => stackOf(each) !== stack)
+  const [namesOutside, isShared] = [nameFinder(outside), sharedNetworks(tx, stack, outside)]
+
+  const endangered = (before: ServiceSpec | null, after: ServiceSpec): readonly string[] => {
+    const [had, has] = [namesBefore(before), namesAfter(after)]
+    // A service that is alone with its stack stores only its own losses, which keeps large stacks
+    // small. They matter if another stack joins the network later.
+    if (![before, after].flatMap(networksOf).some(isShared))
+      return [...had].filter(name => !has.has(name))
+    // Its old and new tasks each meet the other services before and after their update.
+    const views = [has, namesEarly(after), ...(before ? [namesAfter(before)] : [])]
+    return known.filter(name => views.some(names => !names.has(name)))
+  }
+  const byNetworks = new Map<string, readonly string[]>()
   return all.flatMap(client => {
     const { spec } = client
-    const task = spec?.task
-    if (!task?.networks.length || !spec) return []
-    const before = stored.find(({ id }) => id === client.id)?.spec ?? null
-    const [had, has] = [visibleNames(before, stored), visibleNames(spec, current)]
-    const isExposed = [task, before?.task].some(it => it?.networks.some(n => isShared(n.target)))
-    const isUsed = (name: string): boolean => mayReferTo(tx, stack, task, name)
-    // Its old and new tasks each meet the other services before and after their update.
-    const [late, early] = [visibleNames(before, current), visibleNames(spec, earliest)]
-    const lost = [
-      ...[...had].filter(name => !has.has(name) || !late.has(name)),
-      ...[...has].filter(name => !early.has(name)),
-    ]
-    const awaited = current
-      .filter(each => dependsOn(spec, nameOf(each)) && !dependsOn(before, nameOf(each)))
-      .flatMap(each => [...shortNames(aliasesOf(each.spec))])
-    const missing = known
-      .filter(name => refersTo(task, name) && !refersTo(before?.task, name))
-      .concat(awaited)
-      .filter(name => !has.has(name))
-    // A restored revision has run without the names that it lacks, possibly with another stack's.
-    const added = (isExposed ? [...lost, ...missing] : lost.filter(isUsed)).filter(
-      name => !isRollback || declared.has(name),
-    )
-    const isReplaced = client.reservedNames.length > 0 && before && replacesTasks(before, spec)
-    const kept = client.reservedNames.filter(
-      name => !isReplaced || owned.has(name) || isUsed(name) || refersTo(before.task, name),
-    )
-    const reservedNames = [...new Set([...kept, ...added])].sort()
+    if (!spec?.task?.networks.length) return []
+    const before = previous.get(client.id)?.spec ?? null
+    const key = `${networksOf(before).join()} ${networksOf(spec).join()}`
+    const added = byNetworks.get(key) ?? endangered(before, spec)
+    byNetworks.set(key, added)
+    const earlier = new Set(client.reservedNames)
+    const reservedNames = [...new Set([...earlier, ...added])].filter(it => !undone.has(it)).sort()
     if (!equal(reservedNames, client.reservedNames))
       tx.update('service', { ...client, reservedNames })
+    const [own, foreign] = [namesAfter(spec), namesOutside(spec)]
     return reservedNames
-      .filter(name => !client.retiring && !has.has(name) && refersTo(task, name))
-      .filter(name => !current.some(each => each.formerAliases.some(it => it.name === name)))
+      .filter(name => !client.retiring && foreign.has(name) && !own.has(name))
+      .filter(name => !earlier.has(name) || !equal(before?.task, spec.task))
       .map(
         name =>
-          `service ${nameOf(client)}: refers to ${name}, but no service of this stack has that name on its networks, so it does not resolve; for a service of another stack, use its full name (STACK_${name})`,
+          `service ${nameOf(client)}: ${name} does not resolve to another stack's service, because this stack has or had that name; to reach that service, use its full name (STACK_${name})`,
       )
   })
 }
 
+/**
+ * Records the names that the change removes from the stack.
+ * @returns the names that the stack has or has had, and those whose addition a rollback undoes. The
+ * restored revision has run without the latter, possibly with another stack's.
+ */
+function recordNames(
+  tx: Tx,
+  name: string,
+  stored: readonly Service[],
+  current: readonly Service[],
+  isRollback: boolean,
+): { readonly known: readonly string[]; readonly undone: Names } {
+  const [stack] = tx.byName('stack', name)
+  const former = new Set(stack?.removing ? [] : stack?.formerNames)
+  const declared = shortNames(current.flatMap(({ spec }) => aliasesOf(spec)))
+  const removed = [...shortNames(stored.flatMap(({ spec }) => aliasesOf(spec)))].filter(
+    each => !declared.has(each) && !former.has(each),
+  )
+  const formerNames = [...former, ...(isRollback ? [] : removed)].sort()
+  if (stack && !equal(formerNames, stack.formerNames)) tx.update('stack', { ...stack, formerNames })
+  // The services are the only record in a stack that 0.5 or `docker stack deploy` has deployed.
+  const reserved = stored.flatMap(({ reservedNames }) => reservedNames)
+  return {
+    known: [...new Set([...declared, ...formerNames, ...reserved])],
+    undone: new Set(isRollback ? removed : []),
+  }
+}
+
 /** A domain name means the same in every stack, so it may move between them. */
-function shortNames(aliases: readonly string[]): ReadonlySet<string> {
+function shortNames(aliases: readonly string[]): Names {
   return new Set(aliases.filter(name => !name.includes('.')).map(name => name.toLowerCase()))
 }
 
-function visibleNames(client: ServiceSpec | null, all: readonly Service[]): ReadonlySet<string> {
-  const attachments = all.flatMap(({ spec }) => spec?.task?.networks ?? [])
-  return shortNames(attachments.flatMap(it => (isOn(client?.task, it.target) ? it.aliases : [])))
+/** Returns a cached lookup of the short names that the services have on a client's networks. */
+function nameFinder(services: readonly Service[]): (client: ServiceSpec | null) => Names {
+  const byNetwork = new Map<string, string[]>()
+  for (const { spec } of services)
+    for (const { target, aliases } of spec?.task?.networks ?? [])
+      for (const alias of aliases) addTo(byNetwork, target, alias)
+  const cache = new Map<string, Names>()
+  return client => {
+    const ids = networksOf(client)
+    const names = cache.get(ids.join()) ?? shortNames(ids.flatMap(id => byNetwork.get(id) ?? []))
+    cache.set(ids.join(), names)
+    return names
+  }
 }
 
 /** Returns a test for the networks that are external, or that outside workloads are on. */
-function sharedNetworks(tx: ReadTx, stack: string): (id: string) => boolean {
+function sharedNetworks(
+  tx: ReadTx,
+  stack: string,
+  outside: readonly Service[],
+): (id: string) => boolean {
   const own = new Set(partsOf(tx, 'network', stack).map(({ id }) => id))
-  const outside = tx.list('service').filter(each => stackOf(each) !== stack)
   for (const { spec } of [...outside, ...tx.list('container')])
     for (const { target } of spec?.task?.networks ?? []) own.delete(target)
   return id => !own.has(id)

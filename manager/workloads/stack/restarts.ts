@@ -6,11 +6,11 @@ import {
   type Task,
 } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
-import type { ReadTx, Tx } from '../../state/store/types.ts'
+import type { Tx } from '../../state/store/types.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import { isJob } from '../../../services/model/service.ts'
-import { hostNamesOf, isOn, mayReferTo } from './host-references.ts'
-import { stackOf } from './labels.ts'
+import { dependsOn } from '../../gate/dependents.ts'
+import { isOn, networksOf, releasedVirtualIps } from './attachments.ts'
 import type { ServicesBefore } from './takeover.ts'
 
 /** Returns a force-update counter that replaces every task, even one of a reverted update. */
@@ -31,21 +31,23 @@ export function restartDependents(
   update: (service: Service, spec: ServiceSpec) => Service | undefined,
 ): readonly StackStep[] {
   const ids = [...declared.keys()]
-  const moved = [...declared.values()].flatMap(old =>
-    old && leftNetworks(tx, old).length > 0 ? old : [],
-  )
+  const moved = [...declared].flatMap(([id, old]) => {
+    const next = tx.get('service', id)
+    return old && next && releasedVirtualIps(old.spec, next.spec).length > 0 ? { old, next } : []
+  })
   const changed = new Map(steps.map(step => [`${step.kind} ${step.name}`, step]))
   const isReplaced = (name: string): boolean =>
     changed.get(`service ${name}`)?.replacesTasks === true
   const restart = (service: Service): boolean => {
     const { spec } = service
     const name = specName(spec)
-    const cause =
-      spec?.rollout?.dependsOn.find(each => each.restart && isReplaced(each.service))?.service ??
-      nameOf(moved.find(old => mayCacheAddress(tx, service, old)))
-    if (!spec?.task || !cause || isReplaced(name)) return false
     const step = changed.get(`service ${name}`)
-    if (!step || step.change === StackChange.ADD) return false
+    if (!spec?.task || !step || step.change === StackChange.ADD || step.replacesTasks) return false
+    const server = moved.find(({ old, next }) => mayCacheAddress(service, old, next))?.next
+    const cause =
+      spec.rollout?.dependsOn.find(each => each.restart && isReplaced(each.service))?.service ??
+      (server && cachedAddressText(service, server))
+    if (!cause) return false
     const task = { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 }
     const next = update(service, { ...spec, task })
     if (next) tx.update('service', next, { spec: true })
@@ -58,23 +60,29 @@ export function restartDependents(
     return true
   }
   // Repeat until nothing changes, because each restart may trigger restarts of further dependents.
-  while (ids.some(id => restart(tx.get('service', id) as Service))) continue
+  while (ids.filter(id => restart(tx.get('service', id) as Service)).length > 0) continue
   return [...changed.values()]
 }
 
-function leftNetworks(tx: ReadTx, old: Service): readonly string[] {
-  const next = tx.get('service', old.id)?.spec?.task
-  return (old.spec?.task?.networks ?? []).map(({ target }) => target).filter(id => !isOn(next, id))
+/**
+ * Whether the client can still reach the server, but no longer at a virtual IP that it could
+ * resolve. Programs such as nginx resolve names only once. A service that the server depends on is
+ * not its client.
+ */
+export function mayCacheAddress(client: Service, old: Service, next: Service): boolean {
+  const isReached = (id: string): boolean => isOn(client.spec?.task, id)
+  return (
+    client.spec !== null &&
+    !isJob(client.spec) &&
+    !dependsOn(next, client) &&
+    releasedVirtualIps(old.spec, next.spec).some(isReached) &&
+    networksOf(next.spec).some(isReached)
+  )
 }
 
-/** Whether the client has to switch networks to reach the server. nginx resolves names only once. */
-function mayCacheAddress(tx: ReadTx, { spec }: Service, old: Service): boolean {
-  const task = spec?.task
-  if (!task || isJob(spec)) return false
-  const networks = tx.get('service', old.id)?.spec?.task?.networks ?? []
-  return (
-    leftNetworks(tx, old).some(id => isOn(task, id)) &&
-    networks.some(({ target }) => isOn(task, target)) &&
-    hostNamesOf(old.spec).some(name => mayReferTo(tx, stackOf(old) ?? '', task, name))
-  )
+function cachedAddressText(client: Service, server: Service): string {
+  const text = `${nameOf(server)}, whose virtual IP it may have cached`
+  return dependsOn(client, server)
+    ? text
+    : `${text}; if it only serves ${nameOf(server)}, add it to that service's depends_on`
 }

@@ -28,7 +28,14 @@ import { retirementText } from '../../../services/status/replacement.ts'
 import { awaitedGroup } from '../../gate/predecessors.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { isServer } from './data-checks.ts'
-import { dnsNamesOf, stillUses } from './name-users.ts'
+import {
+  acceptsConnections,
+  dnsNamesOf,
+  hasOutdatedRevisionOn,
+  isInGrace,
+  NAME_GRACE_MS,
+  stillDependsOn,
+} from './name-users.ts'
 import { canTakeOver, hasServingTask, successorsOf } from './takeover.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
@@ -37,14 +44,14 @@ import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
  * serves. Call removeRetired() once the others have been written.
  */
-export function takeOutService(tx: Tx, id: string): void {
+export function takeOutService(tx: Tx, id: string, nowMs: number): void {
   const service = tx.get('service', id)
   if (!service || service.retiring) return
   if (!hasServingTask(tx, service)) return deleteService(tx, id)
   const unservedRoutes = pendingMoves(tx)
     .filter(({ to }) => to.id === id)
     .map(({ route }) => routeId(route))
-  const retirement = make(v1.Retirement, { unservedRoutes })
+  const retirement = make(v1.Retirement, { unservedRoutes, namesUntilMs: nowMs + NAME_GRACE_MS })
   tx.update('service', { ...service, retiring: true, retirement })
 }
 
@@ -74,15 +81,26 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
     .filter(
       each => storedOwner(each) === storedOwner(first) && (!each.retiring || kept.has(each.id)),
     )
-  const unclaimed = retiring.filter(old => successorsOf(tx, old).length === 0)
+  const unclaimed = retiring
+    .filter(old => successorsOf(tx, old).length === 0)
+    .map(old => ({ old, names: exclusiveNamesOf(old, clients) }))
   // The list grows, because a service that is kept needs its own dependencies.
   for (const client of clients)
-    for (const old of unclaimed) {
+    for (const { old, names } of unclaimed) {
       if (kept.has(old.id)) continue
-      const isRename = mayBeRenamed(tx, old, client, clients)
-      if (!stillUses(tx, client, exclusiveNamesOf(old, clients), isRename)) continue
-      const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that may use it`
-      kept.set(old.id, make(v1.Retirement, { waitsFor, handedOver: true }))
+      const namesUntilMs = old.retirement?.namesUntilMs ?? 0
+      const isDeclared = stillDependsOn(client, names)
+      const isPossible =
+        isInGrace(namesUntilMs, nowMs) &&
+        mayBeRenamed(tx, old, client, clients) &&
+        hasOutdatedRevisionOn(tx, client, names)
+      if (!isDeclared && !isPossible) continue
+      const limit =
+        isDeclared || !namesUntilMs
+          ? ''
+          : ` (at most ${NAME_GRACE_MS / 60_000} minutes without depends_on)`
+      const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that may use it${limit}`
+      kept.set(old.id, make(v1.Retirement, { waitsFor, handedOver: true, namesUntilMs }))
       clients.push(old)
     }
   for (const old of retiring) {
@@ -100,11 +118,9 @@ function mayBeRenamed(tx: ReadTx, old: Service, client: Service, all: readonly S
   const isAdded = (each: Service): boolean =>
     !each.retiring && !each.previousSpec && isServer(each) && versionOf(each) >= versionOf(client)
   return (
-    client.previousSpec !== null &&
+    (client.previousSpec !== null || client.retiring === true) &&
     (old.retirement?.handedOver || all.some(isAdded)) &&
-    tx
-      .tasksOfService(old.id)
-      .some(task => isDesired(task) && task.status?.container?.listeners?.ports.length !== 0)
+    acceptsConnections(tx, old)
   )
 }
 

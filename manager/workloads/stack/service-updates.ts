@@ -1,6 +1,5 @@
 // Computes what a stored service becomes when a deploy or rollback declares it.
 import { type Service, type ServiceSpec, TaskState } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
@@ -40,16 +39,6 @@ export class StackServiceUpdates {
     requireOwnedByStack(this.#declared.name, 'service', stored)
     const next = this.updated(stored, declared)
     return !!next?.spec && !!stored.spec && replacesTasks(stored.spec, next.spec)
-  }
-
-  /** Returns the spec that would be stored, or null if it is invalid at this step. */
-  preview(stored: Service, spec: ServiceSpec): ServiceSpec | null {
-    try {
-      return (this.updated(stored, { spec }) ?? stored).spec
-    } catch (error) {
-      if (error instanceof StatusError) return null
-      throw error
-    }
   }
 
   updated(stored: Service, { spec }: Pick<DeclaredService, 'spec'>): Service | undefined {

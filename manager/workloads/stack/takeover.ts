@@ -19,7 +19,13 @@ import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { capacityOutlook } from '../scheduler/room.ts'
 import { hasSameRepository, isServer, sharedData } from './data-checks.ts'
-import { dnsNamesOf, stillUses } from './name-users.ts'
+import {
+  dnsNamesOf,
+  hasOutdatedRevisionOn,
+  isInGrace,
+  NAME_GRACE_MS,
+  stillDependsOn,
+} from './name-users.ts'
 
 /** The declared services as they were before the deploy, by ID. */
 export type ServicesBefore = ReadonlyMap<string, Service | undefined>
@@ -38,7 +44,12 @@ export function rivalsOf(tx: ReadTx, old: Service, declared: ServicesBefore): re
 }
 
 /** Records a pruned service as the predecessor of the new services that need what it holds. */
-export function linkSuccessors(tx: Tx, old: Service, declared: ServicesBefore): void {
+export function linkSuccessors(
+  tx: Tx,
+  old: Service,
+  declared: ServicesBefore,
+  nowMs: number,
+): void {
   const linked = successorsOf(tx, old)
   const added = rivalsOf(tx, old, declared)
     .filter(each => !declared.get(each.id) && isServer(each))
@@ -47,7 +58,8 @@ export function linkSuccessors(tx: Tx, old: Service, declared: ServicesBefore): 
     const aliases = next === added[0] && linked.length === 0 ? dnsNamesOf(old) : []
     // The tasks of an earlier name may still be stopping.
     const earlier = old.predecessors.map(each => ({ ...each, aliases: [] }))
-    const predecessors = [...next.predecessors, ...earlier, { serviceId: old.id, aliases }]
+    const own = { serviceId: old.id, aliases, namesUntilMs: nowMs + NAME_GRACE_MS }
+    const predecessors = [...next.predecessors, ...earlier, own]
     tx.update('service', { ...next, predecessors })
   }
 }
@@ -113,16 +125,18 @@ function prerequisitesOf(tx: ReadTx, service: Service): ReadonlySet<string> {
 }
 
 /** Discards the predecessors that are declared again, or have neither tasks nor clients left. */
-export function releasePredecessors(tx: Tx, id: string): void {
+export function releasePredecessors(tx: Tx, id: string, nowMs: number): void {
   const service = tx.get('service', id)
   if (!service?.predecessors.length) return
   const clients = tx.list('service').filter(each => storedOwner(each) === storedOwner(service))
-  const predecessors = service.predecessors.filter(({ serviceId, aliases }) => {
+  const predecessors = service.predecessors.filter(({ serviceId, aliases, namesUntilMs }) => {
     const old = tx.get('service', serviceId)
     if (old) return old.retiring
     return (
       tx.tasksOfService(serviceId).some(holdsResources) ||
-      clients.some(client => stillUses(tx, client, aliases, client.id !== id))
+      clients.some(client => stillDependsOn(client, aliases)) ||
+      (isInGrace(namesUntilMs, nowMs) &&
+        clients.some(client => client.id !== id && hasOutdatedRevisionOn(tx, client, aliases)))
     )
   })
   if (predecessors.length < service.predecessors.length)

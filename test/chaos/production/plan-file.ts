@@ -10,7 +10,16 @@ const from = ['laptop', 'teammate', 'node']
 const part = ['code', 'settings', 'environment']
 
 const APP: Rules<
-  Omit<App, 'flaw' | 'buildHangs' | 'isRouteMoved' | 'autoscaleTo' | 'priority' | 'networkSuffix'>
+  Omit<
+    App,
+    | 'flaw'
+    | 'buildHangs'
+    | 'isRouteMoved'
+    | 'autoscaleTo'
+    | 'priority'
+    | 'networkSuffix'
+    | 'formerNetworks'
+  >
 > = {
   id: 'string',
   stack: STACKS,

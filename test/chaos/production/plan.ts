@@ -36,6 +36,8 @@ export interface App {
   readonly network?: 'default' | 'backend' | 'both'
   /** Appended to the networks' names once the team has renamed them. */
   readonly networkSuffix?: string
+  /** The networks that it stays on while they are being renamed. */
+  readonly formerNetworks?: readonly string[]
   /** The versions of the image, the configuration file and the environment. */
   readonly code: number
   readonly settings: number
@@ -149,8 +151,14 @@ export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.te
 export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)
 export const dataDirOf = ({ program }: App): string =>
   program === 'web' ? '/data' : '/var/lib/postgresql/data'
-export const networksOf = ({ network = 'default', networkSuffix = '' }: App): readonly string[] =>
-  (network === 'both' ? ['default', 'backend'] : [network]).map(name => name + networkSuffix)
+export const networksOf = ({
+  network = 'default',
+  networkSuffix = '',
+  formerNetworks = [],
+}: App): readonly string[] =>
+  (network === 'both' ? ['default', 'backend'] : [network])
+    .map(name => name + networkSuffix)
+    .concat(formerNetworks)
 export const hasData = ({ storage, config }: App): boolean =>
   storage !== 'none' || config === 'writable'
 export const hasProjectFiles = ({ config }: App): boolean =>

@@ -5,6 +5,7 @@ import { answer, nameTables } from '../../../../agent/network/dns/answer.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
   DependencyCondition,
+  EndpointMode,
   MountType,
   type ServiceSpecInit,
   UpdateOrder,
@@ -29,6 +30,7 @@ const app = (networks: string, image = 'v1', host = 'db') =>
   })
 const db = (networks: string, image = 'v1', alias = 'db') =>
   spec('s_db', image, { task: { networks: on(networks, alias) } })
+const needs = (service: string) => ({ rollout: { dependsOn: [{ service }] } })
 const named = (name: string) => ({ annotations: { name } })
 
 /** Another stack has a `db` on the network `shared`. */
@@ -43,9 +45,12 @@ async function aShop(t: Test, ...first: ServiceSpecInit[]) {
       .filter(each => each !== 'shared')
       .map(it => ({ name: it, spec: named(it) }))
     const request = make(v1.DeployStackRequest, { name, services, networks, prune: true })
-    const { warnings } = await control.deployStack(request, caller)
+    const { warnings, steps } = await control.deployStack(request, caller)
     await run(25 * SECOND)
-    return (warnings ?? []).filter(each => !each.includes('has no tag')).join('\n')
+    const details = (steps ?? []).flatMap(
+      step => step.details?.map(text => `${step.name}: ${text}`) ?? [],
+    )
+    return [...details, ...(warnings ?? []).filter(each => !each.includes('has no tag'))].join('\n')
   }
   const deploy = (...services: ServiceSpecInit[]) => deployAs('s', services)
   await deployAs('other', [{ ...db('shared'), ...named('other_db') }])
@@ -77,36 +82,48 @@ async function aShop(t: Test, ...first: ServiceSpecInit[]) {
     return (warnings ?? []).join('\n')
   }
   /** Sets the networks by ID, as `--network-rm` and `--network-add` do. */
-  const edit = (next: ServiceSpecInit, forceUpdate = 0): Promise<string> => {
+  const edit = (next: ServiceSpecInit): Promise<string> => {
     const networks = (next.task?.networks ?? []).map(each => ({
       ...each,
       target: w.store.view(tx => tx.resolve('network', each.target ?? '').id),
     }))
-    return update({ ...next, task: { ...next.task, networks, forceUpdate } })
+    return update({ ...next, task: { ...next.task, networks } })
   }
   return { ...site, deploy, update, edit, resolve, networksOf }
 }
 
-t.test('a network is renamed in two deploys, so either service may fail to follow', async t => {
+t.test('a renamed network is left in that deploy, and the plan marks the gap', async t => {
+  const { deploy, resolve, networksOf } = await aShop(t, app('a'), db('a'))
+  const plan = await deploy(app('b'), db('b'))
+  t.match(
+    plan,
+    /s_db: leaves network a\n.*no network in common with the old tasks of s_app.*list both/,
+  )
+  t.notMatch(plan, /loses its last/)
+  t.same([resolve(), networksOf('s_db'), networksOf('s_app')], ['s_db.b', 'b', 'b'])
+  t.equal(await deploy(app('b'), db('b')), '')
+})
+
+t.test('a network is renamed without a gap in two deploys, even if a service fails', async t => {
   for (const [client, server] of [
     ['slow', 'v1'],
     ['v1', 'slow'],
   ]) {
-    const first = [app('a shared'), db('a')].map(it => ({ ...it, ...START_FIRST }))
-    const { deploy, resolve, networksOf, run } = await aShop(t, ...first)
-    const next = [app('b shared', client), db('b', server)].map(it => ({ ...it, ...START_FIRST }))
-    t.match(await deploy(...next), /s_db: stays on network a/)
-    t.equal(resolve(), 's_db.a')
-    await deploy(app('b shared'), db('b'))
-    await run(70 * SECOND)
-    t.equal(await deploy(app('b shared'), db('b')), '')
-    t.same([resolve(), networksOf('s_db'), networksOf('s_app')], ['s_db.b', 'b', 'b shared'])
+    const stack = (networks: string, ...images: (string | undefined)[]) =>
+      [app(networks, images[0]), db(networks, images[1])].map(it => ({ ...it, ...START_FIRST }))
+    const { deploy, resolve } = await aShop(t, ...stack('a'))
+    for (const networks of ['a b', 'b']) {
+      t.notMatch(await deploy(...stack(networks, client, server)), /in common/)
+      t.match(resolve(), /^s_db/)
+      await deploy(...stack(networks))
+    }
+    t.equal(resolve(), 's_db.b')
   }
 })
 
-t.test('a revision with a kept network can be restored after the network is gone', async t => {
+t.test('a revision can be restored after its network is gone', async t => {
   const { deploy, resolve, run, control, w } = await aShop(t, app('a'), db('a'))
-  for (const image of ['v1', 'v2', 'v3']) {
+  for (const image of ['v1', 'v2']) {
     await deploy(app('b', image), db('b', image))
     await run(60 * SECOND)
   }
@@ -114,49 +131,59 @@ t.test('a revision with a kept network can be restored after the network is gone
     w.store.view(tx => tx.byName('network', 'a')),
     [],
   )
-  await control.rollBackStack(make(v1.RollBackStackRequest, { name: 's', revision: 2 }), caller)
+  await control.rollBackStack(make(v1.RollBackStackRequest, { name: 's', revision: 1 }), caller)
   await run(25 * SECOND)
   t.equal(resolve(), 's_db.a')
 })
 
-t.test('an alias works until no revision uses it', async t => {
-  const { deploy, resolve, run } = await aShop(t, app('a'), db('a'))
-  const next = [app('a', 'v1', 'db://db:db@sql/db'), db('a', 'v1', 'sql')]
-  t.match(await deploy(...next), /keeps the alias db/)
-  t.equal(resolve(), 's_db.a')
-  await run(70 * SECOND)
-  t.same([await deploy(...next), resolve()], ['', ''])
+t.test('an alias is dropped in that deploy, even if a variable has its name', async t => {
+  const { deploy, resolve } = await aShop(t, app('a shared'), db('a'))
+  t.match(await deploy(app('a shared'), db('a', 'v1', 'sql')), /s_db: is no longer reachable as db/)
+  t.same(['db', 'sql'].map(resolve), ['', 's_db.a'])
 })
 
-t.test('a file separates two services only if neither refers to the other', async t => {
-  for (const next of [
-    [app('a shared'), db('b')],
-    [app('shared'), db('a')],
-  ]) {
-    const { deploy, resolve } = await aShop(t, app('a shared'), db('a'))
-    t.match(await deploy(...next), /no network in common/)
-    t.equal(resolve(), 's_db.a')
+t.test('a file separates two services, whatever their variables say', async t => {
+  for (const [client, server, leaver, peer] of [
+    ['a shared', 'b', 's_db', 's_app'],
+    ['shared', 'a', 's_app', 's_db'],
+  ] as const) {
+    const { deploy, resolve, networksOf } = await aShop(t, app('a shared'), db('a'))
+    const plan = await deploy(app(client), db(server))
+    t.match(plan, `${leaver}: loses its last network in common with ${peer};`)
+    t.notMatch(plan, `${peer}: loses`)
+    t.same([resolve(), networksOf('s_app'), networksOf('s_db')], ['', client, server])
   }
-  const unrelated = app('a shared', 'v1', '/db.py')
-  const { deploy, resolve, networksOf } = await aShop(t, unrelated, db('a'))
-  t.same([await deploy(unrelated, db('b')), networksOf('s_db'), resolve()], ['', 'b', ''])
 })
 
-t.test('a client restarts, and gets the address that stays, when its server leaves', async t => {
-  const { deploy, resolve, w, service } = await aShop(t, app('a b'), db('a b'))
-  const [task] = w.running(service('s_app').id)
-  await deploy(app('a b'), { ...db('b', 'slow'), ...START_FIRST })
-  t.not(w.running(service('s_app').id)[0]?.id, task?.id)
-  t.equal(resolve(), 's_db.b')
+t.test('a client restarts when its server releases a virtual IP, without naming it', async t => {
+  const client = app('a b', 'v1', '')
+  for (const next of [
+    { ...db('b', 'slow'), ...START_FIRST },
+    { ...db('a b'), endpoint: { mode: EndpointMode.DNSRR } },
+  ]) {
+    const { deploy, resolve, w, service } = await aShop(t, client, db('a b'))
+    const [task] = w.running(service('s_app').id)
+    t.match(await deploy(client, next), /s_app: restarts after s_db, whose virtual IP/)
+    t.not(w.running(service('s_app').id)[0]?.id, task?.id)
+    t.match(resolve(), next.endpoint ? /^s_db/ : /^s_db\.b$/)
+  }
 })
 
-t.test('a renamed database keeps the name that a client still has', async t => {
+t.test('a server keeps running when a service that depends on it leaves a network', async t => {
+  const client = (networks: string) => ({ ...app(networks), ...needs('s_db') })
+  const { deploy, w, service } = await aShop(t, client('a b'), db('a b'))
+  const tasks = w.running(service('s_db').id)
+  t.notMatch(await deploy(client('b'), db('a b')), /restarts/)
+  t.same(w.running(service('s_db').id), tasks)
+})
+
+t.test("a renamed database's old name does not lead to another stack", async t => {
   const container = { mounts: [{ type: MountType.VOLUME, source: 'data', target: '/d' }] }
   const as = (name: string) =>
     spec(`s_${name}`, 'v1', { task: { container, networks: on('a', name) } })
   const { deploy, resolve } = await aShop(t, app('a shared'), as('db'))
-  t.match(await deploy(app('a shared'), as('pg')), /s_pg: keeps the alias db/)
-  t.equal(resolve(), 's_pg.a')
+  t.match(await deploy(app('a shared'), as('pg')), /s_app: db does not resolve.*full name/)
+  t.same(['db', 'pg'].map(resolve), ['', 's_pg.a'])
 })
 
 t.test("a removed service's name does not lead to another stack", async t => {
@@ -171,17 +198,27 @@ t.test("a removed service's name does not lead to another stack", async t => {
       '',
       'other_db.shared',
     ])
-    t.match(await deploy(app('a shared', 'v2')), /refers to db.*full name/)
+    t.match(await deploy(app('a shared', 'v2')), /db does not resolve.*full name/)
     t.equal(resolve(), '')
   }
 })
 
-t.test('a name that only the image has is released by the next update', async t => {
-  const { deploy, resolve } = await aShop(t, app('shared', 'v1', ''), db('shared'))
-  await deploy(app('shared', 'v1', ''))
-  t.equal(resolve(), '')
-  await deploy(app('shared', 'v2', ''))
-  t.equal(resolve(), 'other_db.shared')
+t.test('a former name stays reserved for services that join a shared network later', async t => {
+  const { deploy, resolve } = await aShop(t, db('a'))
+  await deploy(app('a', 'v1', ''))
+  for (const image of ['v1', 'v2']) {
+    await deploy(app('shared', image, ''))
+    t.equal(resolve(), '')
+  }
+})
+
+t.test("a former name does not lead to a stack that joins the client's network", async t => {
+  const { deploy, resolve, control, run } = await aShop(t, app('a', 'v1', ''), db('a'))
+  await deploy(app('a', 'v1', ''))
+  const services = [{ ...db('a'), ...named('late_db') }]
+  await control.deployStack(make(v1.DeployStackRequest, { name: 'late', services }), caller)
+  await run(25 * SECOND)
+  t.same(['db', 'late_db'].map(resolve), ['', 'late_db.a'])
 })
 
 t.test("a new stack gets another stack's name only if it does not have that name", async t => {
@@ -197,76 +234,54 @@ t.test("a new stack gets another stack's name only if it does not have that name
 })
 
 t.test("a rollback returns to another stack's service that its revision used", async t => {
-  const { deploy, resolve, control, run } = await aShop(t, app('shared'))
-  await deploy(app('shared'), db('shared'))
-  await control.rollBackStack(make(v1.RollBackStackRequest, { name: 's', revision: 1 }), caller)
-  await run(25 * SECOND)
-  t.equal(resolve(), 'other_db.shared')
+  for (const network of ['shared', 'a']) {
+    const { deploy, resolve, control, run } = await aShop(t, app('shared'))
+    await deploy(app('shared'), db(network))
+    t.notMatch(resolve(), /other/)
+    await control.rollBackStack(make(v1.RollBackStackRequest, { name: 's', revision: 1 }), caller)
+    await run(25 * SECOND)
+    t.equal(resolve(), 'other_db.shared')
+  }
 })
 
-t.test('a name that only the old image has works until that image is gone', async t => {
+t.test("a renamed service's name works until its client's old image is gone", async t => {
   const client = (image: string) => ({ ...app('a', image, ''), ...START_FIRST })
-  for (const name of ['s_db', 's_sql']) {
-    const { deploy, resolve, run } = await aShop(t, client('v1'), db('a'))
-    const server = { ...db('a', 'v1', 'sql'), ...named(name) }
-    for (const _ of [1, 2]) await deploy(client('slow'), server)
-    t.equal(resolve(), 's_db.a')
-    await deploy(client('v2'), server)
-    await run(70 * SECOND)
-    t.same([await deploy(client('v2'), server), resolve()], ['', ''])
-  }
-})
-
-t.test('a service that is pruned without a successor does not wait for a new image', async t => {
-  const { deploy, service } = await aShop(t, app('a', 'v1', ''), db('a'), spec('s_cron', 'v1'))
-  await deploy(app('a', 'slow', ''), spec('s_cron', 'v1'))
-  t.equal(service('s_db'), undefined)
-})
-
-t.test('services that change networks one by one stay connected', async t => {
-  const next = [app('shared', 'v1', ''), db('shared')]
-  for (const order of [next, next.toReversed()]) {
-    const { update, resolve, networksOf, run } = await aShop(t, app('a', 'v1', ''), db('a'))
-    for (const each of [...order, ...order]) {
-      await update(each)
-      t.match(resolve(), /^s_db/)
-      await run(70 * SECOND)
-    }
-    t.same(['s_app', 's_db'].map(networksOf), ['shared', 'shared'])
-  }
-})
-
-t.test('an update keeps an alias that it exchanges', async t => {
-  const { update, resolve } = await aShop(t, app('a'), db('a b'))
-  await update(db('a b', 'v1', 'sql'))
+  const { deploy, resolve, run } = await aShop(t, client('v1'), db('a'))
+  const server = { ...db('a', 'v1', 'sql'), ...named('s_sql') }
+  for (const _ of [1, 2]) await deploy(client('slow'), server)
   t.equal(resolve(), 's_db.a')
-  await update(spec('s_app', 'v1', { task: { networks: on('a', 'db') } }))
-  t.equal(resolve(), 's_app.a', 'the alias yields to a service that declares it')
+  await deploy(client('v2'), server)
+  await run(70 * SECOND)
+  t.same([await deploy(client('v2'), server), resolve()], ['', ''])
 })
 
-t.test('a server that only drops a network waits for its client to follow', async t => {
-  const { update, resolve, networksOf, run } = await aShop(t, app('a', 'v1', ''), db('a b'))
-  for (const each of [db('b'), app('b', 'v1', ''), db('b')]) {
-    await update(each)
-    t.match(resolve(), /^s_db/)
-    await run(70 * SECOND)
+t.test('only depends_on makes a service without a successor wait for its client', async t => {
+  for (const isDeclared of [false, true]) {
+    const client = { ...app('a'), ...START_FIRST, ...(isDeclared && needs('s_db')) }
+    const { deploy, resolve } = await aShop(t, client, db('a'), spec('s_cron', 'v1'))
+    const plan = await deploy({ ...app('a', 'slow', ''), ...START_FIRST }, spec('s_cron', 'v1'))
+    t.match(plan, isDeclared ? /s_db: keeps serving until s_app/ : /s_app: loses s_db before/)
+    t.equal(resolve(), isDeclared ? 's_db.a' : '')
   }
-  t.same(['s_app', 's_db'].map(networksOf), ['b', 'b'])
 })
 
-t.test('--network-rm needs --force only if it separates a client from its server', async t => {
-  for (const next of [db('b'), db('b shared'), app('shared')]) {
-    const { edit, resolve } = await aShop(t, app('a'), db('a b'))
-    t.match(await edit(next), /stays on network a.*--force --network-rm a/)
-    t.equal(resolve(), 's_db.a')
-    t.notMatch(await edit(next, 1), /stays/)
-    t.equal(resolve(), '')
+t.test('an update of one service applies its networks, by name or ID, and warns', async t => {
+  for (const method of ['update', 'edit'] as const) {
+    const shop = await aShop(t, app('a shared'), db('a b'))
+    t.match(await shop[method](db('b')), /s_db: loses its last network in common with s_app/)
+    t.same([shop.networksOf('s_db'), shop.resolve()], ['b', ''])
   }
-  for (const networks of ['b', 'b shared']) {
-    const { edit, networksOf } = await aShop(t, app('a', 'v1', ''), db('a b'))
-    await edit(db(networks))
-    t.equal(networksOf('s_db'), networks)
-  }
+})
+
+t.test('an update of one service drops an alias that it exchanges', async t => {
+  const { update, resolve } = await aShop(t, app('a shared'), db('a'))
+  t.match(await update(db('a', 'v1', 'sql')), /no longer reachable as db/)
+  t.same(['db', 'sql'].map(resolve), ['', 's_db.a'])
+})
+
+t.test('an update of one service names the clients that may have cached its address', async t => {
+  const { edit } = await aShop(t, app('a b'), db('a b'))
+  t.match(await edit(db('b')), /may have cached.*skein service update --force s_app/)
 })
 
 t.test('a service that waits for its turn in a stack removal keeps its names', async t => {

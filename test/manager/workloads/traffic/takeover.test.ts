@@ -74,6 +74,22 @@ for (const [kind, shape, owner] of [
     t.same([resolve('db'), service('db'), service('pg').predecessors], ['', undefined, []])
   })
 
+for (const [kind, shape, owner] of [
+  ['data', DATA, 'pg'],
+  ['no data', PLAIN, 'db'],
+] as const)
+  t.test(`only depends_on keeps the name of a service with ${kind} beyond ten minutes`, async t => {
+    for (const dependsOn of [[], [{ service: 'db' }]]) {
+      const { deploy, resolve, w } = await aShop(t, shape)
+      await deploy({ ...web('v1', 'db'), rollout: { dependsOn } }, spec('db', 'v1', shape))
+      await deploy(web('bad', 'pg'), spec('pg', 'v1', shape))
+      await w.run(540 * SECOND)
+      t.equal(resolve('db'), owner)
+      await w.run(70 * SECOND)
+      t.equal(resolve('db'), dependsOn.length > 0 ? owner : '')
+    }
+  })
+
 t.test('a service that is kept for its name hands over its route', async t => {
   const routed = { ...PLAIN, routes: [{ host: 'a.test', port: 80 }] }
   const { deploy, resolve, served, service } = await aShop(t, routed)
