@@ -6,7 +6,7 @@ import { isJob } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
+import { cachedAddressTexts, lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
 import { partsOf, stackOf } from './labels.ts'
 
 export interface ServiceReplacement {
@@ -25,6 +25,7 @@ const ADVISERS: readonly Adviser[] = [
   lostPeerTexts,
   lostAliasTexts,
   prunedPeerTexts,
+  cachedAddressTexts,
   healthCheckAdvice,
   startFirstAdvice,
 ]

@@ -2,6 +2,7 @@
 // itself is applied as it was declared.
 // @see docs/design/handover.md#networks-and-aliases
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { serviceOfMode } from '../../../services/model/joined.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -9,9 +10,10 @@ import { effectiveService } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { outgoingSpec } from '../../../services/model/working-revision.ts'
+import { dependsOn } from '../../gate/dependents.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { aliasesOf, isOn, networksOf } from './attachments.ts'
+import { aliasesOf, isOn, networksOf, releasedVirtualIps } from './attachments.ts'
 import { partsOf, stackOf } from './labels.ts'
 import { acceptsConnections } from './name-users.ts'
 import { mayCacheAddress } from './restarts.ts'
@@ -84,14 +86,33 @@ export function prunedPeerTexts(tx: ReadTx, change: AttachmentChange): readonly 
   ]
 }
 
+/** Lists the possible clients that keep running while the service releases a virtual IP. */
+export function cachedAddressTexts(tx: ReadTx, change: AttachmentChange): readonly string[] {
+  const keepsRunning = (peer: Service): boolean => {
+    const next = tx.get('service', peer.id)
+    return !!next && !dependsOn(next, change.after) && equal(next.spec?.task, peer.spec?.task)
+  }
+  const clients = cachingPeers(tx, change).filter(keepsRunning).map(nameOf)
+  if (clients.length === 0) return []
+  return [
+    `releases a virtual IP that ${namesText(clients)} may have cached; to restart such a client with it, add ${nameOf(change.after)} to that client's depends_on`,
+  ]
+}
+
+function cachingPeers(tx: ReadTx, change: AttachmentChange): readonly Service[] {
+  const { before, after } = change
+  if (releasedVirtualIps(before.spec, after.spec).length === 0) return []
+  return peersOn(change, networksOf(before.spec)).filter(
+    peer => mayCacheAddress(peer, before, after) && isRunning(tx, peer),
+  )
+}
+
 /** Returns the warnings for one service whose update has been written to `tx`. */
 export function attachmentWarnings(tx: ReadTx, before: Service): readonly string[] {
   const [stack, after] = [stackOf(before), tx.get('service', before.id)]
   if (stack !== storedOwner(before) || !after || after.spec?.task === before.spec?.task) return []
   const change = { before, after, stored: partsOf(tx, 'service', stack) }
-  const clients = peersOn(change, networksOf(before.spec))
-    .filter(peer => mayCacheAddress(peer, before, after) && isRunning(tx, peer))
-    .map(nameOf)
+  const clients = cachingPeers(tx, change).map(nameOf)
   const cached = `releases a virtual IP that ${namesText(clients)} may have cached; to restart a client, run: skein service update --force ${clients[0]}`
   return [
     ...lostPeerTexts(tx, change).slice(1),

@@ -43,10 +43,12 @@ export function restartDependents(
     const name = specName(spec)
     const step = changed.get(`service ${name}`)
     if (!spec?.task || !step || step.change === StackChange.ADD || step.replacesTasks) return false
-    const server = moved.find(({ old, next }) => mayCacheAddress(service, old, next))?.next
+    const server = moved.find(
+      ({ old, next }) => dependsOn(service, next) && mayCacheAddress(service, old, next),
+    )?.next
     const cause =
       spec.rollout?.dependsOn.find(each => each.restart && isReplaced(each.service))?.service ??
-      (server && cachedAddressText(service, server))
+      (server && `${nameOf(server)}, whose virtual IP it may have cached`)
     if (!cause) return false
     const task = { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 }
     const next = update(service, { ...spec, task })
@@ -78,11 +80,4 @@ export function mayCacheAddress(client: Service, old: Service, next: Service): b
     releasedVirtualIps(old.spec, next.spec).some(isReached) &&
     networksOf(next.spec).some(isReached)
   )
-}
-
-function cachedAddressText(client: Service, server: Service): string {
-  const text = `${nameOf(server)}, whose virtual IP it may have cached`
-  return dependsOn(client, server)
-    ? text
-    : `${text}; if it only serves ${nameOf(server)}, add it to that service's depends_on`
 }

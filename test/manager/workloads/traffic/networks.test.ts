@@ -155,8 +155,8 @@ t.test('a file separates two services, whatever their variables say', async t =>
   }
 })
 
-t.test('a client restarts when its server releases a virtual IP, without naming it', async t => {
-  const client = app('a b', 'v1', '')
+t.test('a client restarts when a service that it depends on releases a virtual IP', async t => {
+  const client = { ...app('a b', 'v1', ''), ...needs('s_db') }
   for (const next of [
     { ...db('b', 'slow'), ...START_FIRST },
     { ...db('a b'), endpoint: { mode: EndpointMode.DNSRR } },
@@ -169,11 +169,10 @@ t.test('a client restarts when its server releases a virtual IP, without naming 
   }
 })
 
-t.test('a server keeps running when a service that depends on it leaves a network', async t => {
-  const client = (networks: string) => ({ ...app(networks), ...needs('s_db') })
-  const { deploy, w, service } = await aShop(t, client('a b'), db('a b'))
+t.test('any other service keeps running when its peer leaves a network', async t => {
+  const { deploy, w, service } = await aShop(t, app('a b'), db('a b'))
   const tasks = w.running(service('s_db').id)
-  t.notMatch(await deploy(client('b'), db('a b')), /restarts/)
+  t.match(await deploy(app('b'), db('a b')), /s_db may have cached; .* add s_app to .* depends_on/)
   t.same(w.running(service('s_db').id), tasks)
 })
 

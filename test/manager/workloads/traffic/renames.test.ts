@@ -77,6 +77,6 @@ t.test(
       await run(10 * SECOND)
     }
     await run(60 * SECOND)
-  t.same(served(), { 'a.test': 'v2:90', 8080: 'v2:90' })
+    t.same(served(), { 'a.test': 'v2:90', 8080: 'v2:90' })
   },
 )
