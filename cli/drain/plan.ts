@@ -3,6 +3,8 @@ import type { Task } from '../../proto/index.ts'
 import { isDesired } from '../../services/model/task.ts'
 import { newestFirst } from '../wait/view.ts'
 import { isDataOnItsWay } from '../../services/model/drain.ts'
+import { waitText } from '../../services/model/wait.ts'
+import { stopWait } from '../../services/model/stored-waits.ts'
 
 /**
  * Returns the replacement task: the newest task in the same slot that is supposed to run on another
@@ -29,5 +31,6 @@ export function blockingReason(task: Task, siblings: readonly Task[]): string {
   if (!isDesired(task)) return ''
   const successor = task.nodeId === '' ? task : successorOf(task, siblings)
   if (successor && isDataOnItsWay(successor)) return ''
-  return task.groupWait || (successor?.status?.error ?? '')
+  const wait = stopWait(task)
+  return wait ? waitText(wait) : (successor?.status?.error ?? '')
 }

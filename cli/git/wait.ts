@@ -6,6 +6,7 @@ import {
   type GitLink,
   type GitLinkStatus,
   GitState,
+  WaitReason,
 } from '../../proto/index.ts'
 import { hasCode, ignoreCodes } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
@@ -21,6 +22,8 @@ import { poll, waitLimitMs } from '../wait/poll.ts'
 import { watchText } from '../wait/watch.ts'
 import { readLink } from './api.ts'
 import { AttemptPrinter } from './printer.ts'
+import { waitOf } from '../../services/model/wait.ts'
+import { WaitReporter } from '../wait/reporter.ts'
 
 const POLL_MS = 300
 const NOT_FORCED =
@@ -44,19 +47,20 @@ export async function waitForAttempt(
   const left = countdown(context, flags)
   const printer = new AttemptPrinter(flags.quiet ? { write: () => undefined } : context.stdout)
   const read = linkReader(api, name)
+  const waits = new WaitReporter(context, flags.quiet)
   const polling = {
     periodMs: POLL_MS,
     timeoutMs: waitLimitMs(context, timeoutOf(flags)),
     continues: `the managers continue to deploy ${name}`,
     next: [`skein git logs --follow ${name}`],
+    why: () => waits.lines(),
   }
-  let awaited = ''
   let announced: number | undefined
   const attempt = await poll(context, polling, async () => {
-    const { link, migrating } = (await read()) ?? {}
-    if (migrating && migrating !== awaited && !flags.quiet)
-      context.stderr.write(`Waiting for ${migrating}, which may be migrating data.\n`)
-    awaited = migrating ?? awaited
+    const { link, migrating, wait } = (await read()) ?? {}
+    if (migrating)
+      waits.announce(waitOf(WaitReason.WAIT_GIT_MIGRATION, { subject: migrating, service: name }))
+    else waits.observe(wait)
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined
     if (requested.pin && !current.commit.startsWith(requested.pin.commit))

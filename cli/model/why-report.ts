@@ -1,6 +1,6 @@
 // The output of `why --format json`. See docs/reference/json-output.md.
 import pLimit from 'p-limit'
-import type { Explanation, Node, NodeVerdict, Service, Task } from '../../proto/index.ts'
+import type { Explanation, Node, NodeVerdict, Service, Task, Wait } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
 import { brokenPaths, pathsToTasks, sortedNodeNames } from '../../services/model/broken-paths.ts'
 import { updateStateName } from '../../services/model/enum-names.ts'
@@ -20,6 +20,8 @@ import { earlyExits } from '../wait/early-exit.ts'
 import { type SlotView, slotsOf } from '../wait/view.ts'
 import { NodeNameLookup } from './lookup.ts'
 import { scalingObject } from '../../services/docker/swarm/scaling.ts'
+import { describeWait, waitText } from '../../services/model/wait.ts'
+import { serviceWaits } from '../../services/status/waits.ts'
 
 /** Maximum number of slots to explain. The leader evaluates every node for each of them. */
 const SLOTS_MAX = 100
@@ -103,6 +105,7 @@ export async function whyServiceReport(
       UpdateMessage: pauseText(service) || (service.updateStatus?.message ?? ''),
       Rollout: rolloutText(service, nowMs) || (service.rollout?.message ?? ''),
       BlockedBy: service.blockedBy,
+      Waits: serviceWaits(service, tasks, byId(nodes), nowMs).slice(0, SLOTS_MAX).map(waitReport),
       ...(serving !== '' && {
         FailedUpdate: {
           Cause: service.rollout?.pause?.failure ?? '',
@@ -120,6 +123,16 @@ export async function whyServiceReport(
     },
     Slots: explained,
     OmittedSlots: slots.length - explained.length,
+  }
+}
+
+function waitReport(wait: Wait): object {
+  return {
+    Reason: describeWait(wait.reason).code,
+    Subject: wait.subject,
+    Deadline: timeReport(wait.deadlineMs),
+    Override: wait.override,
+    Message: waitText(wait),
   }
 }
 

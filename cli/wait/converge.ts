@@ -89,7 +89,9 @@ export function checkConvergence(
       name: displayName(service),
       running: slots.length - missing.length,
       wanted: slots.filter(slot => !slot.isSurplus).length,
-      note: isWatched ? 'watching for crashes and 5xx responses' : noteOf(service, missing, slots),
+      note: isWatched
+        ? 'watching for crashes and 5xx responses'
+        : noteOf(service, tasks, missing, slots),
       lines: slots.map(slot => lineOf(service, slot, names)),
       stuck: stuckMs >= UNPLACEABLE_MS ? begun[0]?.current[0] : undefined,
       outcome,

@@ -1,5 +1,5 @@
 // Waits until the tasks of removed or stopped services have stopped.
-import type { Node, Service, Task } from '../../proto/index.ts'
+import type { Node, Service, Task, Wait } from '../../proto/index.ts'
 import { occupyingTasks } from '../../services/model/drain.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import type { Api } from '../connection.ts'
@@ -8,8 +8,12 @@ import { unlessMissing } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import type { Display } from '../output/progress.ts'
 import { poll, type Polling, waitLimitMs } from './poll.ts'
+import { waitText } from '../../services/model/wait.ts'
+import { oldTaskWait } from '../../services/status/waits.ts'
+import { byId } from '../../runtime/collections.ts'
 
 const POLL_MS = 300
+const WAITS_MAX = 5
 
 /**
  * Returns the tasks that are still active on a node. Tasks on lost nodes are excluded, because
@@ -32,10 +36,12 @@ export async function waitUntilGone(
   timeoutMs: number | undefined,
 ): Promise<void> {
   const name = displayName(service)
+  let waits: readonly Wait[] = []
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: waitLimitMs(context, timeoutMs),
     continues: `service ${name} was ${service.stopped ? 'stopped' : 'removed'}, but its tasks are still stopping`,
+    why: () => waits.map(wait => waitText(wait)),
     next: ['skein ps'],
   }
   let total = 0
@@ -47,6 +53,8 @@ export async function waitUntilGone(
     const there = remainingTasks(left, nodes)
     if (there.length === 0) return true
     total = Math.max(total, there.length)
+    const known = byId(nodes)
+    waits = there.slice(0, WAITS_MAX).map(task => oldTaskWait(task, known))
     const names = new NodeNameLookup(nodes)
     const lines = there.map(task => ({
       name: names.ofTask(task),

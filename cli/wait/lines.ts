@@ -1,6 +1,6 @@
 // Formats the progress messages that are shown while waiting for a service. Contains no convergence
 // logic.
-import { type Service, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { hasCrashed } from '../../services/model/crash.ts'
 import { OVERTAKEN } from '../../services/model/migrations.ts'
 import { rolloutOf } from '../../services/model/rollout-record.ts'
@@ -11,6 +11,8 @@ import type { NodeNameLookup } from '../model/lookup.ts'
 import { earlyExits } from './early-exit.ts'
 import { type SlotView, failureReason, isUnplaceable } from './view.ts'
 import { isExcusedFailure } from './watch.ts'
+import { waitText } from '../../services/model/wait.ts'
+import { stopWait, updateWait } from '../../services/model/stored-waits.ts'
 
 export type StatusMark = 'good' | 'busy' | 'bad' | 'wait'
 
@@ -34,17 +36,21 @@ export interface SlotProgressLine {
  */
 export function noteOf(
   service: Service,
+  tasks: readonly Task[],
   missing: readonly SlotView[],
   slots: readonly SlotView[],
 ): string {
   const { updateReason } = rolloutOf(service)
-  if (isUpdating(service) && isRollback(service)) return `rolling back: ${reasonText(updateReason)}`
+  const wait = updateWait(service) ?? tasks.map(stopWait).find(Boolean)
+  if (isUpdating(service) && isRollback(service))
+    return `rolling back: ${wait ? waitText(wait) : reasonText(updateReason)}`
   if (missing.length > 0 && service.blockedBy !== '') return service.blockedBy
   if (
     !isPaused(service) &&
     missing.some(slot => isExcusedFailure(service, slot.current.find(hasCrashed)))
   )
     return 'retrying, because a dependency was unavailable when the new tasks failed'
+  if (wait) return waitText(wait)
   if (isUpdating(service))
     return missing.length > 0 ? reasonText(updateReason) : 'monitoring the new tasks'
   if (missing.length > 0 && service.spec?.mode === 'replicatedJob') {

@@ -3,6 +3,9 @@
 import type { CommandContext } from '../context.ts'
 import type { Display } from '../output/progress.ts'
 import { poll } from './poll.ts'
+import type { Wait } from '../../proto/index.ts'
+import { waitText } from '../../services/model/wait.ts'
+import { WaitReporter } from './reporter.ts'
 
 const POLL_MS = 250
 const UNAVAILABLE_MS = 60_000
@@ -10,6 +13,7 @@ const UNAVAILABLE_MS = 60_000
 export type OperationState<Result> =
   | { readonly result: Result }
   | { readonly note: string; readonly percent?: number }
+  | { readonly wait: Wait; readonly percent?: number }
 
 export interface WatchedOperation<Result> {
   /** The label shown in the progress display. */
@@ -42,10 +46,13 @@ export async function waitForOperation<Result>(
 ): Promise<Result> {
   const { name, continues, next = [] } = operation
   const polling = { periodMs: POLL_MS, outageMs: UNAVAILABLE_MS, timeoutMs, continues, next }
-  const { result } = await poll(context, polling, async () => {
+  const waits = new WaitReporter(context, display !== undefined)
+  const { result } = await poll(context, { ...polling, why: () => waits.lines() }, async () => {
     const state = await operation.poll()
     if ('result' in state) return state
-    const { note, percent = 0 } = state
+    waits.observe('wait' in state ? state.wait : undefined)
+    const note = 'wait' in state ? waitText(state.wait) : state.note
+    const { percent = 0 } = state
     display?.show(name, { name, running: percent, wanted: 100, note, lines: [] })
     return undefined
   })

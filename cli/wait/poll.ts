@@ -14,6 +14,8 @@ export interface Polling {
   readonly timedOut?: (passedMs: number) => Failure
   /** Describes the work that continues after the wait, such as "volume db is still moving". */
   readonly continues: string
+  /** Returns what the work is waiting for, for the error on timeout or Ctrl-C. */
+  readonly why?: () => readonly string[]
   /** Commands that cancel the operation or show its status. */
   readonly next: readonly string[]
   /**
@@ -57,9 +59,11 @@ export async function poll<T>(
     timeoutMs,
     continues,
     next,
+    why = () => [],
     tolerates = isTransient,
     outageMs = 30_000,
-    timedOut = () => new Failure(`timed out: ${continues}`, { exit: Exit.TIMEOUT, next }),
+    timedOut = () =>
+      new Failure(`timed out: ${continues}`, { exit: Exit.TIMEOUT, why: why(), next }),
   } = polling
   const startMs = clock.monotonic()
   let respondedMs = startMs
@@ -78,5 +82,5 @@ export async function poll<T>(
     const pauseMs = Math.min(periodMs, timeoutMs - passedMs)
     await scope.run(signal => sleep(clock, pauseMs, signal)).catch(() => undefined)
   } while (!interrupt.aborted)
-  throw new Failure(`interrupted: ${continues}`, { exit: Exit.INTERRUPTED, next })
+  throw new Failure(`interrupted: ${continues}`, { exit: Exit.INTERRUPTED, why: why(), next })
 }

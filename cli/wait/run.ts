@@ -26,6 +26,9 @@ import { waitLimitMs } from './poll.ts'
 import { RevisionWaitFailure } from './revision-failure.ts'
 import { failureReason, type ServiceSnapshot } from './view.ts'
 import { errorExcerpt } from '../../services/logs/crash-output.ts'
+import { waitText } from '../../services/model/wait.ts'
+import { serviceWaits } from '../../services/status/waits.ts'
+import { byId } from '../../runtime/collections.ts'
 
 /**
  * Maximum delay between convergence checks. Some outcomes, such as a timeout or the end of the
@@ -136,7 +139,8 @@ export async function waitForService(
         }
       }
       const passedMs = clock.monotonic() - startMs
-      if (passedMs >= limitMs) throw timedOut(name, last, passedMs)
+      if (passedMs >= limitMs)
+        throw timedOut(name, last, passedMs, waitLines(snapshot, clock.now()))
       await feed.changed(Math.min(EVALUATE_MS, limitMs - passedMs))
     }
   } finally {
@@ -177,7 +181,19 @@ function blockedByDependencies(name: string, waits: string, exit: Exit): Failure
   return new Failure(`${name} ${waits}`, { exit, next: [`skein why ${name}`] })
 }
 
-function timedOut(name: string, last: ConvergenceProgress | undefined, passedMs: number): Failure {
+/** Describes the first of the service's waits. The others usually have the same cause. */
+function waitLines(snapshot: ServiceSnapshot | undefined, nowMs: number): readonly string[] {
+  if (!snapshot?.service) return []
+  const [wait] = serviceWaits(snapshot.service, snapshot.tasks, byId(snapshot.nodes), nowMs)
+  return wait ? [waitText(wait, nowMs)] : []
+}
+
+function timedOut(
+  name: string,
+  last: ConvergenceProgress | undefined,
+  passedMs: number,
+  waits: readonly string[],
+): Failure {
   const isStuck = last?.stuck !== undefined
   const missing = (last?.lines ?? []).filter(line => line.mark !== 'good').slice(0, 5)
   const count = last === undefined ? '' : ` (${last.running} of ${last.wanted})`
@@ -185,7 +201,7 @@ function timedOut(name: string, last: ConvergenceProgress | undefined, passedMs:
   const state = isWatched ? 'is still being watched after' : 'did not converge within'
   return new Failure(`${name} ${state} ${elapsedText(passedMs)}${count}`, {
     exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
-    why: missing.map(line => `${line.name} ${line.text}`),
+    why: [...missing.map(line => `${line.name} ${line.text}`), ...waits],
     next: [
       `the managers keep trying; for details, run: skein why ${name}`,
       `skein service ps ${name}`,

@@ -5,7 +5,7 @@ import { GROUP_LIMIT_LABEL } from './group-settings.ts'
 
 /** The arguments of an override's command, quoted for the shell. */
 export interface OverrideArguments {
-  /** The service that is held up. */
+  /** The service that is held up, or the stack of a Git link. */
   readonly service: string
   readonly subject: string
   /** The number of a group's members that would be down. */
@@ -18,10 +18,10 @@ export interface WaitDescription {
   /** The manual's description of what waits, and for what. */
   readonly meaning: string
   /** The manual's placeholder for the subject. */
-  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'VOLUME' | 'STACK'
+  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'STACK'
   /** The manual's description of the deadline. Unset if the wait never expires. */
   readonly limit?: string
-  /** Set if every change waits like this, so that the wait is neither stored nor a problem. */
+  /** Set if every change waits like this, so that the wait is no problem in itself. */
   readonly isRoutine?: true
   text(wait: Wait): string
   override(names: OverrideArguments): string
@@ -29,24 +29,26 @@ export interface WaitDescription {
 
 const rollBack = ({ service }: OverrideArguments): string =>
   `to undo the update, run: skein service rollback ${service}`
+const revert = ({ service }: OverrideArguments): string =>
+  `to abort the revision, run: skein service revert ${service}`
 const raiseLimit = ({ service, count }: OverrideArguments): string =>
   `skein service update --label-add ${GROUP_LIMIT_LABEL}=${count} ${service}`
 
 export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   [WaitReason.WAIT_START]: {
     code: 'start',
-    meaning: 'An old task keeps running until its replacement is ready to take over.',
+    meaning: 'A task is being prepared or started. Its old task, if any, keeps running if it can.',
     subject: 'TASK',
     isRoutine: true,
-    text: w => `waiting for the new task of ${w.subject} to start`,
-    override: rollBack,
+    text: w => `waiting for the new task of ${w.subject} to start${w.detail && ` (${w.detail})`}`,
+    override: a => `for its output, run: skein logs ${a.subject}`,
   },
   [WaitReason.WAIT_TURN]: {
     code: 'turn',
     meaning: 'An update replaces only as many tasks at a time as its parallelism allows.',
     subject: 'TASK',
     isRoutine: true,
-    text: w => `waiting for the update to reach ${w.subject}`,
+    text: w => `waiting for the turn of ${w.subject}, while other tasks are being replaced`,
     override: a =>
       `to replace more tasks at a time, run: skein service update --update-parallelism N --update-delay 0s ${a.service}`,
   },
@@ -95,16 +97,17 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     meaning: 'A task has to stop before its replacement starts, and either node is unavailable.',
     subject: 'NODE',
     text: w => `waiting for node ${w.subject}, which ${w.detail}`,
-    override: a => `repair the node or, if it is gone, run: skein node rm --force ${a.subject}`,
+    override: a => `repair the node or, if it is gone, run: skein node rm ${a.subject}`,
   },
   [WaitReason.WAIT_LOST_NODE]: {
     code: 'lost-node',
-    meaning: 'An update cannot replace a task that only an unavailable node can run.',
+    meaning:
+      'An update does not replace a task whose anonymous volumes are on an unavailable node.',
     subject: 'NODE',
+    limit: '30 seconds',
     text: () =>
       'waiting for a node that is down or unable to run tasks: it may still be serving, and no other node can take over',
-    override: a =>
-      `bring back ${a.subject} or, to give up its task, run: skein node drain ${a.subject}`,
+    override: a => `to keep the task's data, bring back ${a.subject}`,
   },
   [WaitReason.WAIT_DAEMON]: {
     code: 'daemon',
@@ -190,7 +193,134 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     subject: 'TASK',
     limit: '10 minutes from the start of the migration',
     text: () => 'waiting up to ten minutes for this migration to end',
-    override: a => `to interrupt it, run: skein service rm ${a.service}`,
+    override: () => 'to interrupt it, kill its container on that node',
+  },
+  [WaitReason.WAIT_ALLOCATION]: {
+    code: 'allocation',
+    meaning: 'A task has no address or port, for example because a subnet is full.',
+    subject: 'TASK',
+    text: w => `waiting for network allocation for ${w.subject}: ${w.detail}`,
+    override: () => 'to do without it, scale the service down or change its spec',
+  },
+  [WaitReason.WAIT_BLOCKED]: {
+    code: 'blocked',
+    meaning: "The managers cannot allocate or store what the service's spec requires.",
+    subject: 'SERVICE',
+    text: w => `waiting to apply the spec of ${w.subject}: ${w.detail}`,
+    override: () => 'remove the cause, or change the service',
+  },
+  [WaitReason.WAIT_PLACEMENT]: {
+    code: 'placement',
+    meaning: 'No node can run a task.',
+    subject: 'TASK',
+    text: w => `waiting for a node for ${w.subject}: ${w.detail}`,
+    override: a => `for changes that would help, run: skein why ${a.subject}`,
+  },
+  [WaitReason.WAIT_AGENT]: {
+    code: 'agent',
+    meaning: 'A node cannot prepare or start a task, and keeps trying.',
+    subject: 'NODE',
+    text: w => `waiting for node ${w.subject} to start ${w.detail}`,
+    override: () => 'remove the cause, or change the service',
+  },
+  [WaitReason.WAIT_RESTART_DELAY]: {
+    code: 'restart-delay',
+    meaning: 'A task that has exited is replaced after a delay.',
+    subject: 'TASK',
+    limit: "the restart policy's delay, which grows with each failure",
+    text: w => `waiting to restart ${w.subject}`,
+    override: a => `to try again now, run: skein service update --force ${a.service}`,
+  },
+  [WaitReason.WAIT_OLD_TASK]: {
+    code: 'old-task',
+    meaning: 'A task starts, or a removal ends, once an old task has stopped.',
+    subject: 'NODE',
+    limit: 'the drain wait and the stop grace period, if the node responds',
+    isRoutine: true,
+    text: w => `waiting for the old task on ${w.subject} to stop ${w.detail}`,
+    override: () => 'to end it sooner, kill its container on that node',
+  },
+  [WaitReason.WAIT_VOLUME_MOVE]: {
+    code: 'volume-move',
+    meaning: 'A task starts on another node once its volumes have been copied there.',
+    subject: 'TASK',
+    isRoutine: true,
+    text: w => `waiting for the volumes of ${w.subject} to move`,
+    override: () => 'to cancel a move, run: skein volume move --cancel VOLUME',
+  },
+  [WaitReason.WAIT_DEPENDENCY]: {
+    code: 'dependency',
+    meaning: 'A revision starts once the conditions in its `depends_on` are met.',
+    subject: 'SERVICE',
+    limit: "`--wait-limit` (10 minutes), but none for a service's first revision",
+    isRoutine: true,
+    text: w => w.detail,
+    override: a => `to continue without waiting, run: skein service promote ${a.service}`,
+  },
+  [WaitReason.WAIT_HOOK]: {
+    code: 'hook',
+    meaning: 'A rollout continues once its hook has succeeded.',
+    subject: 'SERVICE',
+    limit: "the hook's timeout (10 minutes)",
+    isRoutine: true,
+    text: w => w.detail,
+    override: revert,
+  },
+  [WaitReason.WAIT_EARLIER_HOOK]: {
+    code: 'earlier-hook',
+    meaning: 'A hook runs once the same hook of an earlier revision has stopped.',
+    subject: 'SERVICE',
+    limit: "the earlier hook's timeout, if its node responds",
+    isRoutine: true,
+    text: w => w.detail,
+    override: revert,
+  },
+  [WaitReason.WAIT_CANARY]: {
+    code: 'canary',
+    meaning: 'An update begins once its canary tasks have started and run for their bake time.',
+    subject: 'SERVICE',
+    limit: '`--wait-limit` (10 minutes) for the start, and then the bake time',
+    isRoutine: true,
+    text: w => w.detail,
+    override: a => `to continue without waiting, run: skein service promote ${a.service}`,
+  },
+  [WaitReason.WAIT_PROMOTION]: {
+    code: 'promotion',
+    meaning: 'A manual canary runs until a user promotes or reverts it.',
+    subject: 'SERVICE',
+    isRoutine: true,
+    text: w => w.detail,
+    override: a => `to continue, run: skein service promote ${a.service}`,
+  },
+  [WaitReason.WAIT_RETIREMENT]: {
+    code: 'retirement',
+    meaning: 'A pruned service keeps serving until its successor has taken over.',
+    subject: 'SERVICE',
+    text: w => `keeps serving until ${w.detail}`,
+    override: a => `to remove it sooner, run: skein service rm ${a.service}`,
+  },
+  [WaitReason.WAIT_GIT_IMAGE]: {
+    code: 'git-image',
+    meaning: 'A commit refers to an image that the registry does not have yet.',
+    subject: 'STACK',
+    limit: '30 minutes',
+    text: w => `waiting for an image of ${w.subject}: ${w.detail}`,
+    override: () => 'push the image, or correct its name or the registry credentials',
+  },
+  [WaitReason.WAIT_GIT_RETRY]: {
+    code: 'git-retry',
+    meaning: "A commit's deploy has met a temporary error, and is repeated.",
+    subject: 'STACK',
+    limit: '2 minutes for an unavailable cluster',
+    text: w => `waiting to repeat the deploy of ${w.subject}: ${w.detail}`,
+    override: a => `to try again now, run: skein git sync ${a.service}`,
+  },
+  [WaitReason.WAIT_GIT_MIGRATION]: {
+    code: 'git-migration',
+    meaning: "A commit is deployed once the stack's running migration has ended.",
+    subject: 'SERVICE',
+    text: w => `waiting for ${w.subject}, which may be migrating data`,
+    override: a => `if it hangs, run: skein stack rollback ${a.service}`,
   },
   [WaitReason.WAIT_OTHER]: {
     code: 'other',

@@ -40,10 +40,15 @@ export function waitText(wait: Wait, nowMs?: number): string {
   return wait.override === '' ? text : `${text}; ${wait.override}`
 }
 
+/** Whether every change waits like this. */
+export function isRoutine({ reason }: Wait): boolean {
+  return describeWait(reason).isRoutine === true
+}
+
 /** Whether a wait is more than the normal course of a change, and is therefore stored. */
-export function isLasting({ reason, progressAtMs }: Wait, nowMs: number): boolean {
-  if (describeWait(reason).isRoutine) return false
-  return progressAtMs === 0 || nowMs - progressAtMs >= LASTING_MS
+export function isLasting(wait: Wait, nowMs: number): boolean {
+  if (isRoutine(wait)) return false
+  return wait.progressAtMs === 0 || nowMs - wait.progressAtMs >= LASTING_MS
 }
 
 /** Returns the wait as the store keeps it, or null if it is not lasting. */

@@ -1,8 +1,8 @@
 // Replacements that make no progress, although the new task has a node.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { crashText, hasCrashed } from '../model/crash.ts'
-import { nameOf, nodeNameOf } from '../model/object-names.ts'
-import { longGraceText, shutdownDelayText } from '../model/task-shutdown.ts'
+import { nodeNameOf } from '../model/object-names.ts'
+import { longGraceText } from '../model/task-shutdown.ts'
 import { stopDeadlineMs } from '../model/task-withdrawal.ts'
 import {
   createdAtMs,
@@ -19,6 +19,8 @@ import { fits } from '../resource/resource.ts'
 import { formatDuration } from '../resource/parse.ts'
 import type { Finding, StatusState } from './problem.ts'
 import type { NodesById } from './replicas.ts'
+import { waitText } from '../model/wait.ts'
+import { oldTaskWait, retirementWait } from './waits.ts'
 
 const STALL_MS = 20_000
 
@@ -51,8 +53,8 @@ export function stalledReplacement(
 
 /** Explains why a pruned service still runs. Returns '' for any other service. */
 export function retirementText(service: Service): string {
-  if (!service.retirement) return ''
-  return `keeps serving until ${service.retirement.waitsFor}; to remove it sooner, run: skein service rm ${nameOf(service)}`
+  const wait = retirementWait(service)
+  return wait ? waitText(wait) : ''
 }
 
 /** Lists the stopping tasks that a prepared task waits for, or that linger beside a started one. */
@@ -67,11 +69,9 @@ export function predecessorNotes(state: StatusState, next: Task): readonly strin
     .filter(old => isVacating(old, state.get('node', old.nodeId)))
     .filter(old => waits || longGraceText(old))
     .map(old => {
+      if (waits) return waitText(oldTaskWait(old, { get: id => state.get('node', id) }))
       const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
-      const subject = `the old task on ${nodeNameOf(state, old.nodeId)}`
-      if (!waits) return `${subject} is still stopping (its stop grace period is ${grace})`
-      const head = `waiting for ${subject} to stop (its stop grace period is ${grace})`
-      return [head, old.status?.error, shutdownDelayText(old)].filter(Boolean).join('; ')
+      return `the old task on ${nodeNameOf(state, old.nodeId)} is still stopping (its stop grace period is ${grace})`
     })
 }
 

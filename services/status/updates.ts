@@ -14,11 +14,13 @@ import {
   servingRevisions,
 } from '../model/serving-text.ts'
 import { appliedAtMs } from '../model/task.ts'
-import { isPaused, isPausedManually, isRollback, isUpdating, pauseText } from '../model/update.ts'
+import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
 import { isMigrated, WATCH_MS, isLastResort } from '../model/working-revision.ts'
 import { writesData } from '../model/written-data.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
+import { waitText } from '../model/wait.ts'
+import { updateWait } from '../model/stored-waits.ts'
 
 /** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
 export const ROLLED_BACK_MS = 3_600_000
@@ -119,21 +121,21 @@ export function waitFinding(
 ): Finding | undefined {
   const { rollout } = service
   if (!rollout) return undefined
-  const { reason, updateReason, sinceMs, updateStartedAtMs } = rollout
+  const { reason, sinceMs, updateStartedAtMs } = rollout
   const remedy = `skein why ${quotedName(service)}`
   const awaited = rollout.open && reason && PHASE_WAITS[reason.code]
   if (awaited && nowMs - sinceMs >= REPORT_AFTER_MS) {
     const message = `has a new revision that is waiting for ${awaited}`
     return { code: 'update-waiting', message, remedy, sinceMs, output: [rollout.message] }
   }
-  if (!isUpdating(service) || isRollback(service) || isRolloutHeld(service)) return undefined
-  if (updateReason?.code !== RolloutCode.REASON_TEXT) return undefined
+  const wait = updateWait(service)
+  if (!wait || isRolloutHeld(service)) return undefined
   if (nowMs - updateStartedAtMs < REPORT_AFTER_MS) return undefined
   const finding = { code: 'blocked', severity: 'warning', remedy } as const
   // The reason may quote the output of a task that has failed.
   return tasks.some(hasCrashed)
-    ? { ...finding, message: 'is stuck: its update cannot proceed', output: [updateReason.detail] }
-    : { ...finding, message: `is stuck: its update is ${updateReason.detail}` }
+    ? { ...finding, message: 'is stuck: its update cannot proceed', output: [waitText(wait)] }
+    : { ...finding, message: `is stuck: its update is ${waitText(wait)}` }
 }
 
 /** A name is normally kept for as long as its clients are watched, so that is no problem yet. */

@@ -43,6 +43,8 @@ import { dataFinding, pauseFinding, waitFinding, withPausedUpdate } from './upda
 import { sparedText } from '../model/group-health.ts'
 import { isDataOnItsWay } from '../model/drain.ts'
 import { lackedData } from '../model/missing-data.ts'
+import { waitText } from '../model/wait.ts'
+import { stopWait } from '../model/stored-waits.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -106,9 +108,10 @@ function specificFinding(
   const reachable = tasks.filter(task => !isUnreachable(nodes.get(task.nodeId)))
   const known = failureFinding(service, slots, reachable, nowMs)
   if (known) return { ...known, ...counts }
-  const held = tasks.find(task => isDesired(task) && task.groupWait)
-  if (held) {
-    const message = `is stuck: a change of ${taskName(held)} is ${held.groupWait}`
+  const held = tasks.find(stopWait)
+  const wait = held && stopWait(held)
+  if (wait) {
+    const message = `is stuck: a change of ${taskName(held)} is ${waitText(wait)}`
     return { code: 'blocked', severity: 'warning', message, remedy, ...counts }
   }
   if (stuck[0]) {

@@ -5,6 +5,7 @@ import { configurationPage } from './configuration.ts'
 import { dashboard } from './dashboard.ts'
 import { limitsPage } from './limits.ts'
 import { metricsPage } from './metrics.ts'
+import { waitsPage } from './waits.ts'
 
 /** The generated files, indexed by their path relative to docs/. */
 export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
@@ -13,6 +14,7 @@ export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'reference/configuration.md': configurationPage,
   'reference/limits.md': limitsPage,
   'reference/metrics.md': metricsPage,
+  'reference/waits.md': waitsPage,
   '../deploy/grafana/skein.json': dashboard,
 }
 

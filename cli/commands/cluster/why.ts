@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import { byId } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { type Node, type Service, type Task, TaskState } from '../../../proto/index.ts'
+import { type Node, type Service, type Task, TaskState, WaitReason } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import {
   brokenPathRemedy,
@@ -43,12 +43,22 @@ import { taskWhy } from '../../wait/run.ts'
 import { findSubject } from './why-subject.ts'
 import { autoscaleLines } from '../../output/autoscale.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
+import { waitText } from '../../../services/model/wait.ts'
+import { phaseWait, serviceWaits } from '../../../services/status/waits.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the
  * same explanation.
  */
 const TASKS_MAX = 5
+
+/** The other waits are part of the lines about the update, the rollout and each task. */
+const UNEXPLAINED: ReadonlySet<WaitReason> = new Set([
+  WaitReason.WAIT_TURN,
+  WaitReason.WAIT_VERDICT,
+  WaitReason.WAIT_RESTART_DELAY,
+  WaitReason.WAIT_VOLUME_MOVE,
+])
 
 /**
  * `why NAME|TASK` explains why a task is pending, why it was scheduled on its node, or why it
@@ -106,10 +116,13 @@ async function whyService(
     lines.push(pauseText(service) || `update ${updateStateName(status.state)}: ${status.message}`)
   }
   lines.push(...revisionLines(service, tasks, names, context.clock.now()))
-  const waits = rolloutText(service, context.clock.now()) || service.rollout?.message
-  if (waits) lines.push(`rollout: ${waits}`)
+  const rollout = rolloutLine(service, context.clock.now())
+  if (rollout !== '') lines.push(`rollout: ${rollout}`)
   if (service.retirement) lines.push(`pruned: ${retirementText(service)}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
+  const waits = serviceWaits(service, tasks, byId(nodes), context.clock.now())
+  const unexplained = waits.filter(({ reason }) => UNEXPLAINED.has(reason)).slice(0, TASKS_MAX)
+  lines.push(...unexplained.map(wait => waitText(wait, context.clock.now())))
   lines.push(...autoscaleLines(service, context.clock.now()))
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
   for (const path of pathsToTasks(brokenPaths(nodes), tasks).slice(0, TASKS_MAX))
@@ -137,6 +150,12 @@ async function whyService(
   // All replicas are up, so explain how the running tasks were placed instead.
   if (missing.length === 0) lines.push(...(await whyPlaced(context, api, slots, nodes)))
   return lines
+}
+
+function rolloutLine(service: Service, nowMs: number): string {
+  const text = rolloutText(service, nowMs) || (service.rollout?.message ?? '')
+  const wait = isPaused(service) ? undefined : phaseWait(service)
+  return wait ? waitText({ ...wait, detail: text }, nowMs) : text
 }
 
 /** Describes a running watch, or why the update has failed and which revision serves. */
@@ -202,7 +221,7 @@ async function whyTask(
     const why = taskWhy(task, names)
     if (state !== TaskState.COMPLETE || hasExitedEarly(task))
       lines.push(...why.map(line => `  ${line}`))
-  } else if (task.status?.error && task.status.error !== explanation?.summary)
+  } else if (task.status?.error && !explanation?.summary.includes(task.status.error))
     lines.push(`  ${task.status.error}`)
   const leaving = shutdownDelayText(task)
   if (leaving !== '') lines.push(`  ${leaving}`)

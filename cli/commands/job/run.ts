@@ -7,6 +7,8 @@ import { resultText } from '../../model/run-rows.ts'
 import { waitForOperation, type WatchedOperation } from '../../wait/operation.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
+import { serviceWaits } from '../../../services/status/waits.ts'
+import { byId } from '../../../runtime/collections.ts'
 
 /** `job run` starts a job and waits for it to finish. The command fails if the job fails. */
 export function command(context: CommandContext): Command {
@@ -33,7 +35,13 @@ export function command(context: CommandContext): Command {
         async poll() {
           const { service: now } = await control.getService({ id: service.id })
           const result = now?.runs?.ended.find(each => each.iteration >= iteration)
-          return result ? { result } : { note: 'running' }
+          if (result) return { result }
+          const [{ tasks }, { nodes }] = await Promise.all([
+            control.listTasks({ serviceId: service.id }),
+            control.listNodes({}),
+          ])
+          const [wait] = serviceWaits(now ?? service, tasks, byId(nodes), context.clock.now())
+          return wait ? { wait } : { note: 'running' }
         },
       }
       const run = await waitForOperation(context, operation, { timeoutMs: timeoutOf(flags) })

@@ -11,10 +11,12 @@ import { DESCRIPTORS } from '../../../services/kinds/descriptors.ts'
 import type { ObjectKind, StoreTables } from '../../../services/kinds/tables.ts'
 import { crashText, hasCrashed, isCrashLooping } from '../../../services/model/crash.ts'
 import { isMoving, shutdownDelayText } from '../../../services/model/task-shutdown.ts'
-import { isDesired, isStandalone, observedState, taskName } from '../../../services/model/task.ts'
+import { isStandalone, observedState, taskName } from '../../../services/model/task.ts'
 import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import { containerFields } from './container-row.ts'
 import { fingerprint } from './fingerprint.ts'
+import { waitText } from '../../../services/model/wait.ts'
+import { stopWait } from '../../../services/model/stored-waits.ts'
 
 const NO_BYTES = new Uint8Array()
 
@@ -76,7 +78,8 @@ function taskRow(task: Task): ConsoleTaskRow {
 
 function noteOf(task: Task): string {
   if (hasCrashed(task)) return sanitize(crashText(task))
-  if (task.groupWait && isDesired(task)) return sanitize(task.groupWait)
+  const wait = stopWait(task)
+  if (wait) return sanitize(waitText(wait))
   return sanitize(task.explanation?.summary || task.status?.error || shutdownDelayText(task))
 }
 

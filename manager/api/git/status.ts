@@ -13,9 +13,10 @@ import { changedServices } from '../../workloads/stack/outcome-state.ts'
 import type { ControlDeps } from '../deps.ts'
 import { updateWait } from '../../../services/model/stored-waits.ts'
 import { waitText } from '../../../services/model/wait.ts'
+import { linkWait } from './wait.ts'
 
 export function linkStatus(
-  { gitLinks }: ControlDeps,
+  { gitLinks, clock }: ControlDeps,
   tx: ReadTx,
   link: GitLink,
   { withOutput } = { withOutput: false },
@@ -34,8 +35,10 @@ export function linkStatus(
     ...(!withOutput && { output: [] }),
   }
   const migrating = willFetch(link) && migratingService(tx, nameOf(link))
+  const wait = linkWait(tx, link, migrating || undefined, clock.now())
   return {
     ...(migrating && { migrating }),
+    ...(wait && { wait }),
     link: redact('link', { ...link, attempt }),
     checkedAtMs: gitLinks?.()?.poller.checkedAtMs(link.id) ?? 0,
     commit: isDeployed(link, running?.number) ? link.deployedCommit : (running?.commit ?? ''),

@@ -1,9 +1,9 @@
 import { make } from '../../../proto/codec.ts'
-import { type Explanation, type Task, v1 } from '../../../proto/index.ts'
+import { type Explanation, type Task, TaskState, v1, WaitReason } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { crashLoopText } from '../../../services/model/crash.ts'
-import { isDesired, observedState, stateName } from '../../../services/model/task.ts'
+import { isDesired, observedState, stateName, taskName } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { missingDataNotes } from '../../data/marks/notes.ts'
 import { lostHomeNotes } from '../../data/volumes/restore/lost-home.ts'
@@ -13,6 +13,8 @@ import { ownerOf } from '../../state/owner.ts'
 import { evictionNotes } from '../../workloads/scheduler/priority/notes.ts'
 import { predecessorNotes, reservationNotes } from '../../../services/status/replacement.ts'
 import { sparedText } from '../../../services/model/group-health.ts'
+import { waitOf, waitText } from '../../../services/model/wait.ts'
+import { stopWait } from '../../../services/model/stored-waits.ts'
 
 export async function getTask(
   deps: ControlDeps,
@@ -53,7 +55,7 @@ export async function explainTask(
     if (loop !== undefined) return { explanation: make(v1.Explanation, { summary: loop }) }
     const mayView = (other: Task): boolean =>
       deps.permits?.('view', ownerOf(tx, 'task', other)) ?? true
-    const explanation = deps.explain?.(tx, task, mayView) ?? storedExplanation(tx, task)
+    const explanation = explanationOf(tx, task, deps.explain?.(tx, task, mayView))
     const notes = isDesired(task)
       ? [
           ...lostHomeNotes(tx, task, deps.clock.now()),
@@ -63,12 +65,33 @@ export async function explainTask(
           ...[sparedText(tx, task)].filter(Boolean),
           ...tx
             .tasksOfSlot(task.serviceId, task.slot)
-            .flatMap(each => (isDesired(each) && each.groupWait) || []),
+            .flatMap(each => stopWait(each) ?? [])
+            .map(wait => waitText(wait, deps.clock.now())),
         ]
       : []
     const all = [...evictionNotes(tx, task, mayView), ...explanation.notes, ...notes]
     return { explanation: { ...explanation, notes: all } }
   })
+}
+
+/**
+ * The scheduler's evaluation does not cover addresses and ports. If it finds a node for a task that
+ * is still waiting, the reason is the one that the allocator or the scheduler has stored.
+ */
+function explanationOf(tx: ReadTx, task: Task, evaluated: Explanation | undefined): Explanation {
+  if (!evaluated) return storedExplanation(tx, task)
+  const state = observedState(task)
+  if (state > TaskState.PENDING || !isDesired(task)) return evaluated
+  const service = tx.get('service', task.serviceId)
+  const error = task.status?.error || (state === TaskState.NEW && service?.blockedBy) || ''
+  if (error === '' || (state === TaskState.PENDING && evaluated.rootCause !== '')) return evaluated
+  if (state === TaskState.PENDING)
+    return {
+      ...(task.explanation ?? make(v1.Explanation, { summary: error })),
+      notes: evaluated.notes,
+    }
+  const wait = waitOf(WaitReason.WAIT_ALLOCATION, { subject: taskName(task), detail: error })
+  return make(v1.Explanation, { summary: waitText(wait) })
 }
 
 function storedExplanation(tx: ReadTx, task: Task): Explanation {

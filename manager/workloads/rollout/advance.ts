@@ -18,8 +18,9 @@ import { evaluateCanary } from './canary.ts'
 import { fallenDependencies, unmetCondition } from './dependencies.ts'
 import {
   downNodeText,
-  type HookKind,
   hookJob,
+  type HookKind,
+  hookLimitMs,
   hookName,
   hookResult,
   mayBeRunning,
@@ -131,7 +132,7 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
   if (service.previousSpec === null || rollout.pause) return { kind: 'wait', reason }
   const durationMs = waitLimitMs || WAIT_LIMIT_MS
   const dueAtMs = rollout.sinceMs + durationMs
-  if (nowMs < dueAtMs) return { kind: 'wait', reason, dueAtMs }
+  if (nowMs < dueAtMs) return { kind: 'wait', reason: { ...reason, deadlineMs: dueAtMs }, dueAtMs }
   return {
     kind: 'fail',
     reason: { ...reason, code: RolloutCode.DEPENDENCIES_TIMED_OUT, durationMs },
@@ -164,7 +165,7 @@ function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked
   if (nowMs < dueAtMs) return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED), dueAtMs }
   return {
     kind: 'wait',
-    reason: reasonOf(RolloutCode.HOOK_RUNNING, { name }),
+    reason: reasonOf(RolloutCode.HOOK_RUNNING, { name, deadlineMs: nowMs + hookLimitMs(hook) }),
     job: hookJob(service, name, hook, job?.service, input),
   }
 }

@@ -87,7 +87,7 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
     const baking = { durationMs: bakeMs }
     if (nowMs < bakedAtMs || !connections)
       return wait(
-        because(RolloutCode.CANARY_BAKING, baking),
+        because(RolloutCode.CANARY_BAKING, { ...baking, deadlineMs: bakedAtMs }),
         Math.max(bakedAtMs, nowMs + COUNTING_MS),
       )
     return hasHigherFailureRate(connections)
@@ -98,7 +98,10 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   const endsAtMs = (runningAtMs === 0 ? rollout.sinceMs : bakedAtMs) + durationMs
   const detail = own.findLast(each => isDesired(each) && !runs(each))?.status?.error ?? ''
   const fields = { count: missing, detail }
-  if (nowMs < endsAtMs) return wait(because(RolloutCode.CANARY_STARTING, fields), endsAtMs)
+  // A manual canary that has run once has no time limit.
+  const limit = endsAtMs < Infinity && { deadlineMs: endsAtMs }
+  if (nowMs < endsAtMs)
+    return wait(because(RolloutCode.CANARY_STARTING, { ...fields, ...limit }), endsAtMs)
   return { kind: 'fail', reason: because(RolloutCode.CANARY_TIMED_OUT, { ...fields, durationMs }) }
 }
 

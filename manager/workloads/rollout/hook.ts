@@ -122,11 +122,12 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
  */
 export function hookResult(
   job: ServiceTasks,
-  { command, timeoutMs }: RolloutHook,
+  hook: RolloutHook,
   nowMs: number,
   obstacle = '',
 ): RolloutStep & { readonly stop?: readonly Task[] } {
   const { service, tasks } = job
+  const { command } = hook
   const startedAtMs = service.rollout?.startedAtMs ?? 0
   const own = tasks.filter(task => task.jobIteration === (service.jobStatus?.iteration ?? 0))
   const ended = own.find(task => isTerminal(observedState(task)))
@@ -141,14 +142,19 @@ export function hookResult(
     const reason = reasonOf(RolloutCode.HOOK_FAILED, fields)
     return { kind: 'fail', reason, logLines: container?.lastLogLines }
   }
-  const durationMs = timeoutMs || HOOK_LIMIT_MS
+  const durationMs = hookLimitMs(hook)
   const detail = obstacle || (own[0]?.status?.error ?? '')
-  if (nowMs < startedAtMs + durationMs) {
-    const reason = reasonOf(RolloutCode.HOOK_RUNNING, { name: displayName(service), detail })
-    return { kind: 'wait', reason, dueAtMs: startedAtMs + durationMs }
+  const deadlineMs = startedAtMs + durationMs
+  if (nowMs < deadlineMs) {
+    const fields = { name: displayName(service), detail, deadlineMs }
+    return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_RUNNING, fields), dueAtMs: deadlineMs }
   }
   const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { command, durationMs, detail })
   return { kind: 'fail', reason, stop: own.filter(isRunnable) }
+}
+
+export function hookLimitMs({ timeoutMs }: RolloutHook): number {
+  return timeoutMs || HOOK_LIMIT_MS
 }
 
 /** Returns why the end of a hook cannot be known, or '' if none of its tasks is on a Down node. */

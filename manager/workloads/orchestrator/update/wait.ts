@@ -10,7 +10,7 @@ import { taskLabel } from '../../../../services/model/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from '../draft.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
-import { awaitsReturn } from '../slot/lost-node.ts'
+import { ANONYMOUS_VOLUME_WAIT_MS, awaitsReturn } from '../slot/lost-node.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { supports } from '../../../../proto/log-format.ts'
 import { waitText, waitToStore } from '../../../../services/model/wait.ts'
@@ -26,7 +26,10 @@ export function turnObstacle(draft: PlanDraft, slot: TaskSlot): Wait | undefined
   const unreported = unreportedTask(draft, slot)
   if (unreported) return nodeWait(draft, WaitReason.WAIT_VOLUME_REPORT, unreported)
   const lost = live.find(task => onLostNode(draft, task) && awaitsReturn(draft, slot, task))
-  if (lost) return nodeWait(draft, WaitReason.WAIT_LOST_NODE, lost)
+  if (lost) {
+    const deadlineMs = (draft.node(lost.nodeId)?.status?.sinceMs ?? 0) + ANONYMOUS_VOLUME_WAIT_MS
+    return { ...nodeWait(draft, WaitReason.WAIT_LOST_NODE, lost), deadlineMs }
+  }
   const addressed = live.find(task => awaitsDaemon(draft, task))
   if (addressed) return daemonWait(draft, addressed)
   const migrating = live.find(task => isMigrating(draft, task))

@@ -1,0 +1,149 @@
+// Finds what a service or task is waiting for. Most waits follow from the state, so they are
+// derived when they are read, and cost no writes.
+// @see docs/design/waits.md
+import {
+  RolloutCode,
+  type Service,
+  type Task,
+  TaskState,
+  type Wait,
+  WaitReason,
+} from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { nameOf, nodeName } from '../model/object-names.ts'
+import { isDirty } from '../model/outdated.ts'
+import { rolloutOf } from '../model/rollout-record.ts'
+import { reasonText } from '../model/rollout-text.ts'
+import { isRolloutHeld } from '../model/rollout.ts'
+import { stopWait, updateWait } from '../model/stored-waits.ts'
+import { shutdownDelayText } from '../model/task-shutdown.ts'
+import { isDesired, isVacating, observedState, stateName, taskLabel } from '../model/task.ts'
+import { isPaused, isUpdating } from '../model/update.ts'
+import { isRoutine, type WaitFacts, waitOf } from '../model/wait.ts'
+import { formatDuration } from '../resource/parse.ts'
+import type { NodesById } from './replicas.ts'
+
+type NodeLookup = Pick<NodesById, 'get'>
+
+const PHASES: Partial<Readonly<Record<RolloutCode, WaitReason>>> = {
+  [RolloutCode.DEPENDENCIES_UNMET]: WaitReason.WAIT_DEPENDENCY,
+  [RolloutCode.HOOK_QUEUED]: WaitReason.WAIT_EARLIER_HOOK,
+  [RolloutCode.HOOK_RUNNING]: WaitReason.WAIT_HOOK,
+  [RolloutCode.CANARY_STARTING]: WaitReason.WAIT_CANARY,
+  [RolloutCode.CANARY_BAKING]: WaitReason.WAIT_CANARY,
+  [RolloutCode.CANARY_AWAITING_PROMOTION]: WaitReason.WAIT_PROMOTION,
+}
+
+/** Returns everything that holds up the service, with the routine waits last. */
+export function serviceWaits(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: NodeLookup,
+  nowMs: number,
+): readonly Wait[] {
+  if (service.stopped) return []
+  const slots = [...groupBy(tasks, task => task.slot || task.nodeId).values()]
+  const all = [
+    isPaused(service) ? waitOf(WaitReason.WAIT_PAUSE, { subject: nameOf(service) }) : undefined,
+    phaseWait(service),
+    retirementWait(service),
+    ...slots.map(slot => slotWait(service, slot, nodes, nowMs)),
+    updateWait(service),
+  ].filter(wait => wait !== undefined)
+  if (service.blockedBy !== '' && !all.some(({ reason }) => reason === WaitReason.WAIT_ALLOCATION))
+    all.unshift(
+      waitOf(WaitReason.WAIT_BLOCKED, { subject: nameOf(service), detail: service.blockedBy }),
+    )
+  // Slots may wait for the same member, and an update repeats the wait of its first slot.
+  const distinct = new Map(all.map(wait => [`${wait.reason} ${wait.subject}`, wait]))
+  return [...distinct.values()].toSorted((a, b) => Number(isRoutine(a)) - Number(isRoutine(b)))
+}
+
+/** Returns what the rollout's current phase is waiting for. */
+export function phaseWait(service: Service): Wait | undefined {
+  const { open, reason } = rolloutOf(service)
+  const kind = open && reason ? PHASES[reason.code] : undefined
+  if (!reason || kind === undefined) return undefined
+  return waitOf(kind, {
+    subject: reason.unmet[0]?.service || reason.name || nameOf(service),
+    service: nameOf(service),
+    detail: reasonText(reason),
+    deadlineMs: reason.deadlineMs ?? 0,
+  })
+}
+
+/** Returns why a pruned service still runs. */
+export function retirementWait(service: Service): Wait | undefined {
+  if (!service.retirement) return undefined
+  const facts = { subject: nameOf(service), detail: service.retirement.waitsFor }
+  return waitOf(WaitReason.WAIT_RETIREMENT, facts)
+}
+
+/** Returns why the slot does not run the service's current spec yet. */
+export function slotWait(
+  service: Service,
+  slot: readonly Task[],
+  nodes: NodeLookup,
+  nowMs: number,
+): Wait | undefined {
+  const held = slot.map(stopWait).find(Boolean)
+  if (held) return held
+  const desired = slot.filter(isDesired).toSorted((a, b) => b.createdOrder - a.createdOrder)
+  const [newest] = desired
+  if (!newest) return undefined
+  const node = nodes.get(newest.nodeId)
+  const facts = { subject: taskLabel(newest, node), service: nameOf(service) }
+  if (observedState(newest) >= TaskState.RUNNING) {
+    const isNext = isUpdating(service) && !isPaused(service) && !isRolloutHeld(service)
+    return isNext && isDirty(newest, service, node) ? turnWait(service, facts) : undefined
+  }
+  const wait = placementWait(newest, service, facts) ?? preparationWait(newest, nodes, facts)
+  if (wait) return wait
+  if (newest.desiredState === TaskState.READY) {
+    if (newest.awaitsMove !== '') return waitOf(WaitReason.WAIT_VOLUME_MOVE, facts)
+    const old = slot.find(task => isVacating(task, nodes.get(task.nodeId)))
+    if (old) return oldTaskWait(old, nodes)
+    if (nowMs < newest.startAfterMs)
+      return waitOf(WaitReason.WAIT_RESTART_DELAY, { ...facts, deadlineMs: newest.startAfterMs })
+    if (observedState(newest) === TaskState.READY && desired.length > 1)
+      return turnWait(service, facts)
+  }
+  return waitOf(WaitReason.WAIT_START, { ...facts, detail: stateName(observedState(newest)) })
+}
+
+function turnWait(service: Service, facts: WaitFacts): Wait {
+  return service.watch?.doubtful
+    ? waitOf(WaitReason.WAIT_VERDICT, { subject: nameOf(service) })
+    : waitOf(WaitReason.WAIT_TURN, facts)
+}
+
+/** Returns why the allocator or the scheduler has not passed the task on. */
+function placementWait(task: Task, service: Service, facts: WaitFacts): Wait | undefined {
+  const { storage, status, explanation } = task
+  if (observedState(task) === TaskState.NEW) {
+    const detail = status?.error || service.blockedBy
+    return detail === '' ? undefined : waitOf(WaitReason.WAIT_ALLOCATION, { ...facts, detail })
+  }
+  if (observedState(task) !== TaskState.PENDING) return undefined
+  if (storage?.awaitsDataFrom && !storage.moveObstacle)
+    return waitOf(WaitReason.WAIT_VOLUME_MOVE, facts)
+  const detail = explanation?.summary || status?.error
+  return detail ? waitOf(WaitReason.WAIT_PLACEMENT, { ...facts, detail }) : undefined
+}
+
+/** Returns the error that an agent keeps retrying, such as a failed pull. */
+function preparationWait(task: Task, nodes: NodeLookup, facts: WaitFacts): Wait | undefined {
+  const [detail, node] = [task.status?.error, nodes.get(task.nodeId)]
+  if (!detail || !node) return undefined
+  const subject = nodeName(node)
+  return waitOf(WaitReason.WAIT_AGENT, { ...facts, subject, detail: `${facts.subject}: ${detail}` })
+}
+
+/** Returns the wait for a task that has been told to stop. */
+export function oldTaskWait(old: Task, nodes: NodeLookup): Wait {
+  const node = nodes.get(old.nodeId)
+  const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
+  const notes = [`(its stop grace period is ${grace})`, old.status?.error, shutdownDelayText(old)]
+  const facts = { subject: node ? nodeName(node) : old.nodeId, service: old.serviceName }
+  return waitOf(WaitReason.WAIT_OLD_TASK, { ...facts, detail: notes.filter(Boolean).join('; ') })
+}
