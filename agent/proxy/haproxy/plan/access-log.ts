@@ -2,7 +2,7 @@
 import type { RouteEntry } from '../../../../proto/index.ts'
 import { memoized } from '../../../../runtime/collections.ts'
 import type { LoggedRequest } from '../../../../services/routes/requests.ts'
-import { type AccessLogMode, HEALTH_PATH } from '../../../../services/routes/settings.ts'
+import type { AccessLogMode } from '../../../../services/routes/settings.ts'
 import type { RequestOrigin } from '../../request-log.ts'
 import { hexOf, ORIGINS_MAP } from './names.ts'
 
@@ -84,26 +84,24 @@ export const RING_SECTION = `ring ${RING_NAME}
 export interface AccessLogRules {
   readonly frontend: string
   readonly backend: string
-  /** Omits a held request that is handed over to the successor, which logs it. */
-  readonly handover: string
+  /** Returns a rule that omits requests in every mode. */
+  omit(condition: string): string
   /** Returns a rule that omits the proxy's own successful responses, unless all are logged. */
   success(condition: string): string
 }
 
 export function accessLogRules(mode: AccessLogMode, dir: string): AccessLogRules {
   const origin = `be_name,map(${dir}/${ORIGINS_MAP})`
-  if (mode === 'off') return { frontend: '', backend: '', handover: '', success: () => '' }
+  if (mode === 'off') return { frontend: '', backend: '', omit: () => '', success: () => '' }
   const onlyErrors = (rule: string): string => (mode === 'errors' ? `  ${rule}\n` : '')
   return {
     frontend: `  log ring@${RING_NAME} len ${MAX_LINE_BYTES} format raw local0
   log-format "${FIELDS.join(String.raw`\t`)}"
   option dontlognull
   capture request header host len 255
-  # The successor logs the requests that are handed over to it.
-  http-request set-log-level silent if { stopping } || { path ${HEALTH_PATH} }
 ${onlyErrors('http-response set-log-level silent if { status lt 400 }')}`,
     backend: `  http-request set-var(txn.origin,ifnotexists) ${origin}\n`,
-    handover: '  http-request set-log-level silent if { var(txn.handover) -m found }\n',
+    omit: condition => `  http-request set-log-level silent if ${condition}\n`,
     // Before HAProxy 2.8, no rule can change the log level after the proxy itself has responded.
     success: condition => onlyErrors(`http-request set-log-level silent if ${condition}`),
   }

@@ -9,7 +9,7 @@ import {
   IDLE_TIMEOUT_MS,
 } from '../../../../services/routes/settings.ts'
 import { CERTIFICATE_LIST_FILE, type HaproxyHost, RUNTIME_SOCKET } from '../types.ts'
-import { accessLogRules, RING_SECTION } from './access-log.ts'
+import { accessLogRules, type AccessLogRules, RING_SECTION } from './access-log.ts'
 import { backendRules, STICKY_RULE } from './backend-rules.ts'
 import { frontendRules } from './frontend-rules.ts'
 import { http2Settings } from './http2.ts'
@@ -69,7 +69,7 @@ ${binds(host, ports, hasFallback)}
 ${frontendRules(host.dir, log, bodyRules(host))}
 backend ${WAITING_TABLE} from common
   stick-table type string len 32 size 1m expire 1m store conn_cur
-${successors(host.dir, idleMs)}
+${successors(host.dir, idleMs, log)}
 ${authRelay(host)}
 defaults routes
 ${commonDefaults(host.dir, idleMs)}
@@ -164,11 +164,12 @@ function binds(
 }
 
 /** A replaced worker receives no more changes, so it hands its last requests to the current one. */
-function successors(dir: string, idleMs: number): string {
+function successors(dir: string, idleMs: number, log: AccessLogRules): string {
   return SCHEMES.map(
     scheme => `backend successor_${scheme} from common
   http-reuse never
-${UNANSWERED_DEFAULTS}${unansweredRules(idleMs)}${RESPONSE_RULES}  server current unix@${dir}/${scheme}.sock send-proxy-v2
+  # The successor logs the request.
+${log.omit('TRUE')}${UNANSWERED_DEFAULTS}${unansweredRules(idleMs)}${RESPONSE_RULES}  server current unix@${dir}/${scheme}.sock send-proxy-v2
 `,
   ).join('')
 }

@@ -29,16 +29,18 @@ export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
  */
 export function frontendRules(dir: string, log: AccessLogRules, first: string): string {
   return `  tcp-request connection expect-proxy layer4 if { src -m ip -f ${dir}/${PROXY_PROTOCOL_ACL} }
+  # Formatting an address is slow, so it is done once for each connection.
+  tcp-request session set-var-fmt(sess.peer) %[src]
 ${first}${log.frontend}  # A replaced worker leaves the request unchanged for its successor.
   http-request set-var-fmt(txn.handover) successor_%[so_name] if { stopping }
   http-request allow if { var(txn.handover) -m found }
-${ownResponses(dir, log)}
 ${directHeaders(dir)}
 ${exactHostSelection(dir)}
   acl has_no_policy var(txn.route) -m end :-:-
   acl has_server var(txn.route),field(1,:),nbsrv gt 0
   # Most requests need no further rules, and each rule that is evaluated costs time.
   http-request allow if !is_proxied !is_unusual has_no_policy has_server
+${ownResponses(dir, log)}
 ${proxiedHeaders(dir)}
 ${remainingSelection(dir)}
   http-request allow if has_no_policy has_server
@@ -47,18 +49,19 @@ ${remainingSelection(dir)}
   http-request set-var(req.backend) var(txn.route),field(1,:)
   http-request track-sc0 var(req.backend) table ${WAITING_TABLE}
   http-request lua.admit
-${log.handover}  http-request track-sc1 var(req.backend),concat(${ADMITTED_SUFFIX}) table ${WAITING_TABLE}
+  http-request track-sc1 var(req.backend),concat(${ADMITTED_SUFFIX}) table ${WAITING_TABLE}
   use_backend %[var(txn.handover)] if { var(txn.handover) -m found }
   use_backend %[var(txn.route),field(1,:)]
 `
 }
 
+/** These paths contain "/.", so they count as unusual and always reach these rules. */
 function ownResponses(dir: string, log: AccessLogRules): string {
   const text = 'content-type text/plain hdr cache-control no-store'
   const keyAuthorization = `path,bytes(${CHALLENGE_PATH.length}),map_str(${dir}/${CHALLENGES_MAP})`
   const isChallenge = `{ path_beg ${CHALLENGE_PATH} } { ${keyAuthorization} -m found }`
   return `  acl is_health path ${HEALTH_PATH}
-  http-request return status 503 ${text} string "draining\\n" if is_health { str(draining) -m str -f ${dir}/${CONDITIONS_ACL} }
+${log.omit('is_health')}  http-request return status 503 ${text} string "draining\\n" if is_health { str(draining) -m str -f ${dir}/${CONDITIONS_ACL} }
   http-request return status 200 ${text} string "ok\\n" if is_health
 ${log.success(isChallenge)}  http-request return status 200 ${text} lf-string %[${keyAuthorization}] if ${isChallenge}`
 }
@@ -76,8 +79,8 @@ function directHeaders(dir: string): string {
   http-request del-header forwarded unless is_proxied
   # CGI-style frameworks treat "_" in a header's name as "-".
   http-request del-header '^x(_forwarded[-_]|-forwarded_|_real[-_]ip$|-real_ip$)' -m reg if { req.hdr_names -m sub _ }
-  http-request set-header x-real-ip %[src]
-  http-request add-header x-forwarded-for %[src] unless is_proxied
+  http-request set-header x-real-ip %[var(sess.peer)]
+  http-request add-header x-forwarded-for %[var(sess.peer)] unless is_proxied
   http-request add-header x-forwarded-proto %[so_name] unless is_proxied
   http-request add-header x-forwarded-host %[req.fhdr(host)] unless is_proxied
   http-request add-header x-forwarded-port %[dst_port] unless is_proxied
@@ -107,8 +110,9 @@ function proxiedHeaders(dir: string): string {
 /** Looks up the path as it is, for the host as it is. */
 function exactHostSelection(dir: string): string {
   return String.raw`  acl is_unusual var(req.unusual) -m found
-  http-request return ${pageReply(dir, 'bad-request')} if !{ req.fhdr(host) -m reg -i '^([a-z0-9_.-]*|\[[0-9a-f:.]+\])(:[0-9]*)?$' } { req.fhdr(host) -m found }
-  http-request set-var(req.unusual) bool(1) if { path -m reg '[%;#\\]|/[/.]' }
+  acl has_host req.fhdr(host) -m found
+  acl has_valid_host req.fhdr(host) -m reg -i '^([a-z0-9_.-]*|\[[0-9a-f:.]+\])(:[0-9]*)?$'
+  http-request set-var(req.unusual) bool(1) if { path -m reg '[%;#\\]|/[/.]' } || !has_valid_host has_host
   http-request set-var(req.path) path,${ENCODE_PATH}
   http-request set-var(txn.key) ${HOST},concat(/,req.path,.)
   http-request set-var(txn.route) var(txn.key),map_beg(${dir}/${ROUTES_MAP}) unless is_unusual`
@@ -122,7 +126,7 @@ function exactHostSelection(dir: string): string {
 function remainingSelection(dir: string): string {
   const reject = `http-request return ${pageReply(dir, 'bad-request')}`
   const normalize = String.raw`regsub('\\\\',/,g),regsub(';[^/]*',,g),regsub(//+,/,g)`
-  return String.raw`  ${reject} unless { path_beg / }
+  return String.raw`  ${reject} if !has_valid_host has_host || !{ path_beg / }
   http-request set-var(req.decoded) path,url_dec if is_unusual
   ${reject} if is_unusual !{ var(req.decoded) -m found }
   ${reject} if is_unusual { path -m sub %00 '#' }

@@ -165,6 +165,9 @@ testEachVersion(t, 'serves TLS, redirects, challenges and its health', async (t,
     )
   t.equal(await proxy.reach(`http://both.apps.test${CHALLENGE}/other`), 'web')
   t.has(await proxy.get(`http://10.0.0.1${HEALTH}`), { status: 200, body: 'ok\n' })
+  const headers = { host: 'both.apps.test:invalid' }
+  t.equal(await proxy.reach(`http://10.0.0.1${HEALTH}`, { headers }), 200, 'with any host')
+  t.equal(await proxy.reach('http://10.0.0.1/', { headers }), 400, 'unlike other paths')
   await proxy.command(`add acl ${proxy.dir}/conditions.acl draining`)
   t.has(await proxy.get(`https://shop.test${HEALTH}`), { status: 503, body: 'draining\n' })
   t.equal(await proxy.reach('https://shop.test'), 'web', 'a draining node keeps serving')
