@@ -45,7 +45,7 @@ export async function haproxyRelease(binary: string): Promise<readonly [number, 
 /** Debian's experimental suite has HAProxy only while a newer series than sid's is being prepared. */
 function newestRoot(sid: string, log: (line: string) => void): Promise<string> {
   return unpacked('experimental', ['haproxy'], log).catch((error: unknown) => {
-    if (!messageOf(error).includes('Unable to locate package')) throw error
+    if (!/Unable to locate package|has no candidate/.test(messageOf(error))) throw error
     return sid
   })
 }
