@@ -37,8 +37,6 @@ export class PortWatch {
   #pid = 0
   #startedMs: number | undefined
   #usableMs: number | undefined
-  /** When the task opened PortWait.abandoned. */
-  #abandonedMs: number | undefined
   #hiddenMs: number | undefined
 
   constructor(task: Task, deps: PortWatchDeps) {
@@ -90,7 +88,7 @@ export class PortWatch {
     const closed = this.#isReady
       ? essentialClosed([...routed, ...this.#published], routed, listeners)
       : missing
-    const isOverdue = missing.length > 0 && (ageMs >= limitMs || this.#keepsFormerPort(listeners))
+    const isOverdue = missing.length > 0 && ageMs >= limitMs
     const isError =
       closed.length > 0 && (isOverdue || ageMs >= QUIET_MS) && !isStandalone(this.#task)
     return {
@@ -103,14 +101,6 @@ export class PortWatch {
       portError: isError ? closedPortsText(closed, listeners) : '',
       ...(!this.#isReady && { portWait: isOverdue ? 'not-listening' : 'awaiting-port' }),
     }
-  }
-
-  /** Whether the task has listened on its abandoned port for long enough to have opened others. */
-  #keepsFormerPort({ ports }: Listeners): boolean {
-    const { abandoned, required } = this.#task.portWait ?? {}
-    if (!required || !abandoned || !ports.includes(abandoned)) return false
-    const nowMs = this.#deps.clock.monotonic()
-    return nowMs - (this.#abandonedMs ??= nowMs) >= FURTHER_PORTS_MS
   }
 
   /** The sockets of the predecessor were visible, so this task's process is probably gone. */

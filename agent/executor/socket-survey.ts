@@ -1,10 +1,14 @@
 // Finds out how a task listens where no declared TCP port shows it, and keeps a replacement
-// STARTING until it listens as its predecessor did.
+// STARTING until it listens as its predecessor did. Only a published port can fail its update.
 // @see docs/design/tasks.md#readiness
 import { type OpenSockets, type Task, TaskState } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { namesText } from '../../services/format/counted.ts'
-import { isReachedOnlyByName, surveyedUdpSockets } from '../../services/model/listening.ts'
+import {
+  UNDECLARED_PORTS_MS,
+  isReachedOnlyByName,
+  surveyedUdpSockets,
+} from '../../services/model/listening.ts'
 import { isJobTask, isStandalone, observedState } from '../../services/model/task.ts'
 import { type BoundSockets, readSockets } from './listeners.ts'
 import { FURTHER_PORTS_MS, type PortWatchDeps, QUIET_MS, startingPollMs } from './port-watch.ts'
@@ -70,7 +74,7 @@ export class SocketSurvey {
     const isDue = isChecked ? this.#nextReadAgeMs < Infinity : ageMs >= this.#nextReadAgeMs
     if (this.#isWaiting || isDue) {
       const found = readSockets(this.#deps.kernelFiles, pid, this.#published)
-      const wait = found && this.#isWaiting && this.#waitFor(found, ageMs, isChecked)
+      const wait = found && this.#isWaiting && !isChecked && this.#waitFor(found, ageMs)
       if (wait) return wait
       this.#isWaiting = false
       if (found) this.#record(found.open.slice(0, SOCKETS_MAX), ageMs)
@@ -87,21 +91,18 @@ export class SocketSurvey {
   }
 
   /** Sockets are counted and not compared, because a port may be random or changed on purpose. */
-  #waitFor(
-    { open, loopback }: BoundSockets,
-    ageMs: number,
-    isChecked: boolean,
-  ): Partial<Observation> | undefined {
+  #waitFor({ open, loopback }: BoundSockets, ageMs: number): Partial<Observation> | undefined {
     const { inherited, limitMs = 0 } = this.#task.portWait ?? {}
     if (!inherited || open.length >= inherited.names.length) return undefined
+    // Tasks that 0.5 created may demand more of undeclared ports.
+    if (!this.#published && ageMs >= UNDECLARED_PORTS_MS) return undefined
     const closed = inherited.names.filter(name => !open.includes(name))
     const local = closed.filter(name => loopback.includes(name))
     const isUnreachable = open.length === 0
-    if (isChecked && !(isUnreachable && local.length > 0)) return undefined
     if (this.#published && !isUnreachable) this.#usableAgeMs ??= ageMs
     if (ageMs - (this.#usableAgeMs ?? ageMs) >= FURTHER_PORTS_MS) return undefined
     const fails = local.length > 0 ? inherited.failsAtLoopback : inherited.failsIfClosed
-    if (ageMs >= limitMs && !(isUnreachable && (fails || inherited.waitsIfClosed))) return undefined
+    if (ageMs >= limitMs && !(isUnreachable && fails)) return undefined
     const problem =
       local.length > 0
         ? `the container listens on ${namesText(local)} only at localhost; make it listen on 0.0.0.0`

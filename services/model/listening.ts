@@ -3,6 +3,8 @@ import { type Listeners, PortProtocol, type Task, TaskState } from '../../proto/
 import { namesText } from '../format/counted.ts'
 import { publishedTargets } from '../routes/address.ts'
 
+/** How long ports that the spec does not declare may delay a task's readiness. */
+export const UNDECLARED_PORTS_MS = 30_000
 /** Among more UDP ports than this, consecutive ones are taken to open on demand, as for RTP. */
 const FIXED_UDP_PORTS_MAX = 8
 

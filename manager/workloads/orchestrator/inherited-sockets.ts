@@ -3,34 +3,27 @@
 import type { PortWait, Service, Task } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import {
+  UNDECLARED_PORTS_MS,
   isReachedOnlyByName,
   publishedTcpPorts,
   surveyedUdpSockets,
 } from '../../../services/model/listening.ts'
 import { isDesired, isJobTask, isSameSlot } from '../../../services/model/task.ts'
-import { writesData } from '../../../services/model/written-data.ts'
-import { FIRST_LIMIT_MS, limitOf, mayFailAfter, openDeclaredPorts } from './port-wait.ts'
+import { limitOf, mayFailAfter, openDeclaredPorts } from './port-wait.ts'
 import { isRunning } from './slots.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
 
 /** What the tasks of one service have reported, indexed once for all tasks that a plan creates. */
 export class SocketHistory {
   readonly #bySlot: ReadonlyMap<number | string, readonly Task[]>
   /** The running tasks that listen, newest first. */
   readonly #listening: readonly Task[]
-  /** Whether several replicas all listen on one port, which therefore requires no lock. */
-  readonly #hasCommonPort: boolean
 
   constructor(tasks: readonly Task[]) {
     const started = tasks
       .filter(({ status }) => status?.runningAtMs)
       .sort((a, b) => b.createdOrder - a.createdOrder)
     this.#bySlot = groupBy(started, slotKey)
-    const running = started.filter(isRunning)
-    this.#listening = running.filter(listens)
-    const [first = [], ...others] = running.map(socketsOf)
-    this.#hasCommonPort =
-      others.length > 0 && first.some(name => others.every(names => names.includes(name)))
+    this.#listening = started.filter(isRunning).filter(listens)
   }
 
   /** Adds the predecessor's sockets to the wait for the declared TCP ports. */
@@ -50,28 +43,14 @@ export class SocketHistory {
     if (sidecars.length > 0 && !sidecars.some(each => isDesired(each) && isSameSlot(task, each)))
       return wait
     const names = this.#awaited(task, predecessor)
-    if (names.length === 0) return wait ?? formerPortsWait(task, predecessor)
+    if (isReachedOnlyByName(task)) return undeclaredPortsWait(names, predecessor)
+    if (names.length === 0) return wait
     const mayFail = sidecars.length === 0 && mayFailAfter(predecessor, service)
-    // A sole replica is nobody's standby.
-    const isSole = isReachedOnlyByName(task) && this.#isSole(task, service)
-    // A task with data may have to recover it, or copy it from its peers, before it listens.
-    const mustListen =
-      !isReachedOnlyByName(task) || (!writesData(task) && (isSole || this.#hasCommonPort))
-    const failsIfClosed = mayFail && isPrompt && mustListen && (wait?.required ?? true)
+    const failsIfClosed = mayFail && isPrompt && (wait?.required ?? true)
     return {
       ...(wait ?? { ports: [], limitMs: limitOf(service), required: false, retargeted: [] }),
-      inherited: {
-        names,
-        failsAtLoopback: mayFail,
-        failsIfClosed,
-        ...(mayFail && isSole && !failsIfClosed && { waitsIfClosed: true }),
-      },
+      inherited: { names, failsAtLoopback: mayFail, failsIfClosed },
     }
-  }
-
-  #isSole(task: Task, { spec, scaling }: Service): boolean {
-    if (task.slot === 0) return this.#bySlot.size === 1
-    return spec !== null && desiredReplicas(spec, scaling) === 1
   }
 
   #awaited(task: Task, predecessor: Task): readonly string[] {
@@ -87,14 +66,15 @@ export class SocketHistory {
 }
 
 /**
- * Agents do not survey the TCP sockets of a task with routes or published ports. Its successor
- * without them may have clients that use its name, or may have stopped listening on purpose.
+ * The new task may have stopped listening on purpose, so this wait is short and fails nothing.
+ * Agents do not survey the TCP sockets of a predecessor that had routes or published ports.
  */
-function formerPortsWait(task: Task, predecessor: Task): PortWait | null {
-  const names = openDeclaredPorts(predecessor).map(port => `${port}/tcp`)
-  if (!isReachedOnlyByName(task) || names.length === 0) return null
+function undeclaredPortsWait(surveyed: readonly string[], predecessor: Task): PortWait | null {
+  const names =
+    surveyed.length > 0 ? surveyed : openDeclaredPorts(predecessor).map(port => `${port}/tcp`)
+  if (names.length === 0) return null
   const inherited = { names, failsAtLoopback: false, failsIfClosed: false }
-  return { ports: [], limitMs: FIRST_LIMIT_MS, required: false, retargeted: [], inherited }
+  return { ports: [], limitMs: UNDECLARED_PORTS_MS, required: false, retargeted: [], inherited }
 }
 
 function slotKey({ slot, nodeId }: Task): number | string {

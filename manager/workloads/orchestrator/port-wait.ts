@@ -8,14 +8,18 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { equal } from '../../../runtime/equal.ts'
-import { awaitsPorts, publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
+import {
+  isReachedOnlyByName,
+  awaitsPorts,
+  publishedTcpPorts,
+  routedPorts,
+} from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
 import { mayFailRevision, watchConfig } from '../../../services/model/working-revision.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */
-export const FIRST_LIMIT_MS = 30_000
+const FIRST_LIMIT_MS = 30_000
 const LIMIT_MS = 120_000
 
 /** Returns the task that shows best on which ports the service listens. */
@@ -47,30 +51,12 @@ export function portWaitOf(
   const isMoved = routed.length === 0 && !published.some(isOpen)
   const ports = [...routed, ...published.filter(isMoved ? isPlausible : isOpen)]
   const retargeted = retargetedPorts(task, precedent)
-  const wait = {
+  return {
     ports: [...new Set([...ports, ...retargeted])],
     retargeted,
     limitMs: limitOf(service),
     required: mayFailAfter(precedent, service),
   }
-  const abandoned = abandonedPort(task, precedent, wait)
-  return abandoned === undefined ? wait : { ...wait, abandoned }
-}
-
-/**
- * Returns the open port whose traffic now goes to a closed port of the same container. That is
- * probably a typo, so the wait should end while a sole replica's route still holds requests.
- */
-function abandonedPort(task: Task, precedent: Task, wait: PortWait): number | undefined {
-  if (wait.limitMs > LIMIT_MS || wait.ports.every(port => listensOn(precedent, port)))
-    return undefined
-  if (!equal(task.spec?.container, precedent.spec?.container)) return undefined
-  const [routed, published] = [task.routePorts, publishedTcpPorts(task)]
-  const left = [
-    ...precedent.routePorts.filter(port => !routed.includes(port)),
-    ...publishedTcpPorts(precedent).filter(port => !published.includes(port)),
-  ].filter(port => listensOn(precedent, port))
-  return routedPorts(left, precedent.status?.container?.exposedPorts ?? [])[0]
 }
 
 /** Returns the new targets of the published ports that have worked so far. */
@@ -116,9 +102,10 @@ export function sidecarWait(
 
 /**
  * A sidecar stays with the slot's old task until that task is told to stop. If the new task has not
- * opened its ports in the usual time, the sidecar is taken to be the listener.
+ * opened its declared ports in the usual time, only the sidecar is left to open them.
  */
 export function needsSidecarOf(task: Task, old: Task, sidecars: readonly Task[]): boolean {
+  if (isReachedOnlyByName(task)) return false
   if (!awaitsPorts(task) || !task.status?.error || task.portWait?.required) return false
   return sidecars.some(each => isDesired(each) && each.joinedTaskId === old.id)
 }

@@ -1,6 +1,6 @@
 // Tells the user which line of the file would make a change safer. Advice only adds text to the
 // plan, and only for a service whose tasks this deploy replaces.
-import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { UpdateOrder, type Service, type ServiceSpec } from '../../../proto/index.ts'
 import { hasHealthcheck } from '../../../services/model/monitor.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
@@ -8,6 +8,10 @@ import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { cachedAddressTexts, lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
 import { partsOf, stackOf } from './labels.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { routePortsOf } from '../../../services/routes/servers.ts'
+import { publishedTargets } from '../../../services/routes/address.ts'
+import { portsText } from '../../../services/model/listening.ts'
 
 export interface ServiceReplacement {
   /** The spec as the file declares it, without defaults. */
@@ -27,6 +31,7 @@ const ADVISERS: readonly Adviser[] = [
   prunedPeerTexts,
   cachedAddressTexts,
   healthCheckAdvice,
+  closedPortAdvice,
   startFirstAdvice,
 ]
 
@@ -66,4 +71,26 @@ function hasNeighbour(tx: ReadTx, service: Service): boolean {
       !other.rollout?.hookOf &&
       networksOf(other).some(id => own.includes(id)),
   )
+}
+
+/** A stop-first update to a mistyped port serves nothing until the wait for that port has ended. */
+function closedPortAdvice(tx: ReadTx, { before, after }: ServiceReplacement): readonly string[] {
+  const [old, spec] = [before.spec, after.spec]
+  if (!old || !spec || spec.update?.order === UpdateOrder.START_FIRST) return []
+  if (!equal(old.task?.container, spec.task?.container)) return []
+  const portsOf = ({ routes, endpoint }: ServiceSpec): readonly number[] => [
+    ...routePortsOf(routes),
+    ...publishedTargets(endpoint?.ports ?? []),
+  ]
+  const open = tx
+    .tasksOfService(after.id)
+    .filter(isRunnable)
+    .flatMap(({ status }) => status?.container?.listeners?.ports ?? [])
+  const closed = [...new Set(portsOf(spec))].filter(
+    port => port !== 0 && !portsOf(old).includes(port) && !open.includes(port),
+  )
+  if (open.length === 0 || closed.length === 0) return []
+  return [
+    `the running tasks were not seen listening on ${portsText(closed)}; check the port, because a wrong one can interrupt the service until the update fails`,
+  ]
 }

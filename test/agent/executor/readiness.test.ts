@@ -113,18 +113,13 @@ t.test('a required port is awaited beyond the limit', async t => {
   t.has(await after(2), { state: RUNNING, error: '' })
 })
 
-t.test('a task that opens its abandoned port fails soon afterwards', async t => {
+t.test('a port that is no longer declared does not shorten the wait for its successor', async t => {
   const portWait = { ports: [80], limitMs: 120_000, required: true, abandoned: 22 }
-  for (const startSeconds of [0, 40]) {
-    const { app, after } = rig(t, { ...ROUTED, portWait })
-    await after(startSeconds)
-    app.sockets = [PORT_22]
-    t.has(await after(9), { reason: 'awaiting-port' })
-    t.match(await after(4), {
-      reason: 'not-listening',
-      error: /80; the container listens on port 22/,
-    })
-  }
+  const { app, after } = rig(t, { ...ROUTED, portWait })
+  app.sockets = [PORT_22]
+  t.has(await after(40), { state: STARTING, reason: 'awaiting-port' })
+  app.sockets.push(PORT_80)
+  t.has(await after(2), { state: RUNNING, error: '' })
 })
 
 t.test('one of several published ports is enough after a while', async t => {
@@ -219,14 +214,11 @@ t.test('a standby, and a version with fewer ports, run after the limit', async t
   }
 })
 
-t.test('a health check overrides undeclared ports, unless they are at localhost', async t => {
-  const standby = rig(t, replacing(['80/tcp'], true), CHECKED)
-  standby.app.isWell = true
-  t.has(await standby.after(3), { state: RUNNING })
-  for (const config of [{}, CHECKED]) {
-    const { app, after } = rig(t, replacing(['80/tcp']), config)
-    Object.assign(app, { isWell: true, sockets: ['0100007F:0050'] })
-    t.match(await after(35), { reason: 'not-listening', error: /80.tcp only at localhost/ })
+t.test('a health check overrides undeclared ports', async t => {
+  for (const sockets of [[], ['0100007F:0050']]) {
+    const { app, after } = rig(t, replacing(['80/tcp'], true), CHECKED)
+    Object.assign(app, { isWell: true, sockets })
+    t.has(await after(3), { state: RUNNING })
   }
 })
 
@@ -239,12 +231,15 @@ t.test('no other port stands in for a published UDP port', async t => {
   t.has(await after(2), { state: RUNNING, error: '' })
 })
 
-t.test('a sole replica that may be recovering neither fails nor runs until it listens', async t => {
-  const inherited = { names: ['80/tcp'], waitsIfClosed: true }
-  const { app, after } = rig(t, { ...NAMED, portWait: { limitMs: 30_000, inherited } })
-  t.match(await after(40), { state: STARTING, reason: 'awaiting-port', error: /nothing listens/ })
-  app.sockets.push(PORT_80)
-  t.has(await after(2), { state: RUNNING, error: '' })
+t.test('undeclared ports delay a task by 30 s at most, even if 0.5 created it', async t => {
+  for (const demand of [{ failsIfClosed: true }, { waitsIfClosed: true }])
+    for (const sockets of [[], ['0100007F:0050']]) {
+      const inherited = { names: ['80/tcp'], failsAtLoopback: true, ...demand }
+      const { app, after } = rig(t, { ...NAMED, portWait: { limitMs: 120_000, inherited } })
+      app.sockets = sockets
+      t.has(await after(29), { state: STARTING, reason: 'awaiting-port' })
+      t.has(await after(3), { state: RUNNING, error: '' })
+    }
 })
 
 t.test('the new target of a published port is awaited beside an open route', async t => {

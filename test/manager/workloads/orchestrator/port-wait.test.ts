@@ -77,21 +77,10 @@ t.test(
   },
 )
 
-t.test('a port is abandoned if only its traffic moves, to a port that was closed', async t => {
-  const moved = { routes: [{ host: 'x.test', port: 88 }] }
-  const added = { routes: [...ROUTED.routes, { host: 'y.test', port: 88 }] }
-  const waits = [
-    listening(ROUTED, 80).deploy('web:1', moved),
-    listening(published(80), 80).deploy('web:1', published(88)),
-    listening(ROUTED, 80).deploy('web:2', moved),
-    listening(ROUTED, 80, 88).deploy('web:1', moved),
-    listening(ROUTED, 80).deploy('web:1', added),
-    listening(ROUTED, 80).deploy('web:1', { ...moved, update: { monitorMs: 300_000 } }),
-  ]
-  t.same(
-    waits.map(wait => wait?.abandoned ?? 0),
-    [80, 80, 0, 0, 0, 0],
-  )
+t.test('a changed port gets the usual time, even if the container is unchanged', async t => {
+  const wait = listening(published(80), 80).deploy('web:1', published(88))
+  t.has(wait, { ports: [88], limitMs: 120_000, required: true })
+  t.equal(wait?.abandoned, undefined)
 })
 
 t.test('a version that does not listen pauses the update, unless failures are ignored', async t => {
@@ -128,8 +117,8 @@ t.test('a waiting task is in DNS, but gets no requests from outside', async t =>
   t.has(entryOn(true, '', 2), { state, weight: 0 })
 })
 
-/** Starts a replica for each list of sockets, and returns what the first updated task inherits. */
-function inheritedFrom(
+/** Starts a replica for each list of sockets, and returns the first updated task's wait. */
+function waitAfter(
   replicas: string[][],
   more: Pick<ServiceSpecInit, 'endpoint' | 'update' | 'task'> = {},
   isPrompt = true,
@@ -142,24 +131,19 @@ function inheritedFrom(
     const status = make(v1.TaskStatus, { state: TaskState.RUNNING, runningAtMs: 1, container })
     return { ...task, nodeId: 'n1', status }
   })
-  return site.deploy('web:2', spec)?.inherited
+  return site.deploy('web:2', spec)
 }
 
-t.test('undeclared ports are awaited, and required if nothing explains their absence', async t => {
-  const names = ['50051/tcp']
-  const lenient = { names, failsAtLoopback: true, failsIfClosed: false }
-  t.same(inheritedFrom([names, names]), { ...lenient, failsIfClosed: true })
-  t.same(inheritedFrom([names]), { ...lenient, failsIfClosed: true }, 'a sole replica')
+t.test('undeclared ports are awaited for 30 s, and fail nothing', async t => {
+  const names = ['9100/tcp']
+  const inherited = { names, failsAtLoopback: false, failsIfClosed: false }
+  const brief = { ports: [], limitMs: 30_000, required: false, retargeted: [], inherited }
   const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
-  const patient = { ...lenient, waitsIfClosed: true }
-  t.same(inheritedFrom([names], { task: { container: { mounts } } }), patient, 'a recovery')
-  t.same(inheritedFrom([names], {}, false), patient, 'a sole replica that starts slowly')
-  t.same(inheritedFrom([names, []]), lenient, 'it may become the standby')
-  t.same(inheritedFrom([names, ['41234/tcp']]), lenient, 'random ports')
-  t.same(inheritedFrom([names, names], {}, false), lenient, 'a slow start')
-  t.equal(inheritedFrom([[], []]), undefined, 'workers')
-  const update = { failureAction: UpdateFailureAction.FAILURE_CONTINUE }
-  t.same(inheritedFrom([names, names], { update }), { ...lenient, failsAtLoopback: false })
+  t.same(waitAfter([names]), brief, 'a sole replica')
+  t.same(waitAfter([names, names]), brief, 'several replicas')
+  t.same(waitAfter([names], { task: { container: { mounts } } }), brief, 'with a volume')
+  t.same(waitAfter([names], { update: { monitorMs: 300_000 } }), brief, 'with a long monitor')
+  t.equal(waitAfter([[], []]), null, 'workers')
 })
 
 t.test('a UDP port is required while it is published, unless it is in a large range', async t => {
@@ -167,9 +151,14 @@ t.test('a UDP port is required while it is published, unless it is in a large ra
     endpoint: { ports: targets.map(target => ({ target, protocol: PortProtocol.UDP })) },
   })
   const names = ['5/udp']
-  t.same(inheritedFrom([names], udp(5, 6)), { names, failsAtLoopback: true, failsIfClosed: true })
-  t.equal(inheritedFrom([names], udp(6)), undefined)
-  t.equal(inheritedFrom([names], udp(1, 2, 3, 4, 5, 6, 7, 8, 9)), undefined)
+  t.same(waitAfter([names], udp(5, 6))?.inherited, {
+    names,
+    failsAtLoopback: true,
+    failsIfClosed: true,
+  })
+  t.has(waitAfter([names], udp(5), false)?.inherited, { failsIfClosed: false }, 'it opened late')
+  t.equal(waitAfter([names], udp(6))?.inherited, undefined)
+  t.equal(waitAfter([names], udp(1, 2, 3, 4, 5, 6, 7, 8, 9))?.inherited, undefined)
 })
 
 t.test('a published port that worked must work with its new target', async t => {
