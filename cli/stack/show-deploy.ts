@@ -19,6 +19,7 @@ import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { isRollback } from '../../services/model/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
 import { waitForFiles } from './seed/reverts.ts'
+import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
 
 export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
@@ -28,6 +29,7 @@ export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
 
 /**
  * Prints the steps of a deploy or dry run, and waits until the services have converged.
+ * @param advisesIgnoring whether the error of a migration lists the option that ignores it
  * @throws Failure with Exit.CHANGES if --exit-code is set and the plan has changes
  */
 export async function showDeploy(
@@ -36,6 +38,7 @@ export async function showDeploy(
   name: string,
   { steps, services, warnings, atomic, revision }: DeployStackResponse,
   flags: ApplyFlags,
+  advisesIgnoring = false,
 ): Promise<void> {
   const isDryRun = flags.dryRun === true
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
@@ -75,12 +78,12 @@ export async function showDeploy(
       left(),
       actionOf,
     )
-  throwLast(
-    context,
+  const isAdvised = advisesIgnoring && (await hasFailedMigration(api, services, failures))
+  const all =
     atomic && revision && flags.detach !== true
       ? await atomicFailures(context, api, { name, revision }, failures, left())
-      : [...failures.values()],
-  )
+      : [...failures.values()]
+  throwLast(context, isAdvised ? withMigrationAdvice(all) : all)
   if (flags.detach !== true)
     await waitForAll(context, api, await relapsedServices(api, services), left(), 'keep')
   const state =

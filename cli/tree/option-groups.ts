@@ -32,7 +32,7 @@ const SERVICE: FlagGroups = {
 const DEPLOY: FlagGroups = {
   [DEFAULT_HEADING]: 'name file compose-file env-file profile prune dry-run exit-code format',
   'Image options': 'build push resolve-image with-registry-auth',
-  'Rollout options': `atomic message ${WAIT_FLAGS}`,
+  'Rollout options': `atomic ignore-migration-errors message ${WAIT_FLAGS}`,
 }
 
 const INIT: FlagGroups = {

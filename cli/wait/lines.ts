@@ -2,7 +2,7 @@
 // logic.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { hasCrashed } from '../../services/model/crash.ts'
-import { OVERTAKEN } from '../../services/model/migrations.ts'
+import { ignoredErrorText } from '../../services/model/migrations.ts'
 import { rolloutOf } from '../../services/model/rollout-record.ts'
 import { reasonText } from '../../services/model/rollout-text.ts'
 import { isRunnable, isTerminal, observedState, stateName } from '../../services/model/task.ts'
@@ -74,10 +74,8 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup):
   if (slot.isDone) {
     const done = slot.current.find(other => observedState(other) >= TaskState.RUNNING) ?? task
     const at = done.nodeId === '' ? '' : ` on ${names.of(done.nodeId)}`
-    if (done.status?.reason === OVERTAKEN) {
-      const text = `exited with code ${done.status.container?.exitCode}${at}; ignored, because a newer migration may have changed the schema`
-      return { name: slot.name, text, mark: 'bad' }
-    }
+    const ignored = ignoredErrorText(done)
+    if (ignored !== '') return { name: slot.name, text: ignored, mark: 'bad' }
     return { name: slot.name, text: `${stateName(observedState(done))}${at}`, mark: 'good' }
   }
   const exits = earlyExits(slot.current)

@@ -4,7 +4,13 @@ import { specName } from '../../services/model/object-names.ts'
 import { abandonedTask, isCompleteAfterRollback } from '../../services/model/restart.ts'
 import { isCanarySlot } from '../../services/model/rollout.ts'
 import { isBetweenRuns, isGlobal, isJob, desiredReplicas } from '../../services/model/service.ts'
-import { isRunnable, isTerminal, isDesired, observedState } from '../../services/model/task.ts'
+import {
+  hasCompleted,
+  isRunnable,
+  isTerminal,
+  isDesired,
+  observedState,
+} from '../../services/model/task.ts'
 import { isDirty } from '../../services/model/outdated.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { hasExitedEarly } from './early-exit.ts'
@@ -136,7 +142,7 @@ function slotView(
   const isFinite = spec !== null && isJob(spec)
   const isDone = current.some(task => {
     const state = observedState(task)
-    if (isFinite) return state === TaskState.COMPLETE
+    if (isFinite) return hasCompleted(task)
     if (!isDesired(task) || failsHealthCheck(task)) return false
     return state === TaskState.RUNNING && !names.isLost(task.nodeId)
   })
@@ -161,7 +167,7 @@ function slotView(
  */
 function hasRunToCompletion(service: Service, current: readonly Task[]): boolean {
   const [newest] = current
-  if (newest === undefined || observedState(newest) !== TaskState.COMPLETE) return false
+  if (newest === undefined || !hasCompleted(newest)) return false
   return service.spec?.task?.restart !== null && service.spec?.task?.restart.condition !== 0
 }
 

@@ -109,7 +109,12 @@ export function withOutcome(
   const lines = outcome ? outcomeLines(outcome) : ['the revision was removed']
   const next = withAttempt(link, { state, message: isRoutine ? '' : lines.join('\n') }, nowMs)
   if (state !== GitState.GIT_SUCCEEDED) return next
-  return { ...next, deployedCommit: attempt.commit, deployedRevision: attempt.revision }
+  const deployed = { ...next, deployedCommit: attempt.commit, deployedRevision: attempt.revision }
+  const { ignoreErrorsCommit, ...strict } = deployed
+  // A sync may have requested another commit while this one was rolling out.
+  const isPast =
+    attempt.generation === link.generation && !attempt.commit.startsWith(ignoreErrorsCommit ?? '')
+  return isPast ? strict : deployed
 }
 
 /** Follows the revision of a successful attempt for as long as it can still fail. */

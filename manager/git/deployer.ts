@@ -22,6 +22,7 @@ import { OutputTail } from './output.ts'
 import { keptVariablesLines } from './reverted-variables.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
 import { hasOrphanedTokens, unusedRoles, unusedTokens } from './tokens.ts'
+import { migrationErrorLines } from './migration-errors.ts'
 
 const RECHECK_MS = 5_000
 const FETCH_RETRY_MAX_MS = 30_000
@@ -73,7 +74,8 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
       // A new commit does not interrupt a build, or frequent pushes would never be deployed.
       const running = !isHalted(link) ? runner.active(before.get(settings) ?? '') : undefined
       const isDue = store.view(tx => isDeployDue(link, revisionOf(tx, link), clock.now()))
-      const isHeld = isDue && store.view(tx => migratingService(tx, nameOf(link))) !== ''
+      const isHeld =
+        isDue && store.view(tx => migratingService(tx, nameOf(link), clock.now())) !== ''
       isWaiting ||= isHeld
       const operation = running ?? (isDue && !isHeld ? operationOf(link) : undefined)
       if (operation) keys.set(settings, operation.key)
@@ -137,7 +139,11 @@ function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
   for (const line of [...attempt.output, ...failureLines(tx, revision)]) output.add(line)
   const droppedLines = attempt.droppedLines + output.count - output.lines.length
   const previous = revisionOf(tx, link, revision.number - 1)
-  const message = [attempt.message, ...keptVariablesLines(tx, link, revision, previous)].join('\n')
+  const message = [
+    attempt.message,
+    ...migrationErrorLines(link, revision),
+    ...keptVariablesLines(tx, link, revision, previous),
+  ].join('\n')
   return { ...link, attempt: { ...attempt, message, output: output.lines, droppedLines } }
 }
 

@@ -8,14 +8,15 @@ import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
-import { migrationNames } from '../../services/model/migrations.ts'
+import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
 import { isDeployDue } from './decide.ts'
 
 /**
  * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is
  * a running hook, job or awaited service, or a container that has started and is not healthy yet.
+ * A hook counts until its own timeout, and any other task for ten minutes.
  */
-export function migratingService(tx: ReadTx, name: string): string {
+export function migratingService(tx: ReadTx, name: string, nowMs: number): string {
   const [stack] = tx.byName('stack', name)
   const [latest, before] = stack ? revisionsOf(tx, stack.id).toReversed() : []
   if (latest?.outcome?.state !== DeployState.DEPLOY_IN_PROGRESS) return ''
@@ -24,9 +25,10 @@ export function migratingService(tx: ReadTx, name: string): string {
   const names = migrationNames(latest.stack?.services ?? [])
   const service = partsOf(tx, 'service', name)
     .filter(({ spec, oneOff }) => !spec?.schedule && !oneOff)
-    .find(({ id }) =>
+    .find(({ id, rollout }) =>
       tx.tasksOfService(id).some(task => {
         if (!isRunnable(task) || (task.meta?.createdAtMs ?? 0) < latest.atMs) return false
+        if (!rollout?.hookOf && nowMs >= migrationDeadlineMs(task)) return false
         const state = observedState(task)
         const runsOnce = isJobTask(task) || names.has(task.serviceName)
         return state === TaskState.STARTING || (state === TaskState.RUNNING && runsOnce)
@@ -39,16 +41,16 @@ export function migratingService(tx: ReadTx, name: string): string {
  * A migration may start while the next attempt is building. That attempt then repeats its command.
  * @throws StatusError Aborted
  */
-export function requireNoMigration(tx: ReadTx, stack: string): void {
-  const service = migratingService(tx, stack)
+export function requireNoMigration(tx: ReadTx, stack: string, nowMs: number): void {
+  const service = migratingService(tx, stack, nowMs)
   if (service !== '')
     throw new StatusError('Aborted', `waiting for ${service}, which may be migrating data`)
 }
 
-/** Reports a deploy that is due but must wait. Only a user may end a migration that hangs. */
+/** Reports a deploy that is due but must wait. */
 export function migrationWait(tx: ReadTx, link: GitLink, nowMs: number): Finding | undefined {
   const name = nameOf(link)
-  const service = migratingService(tx, name)
+  const service = migratingService(tx, name, nowMs)
   const latest = service && revisionsOf(tx, tx.byName('stack', name)[0]?.id ?? '').at(-1)
   if (!latest || nowMs - latest.atMs < REPORT_AFTER_MS) return undefined
   const isWaiting = latest.outcome?.awaitedMigration || isDeployDue(link, latest, nowMs)

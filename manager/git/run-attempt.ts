@@ -183,7 +183,8 @@ export class AttemptRun {
         await this.#change(() => ({ builds, awaitedContent, message: error }))
         return this.#failFetch(new StatusError('Unavailable', error))
       }
-      if (store.view(tx => migratingService(tx, nameOf(this.#link)))) startedMs = clock.monotonic()
+      if (store.view(tx => migratingService(tx, nameOf(this.#link), clock.now())))
+        startedMs = clock.monotonic()
       const missing = missingImages.get(this.#credential.id)
       const limitMs = missing ? IMAGE_WAIT_MS : isTransient ? OUTAGE_WAIT_MS : 0
       const waits = clock.monotonic() - startedMs < limitMs

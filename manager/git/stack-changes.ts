@@ -27,13 +27,14 @@ export function callingLink(
   tx: ReadTx,
   { person }: CallerIdentity,
   stack: string,
+  nowMs: number,
 ): GitLink | undefined {
   const token = tx.get('credential', person?.credentialId ?? '')
   if (!token || !isLinkToken(token)) return undefined
   const [link] = tx.byName('link', stack)
   if (link?.attempt?.credentialId !== token.id || !isPreparing(link.attempt))
     throw new StatusError('FailedPrecondition', `stack ${stack}: this Git deploy was cancelled`)
-  requireNoMigration(tx, stack)
+  requireNoMigration(tx, stack, nowMs)
   return link
 }
 

@@ -133,7 +133,7 @@ export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
-  ...status('formerAliases'),
+  ...status('ignoresFailure ignoresHookFailure formerAliases'),
   movingRoutes: list(
     message<P.MovingRoute>({
       ...status('successorId handedOver lastVersion splitFromId'),
@@ -152,7 +152,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('wait groupWait routeHold spared priority stackCreatedAtMs'),
+  ...status('wait groupWait routeHold ignoresFailure spared priority stackCreatedAtMs'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),

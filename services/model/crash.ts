@@ -1,7 +1,7 @@
 import { type Task, TaskState } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { lackedData } from './missing-data.ts'
-import { isRunnable, observedState } from './task.ts'
+import { isIgnoredFailure, hasCompleted, isRunnable, observedState } from './task.ts'
 import { errorLine } from '../logs/crash-output.ts'
 
 // Crash loop backoff: a task that fails repeatedly is restarted with increasing delays. Swarm
@@ -18,10 +18,10 @@ const JITTER = 0.1
 /** Number of consecutive failures after which a task is considered to be in a crash loop. */
 export const LOOP_FROM = 2
 
-/** Whether the task failed or was rejected, as opposed to being stopped. */
+/** Whether the task failed or was rejected, as opposed to being stopped or ignored. */
 export function hasCrashed(task: Task): boolean {
   const state = observedState(task)
-  return state === TaskState.FAILED || state === TaskState.REJECTED
+  return (state === TaskState.FAILED && !isIgnoredFailure(task)) || state === TaskState.REJECTED
 }
 
 /** Whether the task was killed because others had used up its node's memory. */
@@ -35,7 +35,7 @@ export function isShortageVictim({ status }: Task): boolean {
  * STABLE_RUN_MS. It is unchanged if the task was stopped or its node was lost.
  */
 export function crashesAfter(task: Task, endedAtMs: number): number {
-  if (observedState(task) === TaskState.COMPLETE) return 0
+  if (hasCompleted(task)) return 0
   if (!hasCrashed(task) || lackedData(task)) return task.crashCount
   const ranAtMs = task.status?.runningAtMs ?? 0
   const isCalm = ranAtMs > 0 && endedAtMs - ranAtMs >= STABLE_RUN_MS

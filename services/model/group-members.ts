@@ -14,7 +14,7 @@ import { isEngineUp, isLostNode } from './node.ts'
 import { nameOf, nodeName } from './object-names.ts'
 import { isFailure, mayRestart } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
-import { appliedAtMs, byAge, isDesired, observedState } from './task.ts'
+import { hasCompleted, appliedAtMs, byAge, isDesired, observedState } from './task.ts'
 import { LOOP_FROM } from './crash.ts'
 import { inheritsVolumes } from './kept-volumes.ts'
 import { waitOf } from './wait.ts'
@@ -47,7 +47,7 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
     return [...groupBy(tasks.toSorted(byAge), task => task.slot)].flatMap(([slot, all]) => {
       const healthy = all.find(each => troubleOf(each, state.node(each.nodeId)) === '')
       const task = healthy ?? all.findLast(isUp) ?? all.at(-1)
-      if (!task || (observedState(task) === TaskState.COMPLETE && !mayRestart(task, all))) return []
+      if (!task || (hasCompleted(task) && !mayRestart(task, all))) return []
       if (
         !all.some(({ nodeId }) => nodeId !== '') &&
         !(inheritsVolumes(task) || state.hasData?.(task))

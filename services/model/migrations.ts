@@ -1,10 +1,32 @@
 // Recognizes a stack's migrations, which nothing automatic may interrupt.
-import { DependencyCondition, type ServiceSpec, type Task, TaskState } from '../../proto/index.ts'
+import {
+  RolloutCode,
+  type ServiceOutcome,
+  type Service,
+  DependencyCondition,
+  type ServiceSpec,
+  type Task,
+  TaskState,
+} from '../../proto/index.ts'
 import { HOOK_LIMIT_MS } from './rollout.ts'
-import { appliedAtMs, isRunnable, observedState } from './task.ts'
+import { isIgnoredFailure, appliedAtMs, isRunnable, observedState } from './task.ts'
 
-/** The reason of a migration that counts as complete despite its exit code. */
-export const OVERTAKEN = 'overtaken'
+/** Release 0.5 stored an ignored error as a completion with this reason. */
+const LEGACY_IGNORED_REASON = 'overtaken'
+
+export const IGNORE_ERRORS_FLAG = '--ignore-migration-errors'
+
+/** Describes the error that a deploy has ignored, or returns '' if the task had none. */
+export function ignoredErrorText(task: Task): string {
+  if (!isIgnoredFailure(task) && task.status?.reason !== LEGACY_IGNORED_REASON) return ''
+  return `exited with code ${task.status?.container?.exitCode}; ignored, because its deploy ignores migration errors`
+}
+
+/** Returns the service without a deploy's permission to ignore errors. */
+export function withoutIgnoredErrors(service: Service): Service {
+  const { ignoresFailure: _own, ignoresHookFailure: _hooks, ...rest } = service
+  return rest
+}
 
 /** Returns the names of the services whose completion one of `specs` waits for. */
 export function migrationNames(specs: readonly ServiceSpec[]): ReadonlySet<string> {
@@ -14,6 +36,14 @@ export function migrationNames(specs: readonly ServiceSpec[]): ReadonlySet<strin
       .filter(({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED)
       .map(({ service }) => service),
   )
+}
+
+/** Whether a service's part in a deploy has failed because of a migration or hook. */
+export function isMigrationFailure(
+  { name, reason }: Pick<ServiceOutcome, 'name' | 'reason'>,
+  specs: readonly ServiceSpec[],
+): boolean {
+  return reason?.code === RolloutCode.HOOK_FAILED || (!!reason && migrationNames(specs).has(name))
 }
 
 /** A prepared task that was told to start may be running before its node reports that. */

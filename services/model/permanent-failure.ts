@@ -11,7 +11,7 @@ import { eligibleNodes } from './global.ts'
 import { abandonedTask } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
 import { isGlobal, isJob } from './service.ts'
-import { isVacating, observedState, taskLabel, taskName } from './task.ts'
+import { hasCompleted, isVacating, observedState, taskLabel, taskName } from './task.ts'
 import { isDirty } from './outdated.ts'
 import { activeConfig, isUpdating } from './update.ts'
 
@@ -100,7 +100,7 @@ function crashReason(
   if (newest === undefined) return undefined
   if (observedState(newest) === TaskState.RUNNING) return undefined
   const job = service.spec !== null && isJob(service.spec)
-  if (job && slot.some(task => observedState(task) === TaskState.COMPLETE)) return undefined
+  if (job && slot.some(task => hasCompleted(task))) return undefined
 
   const failed = slot.filter(hasCrashed)
   const last = failed.at(-1)

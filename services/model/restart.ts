@@ -11,7 +11,7 @@ import {
 import { lackedData } from './missing-data.ts'
 import { isDirty } from './outdated.ts'
 import { isBetweenRuns, isJob } from './service.ts'
-import { appliedAtMs, byAge, isDesired, isTerminal, observedState } from './task.ts'
+import { hasCompleted, appliedAtMs, byAge, isDesired, isTerminal, observedState } from './task.ts'
 import { isRollback } from './update.ts'
 import { wasStoppedFirst } from './stop-cause.ts'
 import { isDrainedFor } from './node.ts'
@@ -28,7 +28,7 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   const policy = task.spec?.restart
   const condition = policy?.condition ?? RestartCondition.ANY
   if (condition === RestartCondition.NONE) return false
-  const completed = observedState(task) === TaskState.COMPLETE
+  const completed = hasCompleted(task)
   if (condition === RestartCondition.ON_FAILURE && completed) return false
   const limit = policy?.maxAttempts ?? 0
   if (limit === 0 || !isFailure(task)) return true
@@ -98,7 +98,7 @@ export function abandonedTask(
   if (willBeReplaced(last, tasks) && !isBetweenRuns(service)) return undefined
   const wanted = tasks.filter(isDesired)
   if (isOfJob) {
-    const isComplete = tasks.some(task => observedState(task) === TaskState.COMPLETE)
+    const isComplete = tasks.some(task => hasCompleted(task))
     return isComplete || wanted.length > 0 ? undefined : last
   }
   const isOutdated = (task: Task): boolean => isDirty(task, service, nodes.get(task.nodeId))
@@ -129,7 +129,7 @@ export function isCompleteAfterRollback(
   const restored = slot
     .toSorted(byAge)
     .findLast(task => !isDirty(task, service, nodes.get(task.nodeId)))
-  return observedState(restored ?? last) === TaskState.COMPLETE
+  return hasCompleted(restored ?? last)
 }
 
 /**

@@ -41,6 +41,7 @@ export const TASK_FIELDS = {
   claim: 560,
   spared: 731,
   routeHold: 841,
+  ignoresFailure: 1110,
   priority: 782,
   stackCreatedAtMs: 783,
   eviction: 561,
@@ -137,6 +138,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     priority: task.priority,
     groupWait: task.groupWait,
     routeHold: task.routeHold,
+    ignoresFailure: task.ignoresFailure,
     wait: task.wait,
   }
 }

@@ -50,6 +50,16 @@ export function observedState(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW
 }
 
+/** Whether the task has exited with an error that its deploy was told to ignore. */
+export function isIgnoredFailure({ ignoresFailure, status }: Task): boolean {
+  return ignoresFailure && status?.state === TaskState.FAILED && !!status.container?.exitCode
+}
+
+/** Whether the task's work counts as done, so that it is not retried and its dependents may run. */
+export function hasCompleted(task: Task): boolean {
+  return observedState(task) === TaskState.COMPLETE || isIgnoredFailure(task)
+}
+
 /** Whether the state is final: the container will never run (again). */
 export function isTerminal(state: TaskState): boolean {
   return state >= TaskState.COMPLETE

@@ -2,22 +2,22 @@
 import type { Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
-import { OVERTAKEN } from '../model/migrations.ts'
+import { ignoredErrorText } from '../model/migrations.ts'
 import { appliedAtMs, byAge } from '../model/task.ts'
 import type { Finding } from './problem.ts'
 
 /** Reports an error that the deploy has ignored, until the migration runs again. */
-export function overtakenFinding(tasks: readonly Task[]): Finding | undefined {
+export function ignoredFailureFinding(tasks: readonly Task[]): Finding | undefined {
   const task = tasks.findLast(
-    each => each.status?.reason === OVERTAKEN && tasks.every(other => byAge(other, each) <= 0),
+    each => ignoredErrorText(each) !== '' && tasks.every(other => byAge(other, each) <= 0),
   )
   if (!task) return undefined
-  const { exitCode, lastLogLines = [] } = task.status?.container ?? {}
+  const { lastLogLines = [] } = task.status?.container ?? {}
   return {
     code: 'job-failed',
     severity: 'warning',
-    message: `exited with code ${exitCode}; the deploy continued, because this migration has succeeded before and a newer one may have changed the schema`,
-    remedy: 'deploy a version that contains the newer migration',
+    message: ignoredErrorText(task),
+    remedy: 'fix the cause, or deploy a version that contains the newer migration',
     output: errorExcerpt(lastLogLines, 3),
     sinceMs: appliedAtMs(task),
   }

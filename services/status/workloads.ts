@@ -23,6 +23,7 @@ import { abandonedTask } from '../model/restart.ts'
 import { effectiveService, WAIT_LIMIT_MS } from '../model/rollout.ts'
 import { isJob, desiredReplicas } from '../model/service.ts'
 import {
+  hasCompleted,
   appliedAtMs,
   byAge,
   createdAtMs,
@@ -34,7 +35,7 @@ import {
 } from '../model/task.ts'
 import { runsWorking } from '../model/serving-text.ts'
 import { hasFailedRevision } from '../model/working-revision.ts'
-import { overtakenFinding } from './migrations.ts'
+import { ignoredFailureFinding } from './migrations.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { reservationFinding, stalledReplacement } from './replacement.ts'
@@ -63,7 +64,7 @@ export function serviceFinding(
 ): Finding | undefined {
   const found = specificFinding(state, service, nodes, nowMs)
   if (!found)
-    return service.stopped ? undefined : overtakenFinding(state.tasksOfService(service.id))
+    return service.stopped ? undefined : ignoredFailureFinding(state.tasksOfService(service.id))
   if (found.code === 'unhealthy') return found
   const running = state
     .tasksOfService(service.id)
@@ -132,7 +133,8 @@ function specificFinding(
       remedy,
       ...counts,
     }
-  if (isJob(spec)) return jobFinding(service, tasks, name, drainText(slots, nodes))
+  if (isJob(spec))
+    return ignoredFailureFinding(tasks) ?? jobFinding(service, tasks, name, drainText(slots, nodes))
   const unhealthy = tasks.filter(task => isUnhealthy(task, nodes, nowMs))
   if (unhealthy[0]) {
     const spared = sparedText(state, unhealthy[0])
@@ -219,7 +221,7 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
 
 /** A crash loop lasts until a task has completed, or has run much longer than the previous one. */
 function hasRecovered(task: Task, previous: Task | undefined, nowMs: number): boolean {
-  if (observedState(task) !== TaskState.RUNNING) return observedState(task) === TaskState.COMPLETE
+  if (observedState(task) !== TaskState.RUNNING) return hasCompleted(task)
   const previousMs = previous?.status?.runningAtMs
     ? appliedAtMs(previous) - previous.status.runningAtMs
     : 0
@@ -279,8 +281,10 @@ function missingTasks(
   if (!spec) return 0
   // A service that clients connect to is not meant to exit, even with code 0.
   const mayFinish = spec.routes.length === 0 && !spec.endpoint?.ports.length
-  const hasFinished = (slot: Slot): boolean =>
-    mayFinish && abandonedTask(service, slot, nodes)?.status?.state === TaskState.COMPLETE
+  const hasFinished = (slot: Slot): boolean => {
+    const last = mayFinish ? abandonedTask(service, slot, nodes) : undefined
+    return last !== undefined && hasCompleted(last)
+  }
   if (spec.mode !== 'replicated')
     return slots.filter(slot => {
       if (hasFinished(slot)) return false

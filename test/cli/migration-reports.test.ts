@@ -3,10 +3,17 @@
 import t from 'tap'
 import { Exit, Failure } from '../../cli/failure.ts'
 import { atomicFailures } from '../../cli/stack/outcome.ts'
+import { hasFailedMigration, withMigrationAdvice } from '../../cli/stack/migration-advice.ts'
 import { lineOf } from '../../cli/wait/lines.ts'
 import { make } from '../../proto/codec.ts'
-import { DeployState, ServiceResult, TaskState, v1 } from '../../proto/index.ts'
-import { OVERTAKEN } from '../../services/model/migrations.ts'
+import {
+  RolloutCode,
+  DependencyCondition,
+  DeployState,
+  ServiceResult,
+  TaskState,
+  v1,
+} from '../../proto/index.ts'
 import { aService } from './builders.ts'
 
 async function report(migrationMs: number): Promise<Failure | undefined> {
@@ -47,7 +54,35 @@ t.test('an atomic deploy waits for its delayed rollback', async t => {
 })
 
 t.test('an ignored error is not shown as complete', async t => {
-  const status = { state: TaskState.COMPLETE, reason: OVERTAKEN, container: { exitCode: 1 } }
-  const slot = { isDone: true, current: [make(v1.Task, { status })] }
-  t.match(lineOf(aService(), slot as never, {} as never).text, /^exited with code 1; ignored/)
+  const container = { exitCode: 1 }
+  const storedBy05 = { status: { state: TaskState.COMPLETE, reason: 'overtaken', container } }
+  const failed = { ignoresFailure: true, status: { state: TaskState.FAILED, container } }
+  for (const task of [storedBy05, failed]) {
+    const slot = { isDone: true, current: [make(v1.Task, task)] }
+    t.match(lineOf(aService(), slot as never, {} as never).text, /^exited with code 1; ignored/)
+  }
+})
+
+t.test('the error of a migration or hook lists the option that ignores it', async t => {
+  const dependsOn = [{ service: 'migrate', condition: DependencyCondition.DEPENDENCY_COMPLETED }]
+  const rollout = { dependsOn, before: { command: ['migrate'] } }
+  const services = [
+    { annotations: { name: 'migrate' } },
+    { annotations: { name: 'web' }, rollout },
+  ].map(spec => make(v1.Service, { spec }))
+  const isAdvised = (
+    name: string,
+    exit: Exit,
+    code = RolloutCode.REASON_TEXT,
+  ): Promise<boolean> => {
+    const service = make(v1.Service, { rollout: { reason: { code } } })
+    const api = { control: { getService: async () => ({ service }) } }
+    return hasFailedMigration(api as never, services, new Map([[name, new Failure('', { exit })]]))
+  }
+  t.ok(await isAdvised('migrate', Exit.FAILED))
+  t.ok(await isAdvised('web', Exit.ROLLED_BACK, RolloutCode.HOOK_FAILED))
+  t.notOk(await isAdvised('web', Exit.ROLLED_BACK), 'its own tasks have failed')
+  t.notOk(await isAdvised('migrate', Exit.TIMEOUT), 'it is still running')
+  const [failure] = withMigrationAdvice([new Failure('failed', { exit: Exit.PAUSED })])
+  t.match(failure, { exit: Exit.PAUSED, next: [/--ignore-migration-errors/] })
 })

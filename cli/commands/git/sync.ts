@@ -12,6 +12,7 @@ import type { WaitFlags } from '../wait.ts'
 interface SyncFlags extends WaitFlags {
   readonly force?: boolean
   readonly commit?: string
+  readonly ignoreMigrationErrors?: boolean
   readonly cancel?: boolean
 }
 
@@ -29,11 +30,15 @@ export function command(context: CommandContext): Command {
       '--force',
       'deploy a commit that was rejected for leaving data behind or interrupting a service',
     )
+    .option(
+      '--ignore-migration-errors',
+      'continue if a migration or hook exits with an error (implied by a --commit that has worked before)',
+    )
     .addOption(
       new Option(
         '--cancel',
         'end the build or image wait of a sync or push, and skip its commit',
-      ).conflicts(['commit', 'force']),
+      ).conflicts(['commit', 'force', 'ignoreMigrationErrors']),
     )
     .action((stack: string, flags: SyncFlags) =>
       flags.cancel
@@ -54,6 +59,7 @@ async function sync(
     stack,
     ...(commit !== undefined && { commit }),
     ...(flags.force && { force: true }),
+    ...(flags.ignoreMigrationErrors && { ignoreMigrationErrors: true }),
   }
   const link = (await api.control.syncGit(request)).status?.link
   if (link && !flags.detach) await waitForAttempt(context, api, link, flags)

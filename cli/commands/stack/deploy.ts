@@ -28,6 +28,7 @@ export interface DeployFlags extends ApplyFlags, ReadFlags, LocalFlags {
   readonly atomic?: boolean
   readonly resolveImage?: string
   readonly renewAnonVolumes?: boolean
+  readonly ignoreMigrationErrors?: boolean
 }
 
 /**
@@ -70,6 +71,10 @@ export function addDeployOptions(command: Command): Command {
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
     )
     .option('--no-atomic', 'if a service fails, leave the other services on the new version')
+    .option(
+      '--ignore-migration-errors',
+      'continue if a hook, or a service awaited with service_completed_successfully, exits with an error',
+    )
     .option(
       '--renew-anon-volumes',
       'replace the tasks that have anonymous volumes, and give them new volumes',
@@ -119,7 +124,7 @@ export async function deploy(
   )
   const { name: stack, atomic } = plan.request
   try {
-    await showDeploy(context, api, stack, response, flags)
+    await showDeploy(context, api, stack, response, flags, !flags.ignoreMigrationErrors)
   } catch (error) {
     // An atomic deploy restores the files itself, and a first revision cannot be rolled back.
     throw atomic || response.revision === 1 ? error : withChangedFiles(error, stack, changed)
@@ -131,6 +136,7 @@ function deployOptions({
   message = '',
   atomic,
   renewAnonVolumes,
+  ignoreMigrationErrors,
   resolveImage,
 }: DeployFlags): DeployOptions {
   return {
@@ -138,6 +144,7 @@ function deployOptions({
     message,
     atomic,
     ...(renewAnonVolumes === true && { renewAnonymousVolumes: true }),
+    ...(ignoreMigrationErrors === true && { ignoreMigrationErrors }),
     ...(resolveImage !== undefined && {
       resolveImage:
         RESOLVE_IMAGE_MODES[choice('--resolve-image', resolveImage, RESOLVE_IMAGE_MODES)],

@@ -19,6 +19,7 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { linkStatus } from './status.ts'
 import { disabledInDrill, isDrill } from '../../../services/model/drill.ts'
+import { withIgnoredErrors } from '../../git/migration-errors.ts'
 
 type Handler<Request = GitLinkRequest> = (
   deps: ControlDeps,
@@ -55,7 +56,8 @@ export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs, calle
   // The user has seen the risks of the rejected commit, but not those of a newer one.
   const forcedCommit = force ? (pin?.commit ?? link.attempt?.commit ?? '') : ''
   const base = withoutPreparation(link, 'superseded by a sync', nowMs)
-  tx.update('link', { ...withPin(base, pin), forcedCommit, generation: link.generation + 1 })
+  const next = withIgnoredErrors(tx, withPin(base, pin), request)
+  tx.update('link', { ...next, forcedCommit, generation: link.generation + 1 })
 })
 
 export const pauseGit = changing((tx, _link, { stack }, nowMs) => {

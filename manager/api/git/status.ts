@@ -34,7 +34,7 @@ export function linkStatus(
     message: link.attempt.message || rolloutObstacle(tx, link),
     ...(!withOutput && { output: [] }),
   }
-  const migrating = willFetch(link) && migratingService(tx, nameOf(link))
+  const migrating = willFetch(link) && migratingService(tx, nameOf(link), clock.now())
   const wait = linkWait(tx, link, migrating || undefined, clock.now())
   return {
     ...(migrating && { migrating }),

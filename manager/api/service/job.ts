@@ -7,6 +7,7 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { changeService } from './rollout.ts'
 import { requireChangeable } from '../../workloads/admission/service.ts'
+import { withoutIgnoredErrors } from '../../../services/model/migrations.ts'
 
 /**
  * Starts a job run. If another run is in progress, the schedule's `overlap` policy applies.
@@ -18,7 +19,7 @@ export function runJob(
   request: { readonly id: string },
 ): Promise<{ service: Service }> {
   return changeService(deps, request.id, (tx, service, nowMs) =>
-    tx.update('service', withRequestedRun(service, nowMs)),
+    tx.update('service', withRequestedRun(withoutIgnoredErrors(service), nowMs)),
   )
 }
 

@@ -1,5 +1,5 @@
 // Handlers that restart, stop and start workloads without changing what they run.
-import { type LifecycleResponse, type Service, TaskState } from '../../../proto/index.ts'
+import { type LifecycleResponse, type Service } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { redact } from '../../../services/kinds/redact.ts'
@@ -9,7 +9,7 @@ import { willBeReplaced } from '../../../services/model/restart.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
-import { byAge, isRunnable, observedState } from '../../../services/model/task.ts'
+import { hasCompleted, byAge, isRunnable } from '../../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../../services/model/update.ts'
 import { hasFailedRevision, hasFallenBack } from '../../../services/model/working-revision.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
@@ -148,8 +148,7 @@ function restartable(tx: ReadTx, services: readonly Service[]): readonly Service
   return services.filter(({ id, spec }) => {
     const tasks = tx.tasksOfService(id).toSorted(byAge)
     const last = tasks.at(-1)
-    const hasFinished =
-      last && observedState(last) === TaskState.COMPLETE && !willBeReplaced(last, tasks)
+    const hasFinished = last && hasCompleted(last) && !willBeReplaced(last, tasks)
     return spec !== null && !isJob(spec) && (!hasFinished || tasks.some(isRunnable))
   })
 }

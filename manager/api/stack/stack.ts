@@ -57,6 +57,7 @@ import { copyWarnings } from '../../workloads/stack/data-checks.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { serviceWarnings } from '../service/warnings.ts'
+import { ignoresMigrationErrors } from '../../git/migration-errors.ts'
 
 /**
  * Updates the cluster to match a declared stack, in one transaction.
@@ -71,7 +72,7 @@ export async function deployStack(
   const about = { nowMs: deps.clock.now(), author: authorOf(caller) }
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
-  const link = deps.store.view(tx => callingLink(tx, caller, declared.name) ?? null)
+  const link = deps.store.view(tx => callingLink(tx, caller, declared.name, about.nowMs) ?? null)
   // A commit changes only what it says: not even an image that another stack has pulled.
   const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
   const built = new Map(Object.entries(request.builtImages))
@@ -96,6 +97,9 @@ export async function deployStack(
     nowMs: deps.clock.now(),
     images: resolution.images,
     commit: link?.attempt?.commit,
+    ignoresMigrationErrors: link
+      ? ignoresMigrationErrors(link)
+      : request.ignoreMigrationErrors === true,
     isUnattended: link !== null && link.forcedCommit !== link.attempt?.commit,
     ...(isAtomic && { atomic: { credentialId } }),
   }
@@ -141,7 +145,7 @@ async function applyStack(
   declaredIn: (tx: Tx) => DeclaredStack,
 ): Promise<DeployStackResponse> {
   const deploy = (tx: Tx): StackDeployResult => {
-    const link = callingLink(tx, caller, name)
+    const link = callingLink(tx, caller, name, deps.clock.now())
     // The output of a Git deploy can be read without the "secrets" permission.
     const hidesValues = link !== undefined || deps.permits?.('secrets', name) === false
     const declared = { ...declaredIn(tx), hidesValues }

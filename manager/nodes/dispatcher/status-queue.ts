@@ -16,7 +16,6 @@ import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
-import { withOvertakenExit } from './overtaken.ts'
 import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
 
 const BATCH_MAX = 500
@@ -203,7 +202,7 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   if (!task) return { result: 'unknown' }
   if (task.nodeId !== nodeId) return { result: 'foreign' }
   if (!report.status) return { result: 'unchanged' }
-  const merged = mergeStatus(task, withOvertakenExit(tx, task, storable(tx, report.status)), nowMs)
+  const merged = mergeStatus(task, storable(tx, report.status), nowMs)
   if (merged === 'stale' || merged === 'unchanged') return { result: merged }
   const updated = { ...task, status: merged }
   tx.update('task', updated)

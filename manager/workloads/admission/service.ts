@@ -40,6 +40,7 @@ import { withWithdrawnRoutes } from '../../../services/routes/working.ts'
 import { hasSameTasks } from '../../../services/model/same-tasks.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import { checkCount } from '../../../services/routes/validate-values.ts'
+import { withoutIgnoredErrors } from '../../../services/model/migrations.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -142,7 +143,10 @@ export function admitServiceUpdate(
   checkAutoscale(spec, service)
   const hasCapacity = checkSize(spec, before)
   const next = {
-    ...withRunningImages(service, images),
+    ...withRunningImages(
+      hasSameTasks(before, spec) ? service : withoutIgnoredErrors(service),
+      images,
+    ),
     spec,
     previousSpec: hasCapacity ? before : null,
     previousSpecVersion: hasCapacity ? (service.meta?.specVersion ?? 0) : 0,

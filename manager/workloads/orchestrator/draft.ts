@@ -214,6 +214,7 @@ export class PlanDraft {
         crashCount: init.crashCount ?? 0,
         awaitsMove: init.awaitsMove ?? '',
         monitorMs: monitorMs(service),
+        ignoresFailure: service.ignoresFailure === true,
         createdOrder: input.nextOrder(),
       }),
       spec: this.#withLogDriver(spec),

@@ -3,6 +3,8 @@ import { hasCrashed } from '../../../services/model/crash.ts'
 import { mayRestart } from '../../../services/model/restart.ts'
 import { runDeadlineMs } from '../../../services/model/service.ts'
 import {
+  hasCompleted,
+  isIgnoredFailure,
   appliedAtMs,
   isVacating,
   isDesired,
@@ -25,7 +27,7 @@ const LINE_CHARACTERS = 200
 const REPORT_LIMIT_MS = 30_000
 
 export function isComplete(slot: TaskSlot): boolean {
-  return slot.tasks.some(task => observedState(task) === TaskState.COMPLETE)
+  return slot.tasks.some(task => hasCompleted(task))
 }
 
 /**
@@ -95,7 +97,12 @@ function isOver(draft: PlanDraft, slots: readonly TaskSlot[]): boolean {
 }
 
 function verdictOf(slots: readonly TaskSlot[]): JobResult {
-  return slots.every(isComplete) ? JobResult.RUN_COMPLETE : JobResult.RUN_FAILED
+  return slots.every(hasSucceeded) ? JobResult.RUN_COMPLETE : JobResult.RUN_FAILED
+}
+
+/** An ignored error completes a slot, but the history still shows that its run has failed. */
+function hasSucceeded(slot: TaskSlot): boolean {
+  return isComplete(slot) && !slot.tasks.some(isIgnoredFailure)
 }
 
 export function recordResult(
@@ -104,7 +111,7 @@ export function recordResult(
   result: JobResult,
 ): void {
   const tasks = Math.max(slots.length, completionsOf(draft))
-  const completed = slots.filter(isComplete).length
+  const completed = slots.filter(hasSucceeded).length
   const { error = '', ...output } = resultOf(slots, result)
   const how = { result, tasks, completed, ...output, ...(error !== '' && { error }) }
   draft.setService(recordRunEnd(draft.service, how, draft.nowMs))
@@ -133,14 +140,10 @@ function hasEnded(slot: TaskSlot): boolean {
  */
 function resultOf(slots: readonly TaskSlot[], result: JobResult): Partial<JobRun> {
   const relevant =
-    result === JobResult.RUN_COMPLETE ? slots : slots.filter(slot => !isComplete(slot))
+    result === JobResult.RUN_COMPLETE ? slots : slots.filter(slot => !hasSucceeded(slot))
   const last = relevant
     .flatMap(({ tasks }) => tasks)
-    .filter(task =>
-      result === JobResult.RUN_COMPLETE
-        ? observedState(task) === TaskState.COMPLETE
-        : wasAttempted(task),
-    )
+    .filter(task => (result === JobResult.RUN_COMPLETE ? hasCompleted(task) : wasAttempted(task)))
     .toSorted(byEnd)
     .at(-1)
   if (!last) return {}

@@ -8,7 +8,7 @@ import {
 } from '../../../proto/index.ts'
 import { isFailure } from '../../../services/model/restart.ts'
 import { isJob } from '../../../services/model/service.ts'
-import { byAge, isDesired, observedState } from '../../../services/model/task.ts'
+import { hasCompleted, byAge, isDesired, observedState } from '../../../services/model/task.ts'
 import { isPausedManually, isUpdating } from '../../../services/model/update.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
@@ -107,7 +107,7 @@ function surplus(service: Service, tasks: readonly Task[], historyLimit: number)
 const hasRun = (task: Task | undefined): boolean => Boolean(task?.status?.runningAtMs)
 
 function isCompletedJobTask({ spec }: Service, task: Task): boolean {
-  return spec !== null && isJob(spec) && observedState(task) === TaskState.COMPLETE
+  return spec !== null && isJob(spec) && hasCompleted(task)
 }
 
 function bySlot(tasks: readonly Task[]): ReadonlyMap<string, Task[]> {

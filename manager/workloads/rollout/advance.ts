@@ -11,7 +11,7 @@ import { isRolloutInProgress, WAIT_LIMIT_MS } from '../../../services/model/roll
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
-import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { hasCompleted, isRunnable, observedState } from '../../../services/model/task.ts'
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
@@ -181,7 +181,7 @@ function watchUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout):
   if (rollout.stage === RolloutStage.STAGE_UPDATING) return { kind: 'wait' }
   const isOld = (task: Task): boolean => isDirty(task, service, nodes.get(task.nodeId))
   const live = tasks.filter(isRunnable)
-  const there = tasks.filter(task => HAS_ARRIVED.includes(observedState(task)) && !isOld(task))
+  const there = tasks.filter(task => hasArrived(task) && !isOld(task))
   const slots = new Set(there.map(task => task.slot || task.nodeId))
   const wanted = service.spec
     ? (desiredReplicas(service.spec, service.scaling) ?? Math.max(1, live.length))
@@ -189,4 +189,6 @@ function watchUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout):
   return slots.size >= wanted && !live.some(isOld) ? PASS : { kind: 'wait' }
 }
 
-const HAS_ARRIVED: readonly TaskState[] = [TaskState.RUNNING, TaskState.COMPLETE]
+function hasArrived(task: Task): boolean {
+  return observedState(task) === TaskState.RUNNING || hasCompleted(task)
+}

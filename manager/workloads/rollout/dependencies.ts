@@ -10,7 +10,7 @@ import {
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { lastHolder } from '../../../services/model/restart.ts'
-import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
+import { hasCompleted, isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import {
   hasFailedRevision,
@@ -60,9 +60,8 @@ export function unmetCondition(
   const present = tasks.filter(
     task => task.desiredState < TaskState.REMOVE && !isOld(task) && !isHistory(task),
   )
-  const reached = (state: TaskState): boolean => present.some(task => observedState(task) === state)
   if (condition === DependencyCondition.DEPENDENCY_COMPLETED) {
-    const ended = present.filter(task => observedState(task) === TaskState.COMPLETE)
+    const ended = present.filter(task => hasCompleted(task))
     const slots = new Set(ended.map(task => task.slot || task.nodeId))
     if (slots.size >= (wanted ?? 1)) return undefined
   } else if (condition === DependencyCondition.DEPENDENCY_STARTED) {
@@ -71,7 +70,9 @@ export function unmetCondition(
       tasks.filter(task => isChanging && isRunnable(task) && isOld(task)).map(slotName),
     )
     if (present.some(task => hasStarted(task) && !held.has(slotName(task)))) return undefined
-  } else if (reached(TaskState.RUNNING) || reached(TaskState.COMPLETE)) {
+  } else if (
+    present.some(task => observedState(task) === TaskState.RUNNING || hasCompleted(task))
+  ) {
     if (!tasks.some(task => isRunnable(task) && isOld(task))) return undefined
     return unmet(DependencyObstacle.OBSTACLE_UPDATE)
   }

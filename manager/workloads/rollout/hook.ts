@@ -20,9 +20,15 @@ import { OBJECT_NAME_MAX } from '../../../services/model/names.ts'
 import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { HOOK_LIMIT_MS } from '../../../services/model/rollout.ts'
-import { isRunnable, isTerminal, observedState } from '../../../services/model/task.ts'
+import {
+  isIgnoredFailure,
+  isRunnable,
+  isTerminal,
+  observedState,
+} from '../../../services/model/task.ts'
 import type { RolloutStep } from './machine.ts'
 import type { ServiceTasks } from './input.ts'
+import { ignoredErrorText } from '../../../services/model/migrations.ts'
 
 export type HookKind = 'before' | 'after'
 
@@ -63,6 +69,7 @@ export function hookJob(
   return {
     ...(earlier ?? make(v1.Service, { id: newId() })),
     owner: service.owner,
+    ignoresFailure: service.ignoresHookFailure === true,
     spec: spec && specOf(spec, name, hook),
     jobStatus: {
       iteration: earlier ? (earlier.jobStatus?.iteration ?? 0) + 1 : 0,
@@ -135,6 +142,10 @@ export function hookResult(
     const tookMs = Math.max(0, (ended.status?.appliedAtMs ?? nowMs) - startedAtMs)
     const durationMs = Math.round(tookMs / 1_000) * 1_000
     return { kind: 'pass', reason: reasonOf(RolloutCode.HOOK_SUCCEEDED, { command, durationMs }) }
+  }
+  if (ended && isIgnoredFailure(ended)) {
+    const detail = `${displayName(service)} ${ignoredErrorText(ended)}`
+    return { kind: 'pass', reason: reasonOf(RolloutCode.REASON_TEXT, { detail }) }
   }
   if (ended) {
     const { container, error, message = '' } = ended.status ?? {}

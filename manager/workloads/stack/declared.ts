@@ -83,6 +83,8 @@ export interface DeclaredStack {
   readonly commit?: string | undefined
   /** Whether the deploy is automatic, so that risky changes are errors instead of warnings. */
   readonly isUnattended?: boolean
+  /** Whether the deploy continues if a migration or hook exits with an error. */
+  readonly ignoresMigrationErrors?: boolean
   /** Whether the plan is for a user without the `secrets` permission. */
   readonly hidesValues?: boolean
   /** The current time in Unix ms, used as the start time of jobs. */

@@ -45,6 +45,7 @@ import { groupSteps } from './group-steps.ts'
 import { recordStackRevision } from './history.ts'
 import { deployKeptVolumes } from './kept-volumes.ts'
 import { PART_KINDS, type PartKind, partsOf, stackOf } from './labels.ts'
+import { deployIgnoredErrors } from './migration-errors.ts'
 import { deployNetwork } from './networks.ts'
 import { requireExternalExists, requireOwnedByStack } from './ownership.ts'
 import { deployPaths } from './paths/deploy.ts'
@@ -181,6 +182,7 @@ class Deploy {
     const files = deploySeededFiles(this.#tx, this.#declared, specs)
     const isChanged = changes.length + files.services.length > 0
     const started = startServices(this.#tx, name, nowMs)
+    const ignoredErrors = deployIgnoredErrors(this.#tx, this.#declared, this.#services)
     const { author } = this.#declared
     checkSize(this.#tx, name, author)
     const history =
@@ -197,6 +199,7 @@ class Deploy {
       warnings: [
         ...history.warnings,
         ...sourceWarnings,
+        ...ignoredErrors,
         ...kept.warnings,
         ...dataWarnings,
         ...moveWarnings,

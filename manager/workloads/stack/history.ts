@@ -23,7 +23,6 @@ import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
-import { overtakenMigrations } from './overtaken.ts'
 import { isOn } from './attachments.ts'
 import { fits } from './size.ts'
 import { volumesWithPolicy } from './volumes.ts'
@@ -69,14 +68,12 @@ export function recordStackRevision(
   const content = contentOf(tx, stack)
   // Nothing in a rollback waits for its migrations, which may reject a newer schema.
   const ignored = migrationNames(isRollback ? content.services : [])
-  const overtaken = overtakenMigrations({ stack: content, ...(commit && { commit }) }, kept)
   const outcome = changed
     ? make(v1.DeployOutcome, {
         services: awaited(tx, content, changed, kept.at(-1))
           .filter(name => !ignored.has(name))
           .map(name => ({ name })),
         ...(isRollback && { rollback: true }),
-        ...(overtaken.length > 0 && { overtaken: { services: overtaken } }),
         atomic: atomic !== undefined,
         ...atomic,
       })

@@ -1,5 +1,5 @@
 // An atomic deploy is rolled back even after its code has run on data, so status has to say that.
-import type { Revision, Service } from '../../../proto/index.ts'
+import type { Revision, Service, ServiceSpec } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
@@ -10,7 +10,7 @@ import type { NewerData } from '../../../services/status/migrations.ts'
 import { ROLLED_BACK_MS } from '../../../services/status/updates.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { servicesOf } from '../revisions/stacks.ts'
-import { hasSameCode } from './overtaken.ts'
+import { equal } from '../../../runtime/equal.ts'
 
 /** Returns the stacks whose recent automatic rollback may have put older code on newer data. */
 export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerData[] {
@@ -47,4 +47,30 @@ function writersOf(
       return tx.tasksOfService(service.id).some(writesData)
     })
     .map(specName)
+}
+
+function specOf(name: string, { stack }: Revision): ServiceSpec | undefined {
+  return stack?.services.find(spec => specName(spec) === name)
+}
+
+/** Ignores variables and secrets. Building one commit twice can give two different images. */
+function hasSameCode(name: string, a: Revision, b: Revision): boolean {
+  const [one, other] = [specOf(name, a), specOf(name, b)]
+  if (!one || !other) return false
+  const [x, y] = [one.task?.container, other.task?.container]
+  if (
+    a.commit &&
+    a.commit === b.commit &&
+    x?.image === y?.image &&
+    x?.imageDigest === y?.imageDigest
+  )
+    return true
+  return hasSameImage(one.task, other.task) && equal(inputsOf(one, a), inputsOf(other, b))
+}
+
+/** A tool such as Flyway keeps its image, and reads the migrations from mounted files. */
+function inputsOf({ task, rollout }: ServiceSpec, { stack }: Revision): readonly unknown[] {
+  const { command, args, configs, mounts = [] } = task?.container ?? {}
+  const files = mounts.length > 0 && stack?.seedVersions
+  return [command, args, configs, mounts, files, rollout?.before?.command, rollout?.after?.command]
 }

@@ -37,13 +37,23 @@ import { isRolloutHeld, rolloutOutcome } from '../../../services/model/rollout.t
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { isJob, desiredReplicas } from '../../../services/model/service.ts'
-import { appliedAtMs, byAge, isDesired, observedState } from '../../../services/model/task.ts'
+import {
+  hasCompleted,
+  appliedAtMs,
+  byAge,
+  isDesired,
+  observedState,
+} from '../../../services/model/task.ts'
 import { isPausedManually, isRollback } from '../../../services/model/update.ts'
 import { isReverting } from '../../../services/model/seed.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
-import { isExecuting, migrationNames } from '../../../services/model/migrations.ts'
+import {
+  migrationDeadlineMs,
+  isExecuting,
+  migrationNames,
+} from '../../../services/model/migrations.ts'
 import { isInFirstMinute, lateCrashText } from './added-watch.ts'
 
 /**
@@ -109,14 +119,17 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
 }
 
 /** Returns a service of the deploy whose run a rollback would cut short or overtake. */
-function runningMigration({ outcome, services }: DeployOutcomeInput): string | undefined {
+function runningMigration({ outcome, services, nowMs }: DeployOutcomeInput): string | undefined {
   const names = migrationNames([...services.values()].flatMap(each => each.deployedSpec ?? []))
   return outcome.services.find(({ name }) => {
     const { service, tasks = [], hookTasks = [] } = services.get(name) ?? {}
     if (!service?.spec || service.spec.schedule) return false
     // Only an open rollout enforces its hook's time limit.
     if (rolloutOf(service).open && hookTasks.some(isExecuting)) return true
-    return (names.has(name) || isJob(service.spec)) && tasks.some(isExecuting)
+    return (
+      (names.has(name) || isJob(service.spec)) &&
+      tasks.some(task => isExecuting(task) && nowMs < migrationDeadlineMs(task))
+    )
   })?.name
 }
 
@@ -234,14 +247,12 @@ function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<strin
   if (awaitsEligibleNode(service, tasks, nodes)) return false
   const isOneOff = isJob(spec) || Boolean(spec.task?.restart?.condition)
   const isDone = (task: Task): boolean =>
-    observedState(task) === TaskState.COMPLETE
+    hasCompleted(task)
       ? isOneOff && task.jobIteration === (jobStatus?.iteration ?? 0)
       : observedState(task) === TaskState.RUNNING && isDesired(task) && !isJob(spec)
   const slots = tasks
     .filter(task => isDone(task) && !isMonitored(task))
-    .filter(
-      task => observedState(task) === TaskState.COMPLETE || !isLostNode(nodes.get(task.nodeId)),
-    )
+    .filter(task => hasCompleted(task) || !isLostNode(nodes.get(task.nodeId)))
     .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
     .map(task => task.slot || task.nodeId)
   if (isOneOff)
@@ -308,9 +319,10 @@ function withoutFinishedSlots(
 ): readonly Task[] {
   if (!spec?.task?.restart?.condition || isJob(spec)) return tasks
   return [...groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
-    const [last, previous] = slot.toSorted(byAge).reverse().map(observedState)
+    const [last, before] = slot.toSorted(byAge).reverse()
+    const previous = before && observedState(before)
     const wasServer =
       !isMigration && (previous === TaskState.RUNNING || previous === TaskState.SHUTDOWN)
-    return last === TaskState.COMPLETE && !wasServer ? [] : slot
+    return last && hasCompleted(last) && !wasServer ? [] : slot
   })
 }

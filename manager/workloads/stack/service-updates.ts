@@ -1,7 +1,7 @@
 // Computes what a stored service becomes when a deploy or rollback declares it.
-import { type Service, type ServiceSpec, TaskState } from '../../../proto/index.ts'
+import { type Service, type ServiceSpec } from '../../../proto/index.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
+import { hasCompleted, isDesired } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
@@ -18,6 +18,7 @@ import { nextForceUpdate } from './restarts.ts'
 import { changedFileTargets } from './seeded-files.ts'
 import { withStoredOrder } from './stored-order.ts'
 import { withStoredIds } from './stored-references.ts'
+import { repeatsFailedMigration } from './migration-errors.ts'
 
 type Versions = Readonly<Record<PayloadKind, ReadonlyMap<string, string>>>
 
@@ -56,7 +57,10 @@ export class StackServiceUpdates {
           : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
     }
     const next = this.changed(stored, { ...requested, task }, updatedWithoutRestart)
-    if (!next || !task || !this.#repeatsUndoneRun(stored, next)) return next
+    const runsAgain =
+      (next && this.#repeatsUndoneRun(stored, next)) ||
+      repeatsFailedMigration(this.#tx, this.#declared, next ?? stored)
+    if (!task || !runsAgain) return next
     const forceUpdate = nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
     return this.changed(
       stored,
@@ -71,12 +75,7 @@ export class StackServiceUpdates {
     const tasks = this.#tx.tasksOfService(stored.id)
     return (
       !tasks.some(isDesired) &&
-      tasks.some(
-        task =>
-          observedState(task) === TaskState.COMPLETE &&
-          isDirty(task, stored) &&
-          !isDirty(task, next),
-      )
+      tasks.some(task => hasCompleted(task) && isDirty(task, stored) && !isDirty(task, next))
     )
   }
 

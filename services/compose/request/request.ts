@@ -22,6 +22,7 @@ export interface RequestOptions {
   readonly keepImages?: boolean
   readonly avoidEarlierImages?: boolean
   readonly renewAnonymousVolumes?: boolean
+  readonly ignoreMigrationErrors?: boolean
   readonly source?: ComposeSource | null
   /** Whether the deploy is atomic. Defaults to the setting in the file. */
   readonly atomic?: boolean | undefined

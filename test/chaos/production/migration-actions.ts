@@ -9,19 +9,22 @@ const SERVICE = `${STACK}_migrate`
 const MIGRATION_SECONDS = 20
 const TIMEOUT_MS = 90_000
 
-/** Deploys a second release while the migration of the first one is running. */
+/**
+ * Deploys a second release while the migration of the first one is running, and then a third one
+ * whose migration fails and is ignored.
+ */
 export async function deployDuringMigration(
   { site, team, oracle }: StepContext,
   { isJob }: { readonly isJob: boolean },
 ): Promise<boolean> {
   const [first, second] = [1, 2].map(() => `${team.stack}${team.nextVersion()}`) as [string, string]
-  const deploy = async (version: string, flags: string): Promise<boolean> => {
-    const script = [
+  const deploy = async (script: string, flags: string): Promise<boolean> => {
+    const lines = [
       `mkdir -p /srv/${STACK} && cd /srv/${STACK}`,
-      `cat > compose.yaml <<'EOF'\n${composeFile(site.registry, version, isJob)}EOF`,
+      `cat > compose.yaml <<'EOF'\n${composeFile(site.registry, script, isJob)}EOF`,
       `skein deploy ${flags}`,
     ]
-    return (await site.attempt(site.manager, script.join('\n'))).code === 0
+    return (await site.attempt(site.manager, lines.join('\n'))).code === 0
   }
   let steps: readonly string[] = []
   const untilLogged = (step: string): Promise<boolean> =>
@@ -35,18 +38,23 @@ export async function deployDuringMigration(
       2_000,
     )
 
-  if (!(await deploy(first, '--detach')) || !(await untilLogged(`begin ${first}`))) return false
-  const isDeployed = await deploy(second, WAIT)
+  if (!(await deploy(migration(first), '--detach')) || !(await untilLogged(`begin ${first}`)))
+    return false
+  const isDeployed = await deploy(migration(second), WAIT)
   await untilLogged(`end ${second}`)
   if (steps.join() !== `begin ${first},end ${first},begin ${second},end ${second}`)
     oracle.report({ check: 'migration-disturbed', evidence: `${SERVICE} logged: ${steps.join()}` })
+  const isIgnored = await deploy('exit 1', `${WAIT} --ignore-migration-errors`)
   await site.run(site.manager, `skein stack rm ${STACK}`)
-  return isDeployed
+  return isDeployed && isIgnored
 }
 
-function composeFile(registry: string, version: string, isJob: boolean): string {
+function migration(version: string): string {
+  return `echo begin ${version}; sleep ${MIGRATION_SECONDS}; echo end ${version}`
+}
+
+function composeFile(registry: string, script: string, isJob: boolean): string {
   const image = `${registry}/base:1`
-  const script = `echo begin ${version}; sleep ${MIGRATION_SECONDS}; echo end ${version}`
   const common = { image, stop_grace_period: '1s' }
   const migrate = {
     ...common,

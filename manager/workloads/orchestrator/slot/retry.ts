@@ -3,7 +3,7 @@ import { type Task, TaskState } from '../../../../proto/index.ts'
 import { crashesAfter, restartDelayMs } from '../../../../services/model/crash.ts'
 import { lackedData } from '../../../../services/model/missing-data.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
+import { hasCompleted, appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
 import { isFromFuture, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
 import { isExcluded } from '../global.ts'
 import type { SlotState } from './state.ts'
@@ -63,10 +63,7 @@ export function isFreeAttempt({ predecessor }: SlotState, task: Task): boolean {
 /** Whether an up-to-date task has just completed work that is not meant to be repeated. */
 export function hasFinished({ draft, slot, members }: SlotState): boolean {
   return members.some(
-    ({ task }) =>
-      observedState(task) === TaskState.COMPLETE &&
-      !draft.isDirty(task) &&
-      !mayRestart(task, slot.tasks),
+    ({ task }) => hasCompleted(task) && !draft.isDirty(task) && !mayRestart(task, slot.tasks),
   )
 }
 

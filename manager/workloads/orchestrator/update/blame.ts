@@ -1,7 +1,7 @@
 // Which failures of new tasks count against an update.
-import { type Task, TaskState } from '../../../../proto/index.ts'
+import { type Task } from '../../../../proto/index.ts'
 import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { hasCompleted, appliedAtMs, isDesired } from '../../../../services/model/task.ts'
 import { onLostNode, type PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
 import { blameFor, NODE_REPORT_MS } from '../../rollout/watch/excuses.ts'
@@ -49,7 +49,7 @@ export function isUnproven(draft: PlanDraft): boolean {
   const tasks = draft.tasks.filter(task => isOfNewRevision(draft, task))
   const isProof = (task: Task): boolean =>
     (runTimeMs(task, draft.nowMs) >= WATCH_MS && !onLostNode(draft, task)) ||
-    (observedState(task) === TaskState.COMPLETE && !isServer(task))
+    (hasCompleted(task) && !isServer(task))
   return (tasks.some(isDesired) || draft.isReturning) && !tasks.some(isProof)
 }
 

@@ -6,6 +6,7 @@ import { isMonitored } from '../../../../services/model/monitor.ts'
 import { hasOldFiles } from '../../../../services/model/outdated.ts'
 import { isFailure, lastHolder, mayRestart } from '../../../../services/model/restart.ts'
 import {
+  hasCompleted,
   appliedAtMs,
   createdAtMs,
   isRunnable,
@@ -196,7 +197,7 @@ function isFinishedOneOff(
   slot: TaskSlot,
   monitorMs: number,
 ): boolean {
-  if (observedState(task) !== TaskState.COMPLETE) return false
+  if (!hasCompleted(task)) return false
   const condition = task.spec?.restart?.condition
   if (condition !== RestartCondition.ON_FAILURE) return condition === RestartCondition.NONE
   const before = slot.tasks[slot.tasks.indexOf(task) - 1]

@@ -13,6 +13,7 @@ import { effectiveService } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import {
+  hasCompleted,
   appliedAtMs,
   byAge,
   holdsResources,
@@ -132,7 +133,7 @@ function restartPlace(
   // An older task may still run, if the last one was meant to take over from it.
   if (tasks.some(task => holdsResources(task) && byAge(last, task) < 0)) return undefined
   const isOfJob = service.spec !== null && isJob(service.spec)
-  if (isOfJob && observedState(last) === TaskState.COMPLETE) return undefined
+  if (isOfJob && hasCompleted(last)) return undefined
   if (next ? !['', last.nodeId].includes(next.nodeId) : !getsSuccessor(tasks, isOfJob))
     return undefined
   const task = next ?? last
@@ -155,7 +156,7 @@ function restartPlace(
 /** Whether the orchestrator is about to create the next task of a slot whose tasks have stopped. */
 function getsSuccessor(tasks: readonly Task[], isOfJob: boolean): boolean {
   const wanted = tasks.findLast(isDesired)
-  if (wanted && isOfJob && observedState(wanted) === TaskState.COMPLETE) return false
+  if (wanted && isOfJob && hasCompleted(wanted)) return false
   if (wanted) return isTerminal(observedState(wanted)) && mayRestart(wanted, tasks)
   const last = lastHolder(tasks)
   return !isOfJob && last !== undefined && willBeReplaced(last, tasks)

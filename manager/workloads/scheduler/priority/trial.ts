@@ -16,6 +16,7 @@ import { withoutLiveFiles } from '../../../../services/model/live-files.ts'
 import { SETTLE_MS } from '../../../../services/model/monitor.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import {
+  hasCompleted,
   appliedAtMs,
   isActive,
   isJobTask,
@@ -73,8 +74,7 @@ function hasExited(task: Task): boolean {
 export function provenAtMs(task: Task): number {
   const { monitoring, runningAtMs = 0 } = task.status ?? {}
   const state = observedState(task)
-  if (monitoring === Monitoring.PROVEN || (isJobTask(task) && state === TaskState.COMPLETE))
-    return 0
+  if (monitoring === Monitoring.PROVEN || (isJobTask(task) && hasCompleted(task))) return 0
   if (monitoring === Monitoring.MONITORED || runningAtMs === 0) return Infinity
   const atMs = runningAtMs + Math.max(task.monitorMs, SETTLE_MS)
   return isTerminal(state) && appliedAtMs(task) < atMs ? Infinity : atMs

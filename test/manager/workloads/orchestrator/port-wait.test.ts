@@ -21,6 +21,7 @@ import {
 import { isPaused } from '../../../../services/model/update.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { apply, NODES, situationOf } from './deciding.ts'
+import { needsSidecarOf } from '../../../../manager/workloads/orchestrator/port-wait.ts'
 
 const published = (...targets: number[]) => ({
   endpoint: { ports: targets.map(target => ({ target })) },
@@ -177,4 +178,12 @@ t.test('a task that loses its last route or published port still waits to listen
     t.same(wait, { ports: [], limitMs: 30_000, required: false, retargeted: [], inherited })
     t.equal(listening(before).deploy('web:2', {}), null, 'unless it never listened')
   }
+})
+
+t.test('only a declared port lets a sidecar change the order of an update', async t => {
+  const old = make(v1.Task, { id: 'old' })
+  const sidecar = make(v1.Task, { desiredState: TaskState.RUNNING, joinedTaskId: old.id })
+  const status = { state: TaskState.STARTING, reason: 'awaiting-port', error: 'nothing listens' }
+  t.ok(needsSidecarOf(make(v1.Task, { status, routePorts: [80] }), old, [sidecar]))
+  t.notOk(needsSidecarOf(make(v1.Task, { status }), old, [sidecar]))
 })

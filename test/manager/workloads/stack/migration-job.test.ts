@@ -64,7 +64,7 @@ t.test("a user's rollback ends it, and the old one may reject the schema", async
   await s.back(1)
   await s.run(10 * SECOND)
   t.same(s.runs(), [])
-  t.match(await problemsIn(s.w), [{ name: 'migrate', message: /changed the schema/ }])
+  t.match(await problemsIn(s.w), [{ name: 'migrate', message: /exited with code 1; ignored/ }])
 })
 
 t.test('a drain waits for it', async t => {

@@ -41,7 +41,7 @@ for (const [web, result] of [
     t.same(s.running(), { migrate: 'v2', web: 'v1', worker: 'v1' })
     t.match(s.results()[1], /^in progress: the rollback is waiting for migrate.*\nworker: /)
     t.equal(
-      s.w.store.view(tx => migratingService(tx, 'shop')),
+      s.w.store.view(tx => migratingService(tx, 'shop', s.w.clock.now())),
       'migrate',
     )
     s.failing.add('migrate v1').add('migrate v2')
@@ -50,6 +50,20 @@ for (const [web, result] of [
     t.match(s.results(), ['succeeded', /^rolled back to revision 1/, /^succeeded/])
     t.same(s.running(), { migrate: '', web: 'v1', worker: 'v1' })
   })
+
+t.test('the rollback waits for a migration for ten minutes at most', async t => {
+  const s = await deployed(t)
+  await s.start(release('v2'), ATOMIC)
+  await s.run(15 * SECOND)
+  s.failing.add('worker v2')
+  s.end('worker', TaskState.FAILED)
+  await s.run(30 * SECOND)
+  s.w.clock.advance(480 * SECOND)
+  await s.run(10 * SECOND)
+  t.match(s.results()[1], /the rollback is waiting for migrate/)
+  await s.run(90 * SECOND)
+  t.match(s.results()[1], /^rolled back to revision 1/)
+})
 
 t.test('an old migration that fails on the newer schema does not fail the rollback', async t => {
   const s = await deployed(t)
