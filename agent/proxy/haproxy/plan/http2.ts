@@ -14,8 +14,8 @@ export interface Http2Settings {
 
 /**
  * Each concurrent request gets its own connection to the task. That also avoids
- * https://github.com/haproxy/haproxy/issues/2388, which closes a connection if another stream's data
- * fills the buffer behind a response's trailers.
+ * https://github.com/haproxy/haproxy/issues/2388, which closes a connection if another stream's
+ * data fills the buffer behind a response's trailers.
  */
 export function http2Settings({ version: [major, minor] }: HaproxyHost): Http2Settings {
   // "add server" rejects max-reuse and ignores default-server, but 2.6.12 leaves the value at 0
