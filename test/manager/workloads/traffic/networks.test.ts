@@ -158,7 +158,7 @@ t.test('a file separates two services, whatever their variables say', async t =>
 t.test('a client restarts when a service that it depends on releases a virtual IP', async t => {
   const client = { ...app('a b', 'v1', ''), ...needs('s_db') }
   for (const next of [
-    { ...db('b', 'slow'), ...START_FIRST },
+    { ...db('b'), ...START_FIRST },
     { ...db('a b'), endpoint: { mode: EndpointMode.DNSRR } },
   ]) {
     const { deploy, resolve, w, service } = await aShop(t, client, db('a b'))
