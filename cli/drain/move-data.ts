@@ -4,6 +4,7 @@ import {
   type Node,
   NodeAvailability,
   type PlanDrainResponse,
+  WaitReason,
 } from '../../proto/index.ts'
 import { nodeReference } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
@@ -15,6 +16,7 @@ import { NodeNameLookup } from '../model/lookup.ts'
 import type { Display } from '../output/progress.ts'
 import { moveProgress, moveResult } from '../volume/operations.ts'
 import { waitForOperation, type WatchedOperation } from '../wait/operation.ts'
+import { waitOf } from '../../services/model/wait.ts'
 
 /**
  * Waits until the volumes have moved and the node's availability is `drain`.
@@ -51,7 +53,10 @@ export async function waitForVolumes(
       const last = volume.lastMove?.fromNodeId === node.id ? volume.lastMove : undefined
       if (!volume.copies.some(({ nodeId, unclaimed }) => nodeId === node.id && !unclaimed))
         return { result: last?.error === '' ? moveResult(volume, names) : `${name} moved` }
-      if (drain?.failed === false) return { note: 'waiting for other moves' }
+      if (drain?.failed === false)
+        return {
+          wait: waitOf(WaitReason.WAIT_DRAIN_MOVES, { subject: nodeReference(node, nodes) }),
+        }
       stayed.push(`${name}: ${last?.error || 'it was not moved; repeat the command to see why'}`)
       return { result: '' }
     })

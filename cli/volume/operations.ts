@@ -1,5 +1,11 @@
 // Adapts volume moves, restores and backups to waitForOperation().
-import { v1, type Volume, type VolumeMove, type VolumeBackup } from '../../proto/index.ts'
+import {
+  v1,
+  type Volume,
+  type VolumeBackup,
+  type VolumeMove,
+  WaitReason,
+} from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { setAsideName } from '../../services/model/set-aside.ts'
 import { backupState } from '../backup/operation.ts'
@@ -12,6 +18,7 @@ import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
 import { bytesText } from '../output/pretty.ts'
 import { type OperationState, percentOf, type WatchedOperation } from '../wait/operation.ts'
+import { storedWait, waitOf } from '../../services/model/wait.ts'
 
 /** Watches a volume move. The result is a one-line summary. Fails if the data was not moved. */
 export function volumeMove(
@@ -98,12 +105,18 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
     continues: `volume ${name} is still being backed up`,
     next: [`skein volume backup --cancel ${name}`],
     async poll() {
-      const volume = await currentVolume(api, initial)
+      const { volumes, users } = await api.control.listVolumes({})
+      const volume = requireVolume(volumes, initial)
       const same = backupsOf(volume).find(each => each.repository === requested?.repository)
       const backup = withRun(volume) ?? same ?? null
       const state = backupState(`volume ${name}`, requested, backup, runId)
-      if (!('result' in state))
-        return volume.move ? { note: 'waiting for the volume move to finish' } : state
+      if (!('result' in state)) {
+        if (volume.move) return { wait: waitOf(WaitReason.WAIT_BACKUP_MOVE, { subject: name }) }
+        if (backup?.runId !== runId)
+          return { wait: waitOf(WaitReason.WAIT_EARLIER_BACKUP, { subject: name }) }
+        const wait = users.find(({ volumeId }) => volumeId === volume.id)?.backupWait
+        return wait ? { wait } : state
+      }
       const { snapshot, repository, totalBytes, addedBytes } = state.result
       const sizes = `${bytesText(totalBytes)} (${bytesText(addedBytes)} new)`
       const copies = repository === backup?.repository ? backup.copies : 0
@@ -122,7 +135,10 @@ function directoryNotes({ directory }: Volume, names: NodeNameLookup): readonly 
 
 /** Fetches the volume's current state. @throws Failure if the volume has been removed */
 export async function currentVolume(api: Api, initial: Volume): Promise<Volume> {
-  const { volumes } = await api.control.listVolumes({})
+  return requireVolume((await api.control.listVolumes({})).volumes, initial)
+}
+
+function requireVolume(volumes: readonly Volume[], initial: Volume): Volume {
   const volume = volumes.find(({ id }) => id === initial.id)
   if (!volume) throw new Failure(`volume ${displayName(initial)} was removed during the operation`)
   return volume
@@ -144,7 +160,8 @@ export function moveProgress(move: VolumeMove, names: NodeNameLookup): Operation
   const { copiedBytes, totalBytes, phase, toNodeId } = move
   if (phase === v1.VolumeMove.Phase.SETTLING)
     return { note: 'stopping tasks and copying the final changes', percent: 100 }
-  if (move.groupWait) return { note: move.groupWait, percent: 100 }
+  const wait = storedWait(move.wait, move.groupWait, names.of(move.fromNodeId))
+  if (wait) return { wait, percent: 100 }
   const sizes = totalBytes === 0 ? '' : `: ${bytesText(copiedBytes)} of ${bytesText(totalBytes)}`
   return { note: `to ${names.of(toNodeId)}${sizes}`, percent: percentOf(copiedBytes, totalBytes) }
 }

@@ -47,11 +47,14 @@ export async function waitForOperation<Result>(
   const { name, continues, next = [] } = operation
   const polling = { periodMs: POLL_MS, outageMs: UNAVAILABLE_MS, timeoutMs, continues, next }
   const waits = new WaitReporter(context, display !== undefined)
-  const { result } = await poll(context, { ...polling, why: () => waits.lines() }, async () => {
+  let activity: readonly string[] = []
+  const why = (): readonly string[] => [...activity, ...waits.lines()]
+  const { result } = await poll(context, { ...polling, why }, async () => {
     const state = await operation.poll()
     if ('result' in state) return state
     waits.observe('wait' in state ? state.wait : undefined)
     const note = 'wait' in state ? waitText(state.wait) : state.note
+    activity = 'note' in state && note !== '' ? [note] : []
     const { percent = 0 } = state
     display?.show(name, { name, running: percent, wanted: 100, note, lines: [] })
     return undefined

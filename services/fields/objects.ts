@@ -188,7 +188,7 @@ export const VOLUME = message<P.Volume>({
   otherBackups: list(BACKUP),
   move: message<P.VolumeMove>({
     ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs checkedAtMs'),
-    ...status('copiedBytes totalBytes keepSource error together groupWait forDrain'),
+    ...status('copiedBytes totalBytes keepSource error together wait groupWait forDrain'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
       ...status('volumeId holderId dataId unconfirmed'),

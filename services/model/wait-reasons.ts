@@ -18,13 +18,13 @@ export interface WaitDescription {
   /** The manual's description of what waits, and for what. */
   readonly meaning: string
   /** The manual's placeholder for the subject. */
-  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'STACK'
+  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'VOLUME' | 'STACK'
   /** The manual's description of the deadline. Unset if the wait never expires. */
   readonly limit?: string
   /** Set if every change waits like this, so that the wait is no problem in itself. */
   readonly isRoutine?: true
-  text(wait: Wait): string
-  override(names: OverrideArguments): string
+  readonly text: (wait: Wait) => string
+  readonly override: (names: OverrideArguments) => string
 }
 
 const rollBack = ({ service }: OverrideArguments): string =>
@@ -158,6 +158,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     code: 'group',
     meaning: 'An update, drain, move, backup or restore stops no member that its group needs.',
     subject: 'TASK',
+    limit: 'none, but a backup fails after 5 minutes',
     text: w => `waiting for ${w.subject} ${w.detail}`,
     override: a =>
       `only if the application keeps its quorum with ${a.count} members down, run: ${raiseLimit(a)}`,
@@ -298,6 +299,30 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     subject: 'SERVICE',
     text: w => `keeps serving until ${w.detail}`,
     override: a => `to remove it sooner, run: skein service rm ${a.service}`,
+  },
+  [WaitReason.WAIT_EARLIER_BACKUP]: {
+    code: 'earlier-backup',
+    meaning: "A requested backup starts once the volume's running backup has finished.",
+    subject: 'VOLUME',
+    isRoutine: true,
+    text: () => 'waiting for the current backup to finish',
+    override: a => `to cancel instead, run: skein volume backup --cancel ${a.subject}`,
+  },
+  [WaitReason.WAIT_BACKUP_MOVE]: {
+    code: 'backup-move',
+    meaning: 'A volume is not backed up while it is moving.',
+    subject: 'VOLUME',
+    isRoutine: true,
+    text: () => 'waiting for the volume move to finish',
+    override: a => `to cancel the move, run: skein volume move --cancel ${a.subject}`,
+  },
+  [WaitReason.WAIT_DRAIN_MOVES]: {
+    code: 'drain-moves',
+    meaning: "A drain moves a volume once the moves of the volume's other copies have finished.",
+    subject: 'NODE',
+    isRoutine: true,
+    text: () => 'waiting for other moves',
+    override: a => `to cancel the drain, run: skein node drain --cancel ${a.subject}`,
   },
   [WaitReason.WAIT_GIT_IMAGE]: {
     code: 'git-image',

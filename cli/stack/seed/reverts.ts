@@ -1,4 +1,4 @@
-import type { Service } from '../../../proto/index.ts'
+import { type Service, WaitReason } from '../../../proto/index.ts'
 import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
@@ -9,6 +9,7 @@ import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { type OperationState, waitForOperation } from '../../wait/operation.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
+import { waitOf } from '../../../services/model/wait.ts'
 
 /**
  * Waits until a rollback has restored the files in the services' volumes, and reports the files
@@ -43,7 +44,9 @@ export async function waitForFiles(
       if (seed?.problem && !reported.has(text)) context.stderr.write(`Warning: ${text}\n`)
       reported.add(text)
     }
-    return mounted.some(({ seed }) => isReverting(seed)) ? { note: '' } : { result: true }
+    const reverting = mounted.find(({ seed }) => isReverting(seed))
+    if (!reverting) return { result: true }
+    return { wait: waitOf(WaitReason.WAIT_FILE_ROLLBACK, { subject: nameOf(reverting) }) }
   }
   const operation = { name: 'files', continues: 'files are still being rolled back', poll }
   await waitForOperation(context, operation, { timeoutMs: waitLimitMs(context, timeoutOf(flags)) })

@@ -33,6 +33,7 @@ import { lostDirectory, reclaimDirectory } from '../../data/volumes/directories/
 import { releaseDirectory } from '../../data/volumes/directories/release.ts'
 import { otherCopyNodeIds } from '../../data/volumes/other-copies.ts'
 import { settleKeptSlot } from '../../data/volumes/anonymous.ts'
+import { backupWait } from './backup-wait.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -84,12 +85,14 @@ export async function listVolumes(
   return deps.store.view(tx => {
     const volumes = tx.list('volume')
     const uses = volumeUses(tx)
-    const users = volumes.flatMap(({ id, spec }) => {
-      const use = uses.get(specName(spec))
+    const users = volumes.flatMap(volume => {
+      const use = uses.get(specName(volume.spec))
       if (!use) return []
       const services = [...use.services, ...use.tasks]
+      const [containers, nodeIds] = [[...use.containers], [...use.nodeIds]]
+      const wait = backupWait(tx, volume, deps.clock.now())
       return [
-        { volumeId: id, services, containers: [...use.containers], nodeIds: [...use.nodeIds] },
+        { volumeId: volume.id, services, containers, nodeIds, ...(wait && { backupWait: wait }) },
       ]
     })
     return { volumes, users }

@@ -13,6 +13,7 @@ import {
   TaskState,
   UpdateOrder,
   v1,
+  WaitReason,
 } from '../../../proto/index.ts'
 import { problemsIn } from '../../services/status/support.ts'
 import { caller } from '../api/fixture.ts'
@@ -21,6 +22,7 @@ import { drainCluster } from '../workloads/drain/cluster.ts'
 import { spec } from '../workloads/stack/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aGroup, FORMS, labelled, member } from './group-fixture.ts'
+import { backupWait } from '../../../manager/api/volume/backup-wait.ts'
 
 for (const [form, of] of Object.entries(FORMS)) {
   t.test(`${form}: members are spread even over busy nodes, and shown in the plan`, async t => {
@@ -107,7 +109,13 @@ for (const [form, of] of Object.entries(FORMS)) {
     })
     await g.run(30 * SECOND)
     t.equal(
-      g.volumes().filter(({ move }) => move?.groupWait?.includes('not healthy yet')).length,
+      g
+        .volumes()
+        .filter(
+          ({ move }) =>
+            move?.groupWait?.includes('not healthy yet') &&
+            move.wait?.reason === WaitReason.WAIT_GROUP,
+        ).length,
       2,
     )
     g.startAs(TaskState.RUNNING)
@@ -194,7 +202,12 @@ t.test(
     await g.set(g.w.running(g.service('db3').id)[0]?.nodeId ?? '', NodeAvailability.DRAIN)
     await g.run(5 * SECOND)
     await backUp('first')
-    await g.run(305 * SECOND)
+    const waits = () =>
+      g.volumes().flatMap(each => g.w.store.view(tx => backupWait(tx, each, g.w.clock.now())) ?? [])
+    await g.run(60 * SECOND)
+    t.match(waits(), [{ reason: WaitReason.WAIT_GROUP, subject: 'db3.1' }])
+    await g.run(245 * SECOND)
+    t.same(waits(), [])
     t.match(
       (await problemsIn(g.w)).map(itemOf).find(({ code }) => code === 'backup-failed'),
       {

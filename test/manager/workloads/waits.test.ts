@@ -1,4 +1,4 @@
-// Goal: whatever holds up a service is reported as a wait with its real reason, and costs no writes.
+// Goal: whatever holds up a service is reported with its real reason, and costs no writes.
 // Method: deploy to the leader's loops with in-memory agents, and read what a client would.
 import t, { type Test } from 'tap'
 import { explain } from '../../../manager/workloads/scheduler/explain.ts'

@@ -128,7 +128,8 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       : (groupObstacle(tx, stopping) ??
         dependentWait(tx, stopping, clock.now(), isDrainMove(tx, volume)))
     return nextMoveStep({
-      groupWait: wait && storedWaitText(waitToStore(wait, clock.now())),
+      groupWait: wait,
+      lastingWait: waitToStore(wait, clock.now()),
       ...inputFor(tx, volume, volume.move, companions),
       progress,
       nowMs: clock.monotonic(),
@@ -178,8 +179,11 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
           (isDrainMove(tx, of) && hasRunningDependent(tx, task, stoppedBy(tx, of, move))),
         remake: (container, task) => remake(tx, container, task, newId(random)),
       })
-    if (step.do === 'report')
-      tx.update('volume', { ...volume, move: { ...volume.move, groupWait: step.groupWait } })
+    if (step.do === 'report') {
+      const { wait: _, ...rest } = volume.move
+      const wait = { groupWait: storedWaitText(step.wait), ...(step.wait && { wait: step.wait }) }
+      tx.update('volume', { ...volume, move: { ...rest, ...wait } })
+    }
     if (step.do === 'settle') {
       requireMembers(tx, stoppedBy(tx, volume, volume.move))
       requireSuccessors(tx, [volume, ...movingWith(tx, volume.move)])

@@ -5,11 +5,13 @@ import {
   type Task,
   v1,
   type VolumeMove,
+  type Wait,
 } from '../../../../proto/index.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import type { Successors } from './successors.ts'
 import type { CompanionVolumes } from '../together.ts'
+import { storedWaitText } from '../../../../services/model/wait.ts'
 
 // A move copies data while the volume's tasks are running, until little is left to copy.
 // Replacement tasks are then prepared on the destination, the old tasks stop, the remaining data is
@@ -93,8 +95,10 @@ export interface VolumeMoveState {
   readonly users: readonly Task[]
   readonly successors: Successors
   readonly companions: CompanionVolumes
-  /** Set while a group cannot spare the tasks. Empty until that is worth reporting. */
-  readonly groupWait?: string | undefined
+  /** Why the volume's tasks must not stop now. */
+  readonly groupWait?: Wait | undefined
+  /** That wait as it should be stored, once it is lasting. */
+  readonly lastingWait?: Wait | null
   /** Whether data left behind by an earlier move is still on the destination node. */
   readonly isLittered: boolean
   readonly progress: VolumeMoveProgress
@@ -107,7 +111,7 @@ export type MoveStep =
   | { readonly do: 'copy'; readonly last: boolean }
   /** Create replacements for these tasks, which keep running in the meantime. */
   | { readonly do: 'prepare'; readonly tasks: readonly Task[] }
-  | { readonly do: 'report'; readonly groupWait: string }
+  | { readonly do: 'report'; readonly wait: Wait | null }
   /** Begin the final phase: the volume's tasks must stop. */
   | { readonly do: 'settle' }
   | { readonly do: 'stop'; readonly tasks: readonly Task[] }
@@ -146,7 +150,7 @@ export function isFresh({ passes, copiedAtMs }: VolumeMoveProgress, nowMs: numbe
 
 /** Decides the next step while the volume's tasks are still running. */
 function nextLiveStep(state: VolumeMoveState): MoveStep {
-  const { move, successors, companions, groupWait, progress, nowMs } = state
+  const { move, successors, companions, groupWait, lastingWait = null, progress, nowMs } = state
   const copy = { do: 'copy', last: false } as const
   const { isSettling, all } = companions
   if (!isCopied(progress)) return copy
@@ -154,8 +158,8 @@ function nextLiveStep(state: VolumeMoveState): MoveStep {
   if (!all.isCopied) return { do: 'wait' }
   if (progress.isReserved && all.isReserved && successors.missing.length > 0)
     return { do: 'prepare', tasks: successors.missing }
-  if ((move.groupWait ?? '') !== (groupWait ?? ''))
-    return { do: 'report', groupWait: groupWait ?? '' }
+  if ((move.groupWait ?? '') !== storedWaitText(lastingWait))
+    return { do: 'report', wait: lastingWait }
   if (!successors.areReady || groupWait !== undefined) return { do: 'wait' }
   if (!isFresh(progress, nowMs)) return copy
   return { do: all.isFresh ? 'settle' : 'wait' }
