@@ -36,13 +36,16 @@ export interface MemberAttachment {
 export function keepsAddresses(tx: ReadTx, service: Service): boolean {
   if (!mayBeInGroup(service) || mayBeStateless(tx, service)) return false
   if (memberAddresses(service).length > 0) return true
-  return networksOf(tx, service).length > 0 && groupOf(tx.list('service'), service.id) !== undefined
+  return (
+    networksOf(tx, service).length > 0 &&
+    groupOf(tx.list('service'), service.id, tx.list('volume')) !== undefined
+  )
 }
 
 /** A sole replica with only anonymous volumes must be able to overlap with its successor. */
 function mayBeStateless(tx: ReadTx, { id, spec, scaling }: Service): boolean {
   if (!spec || mountsData(spec.task) || groupSettings(spec).name !== undefined) return false
-  const services = groupOf(tx.list('service'), id)?.services.length ?? 1
+  const services = groupOf(tx.list('service'), id, tx.list('volume'))?.services.length ?? 1
   return services === 1 && desiredReplicas(spec, scaling) === 1
 }
 

@@ -1,15 +1,6 @@
 // The gate's last check: whether a group can spare a member.
 // @see docs/design/groups.md#the-check
-import { make } from '../../proto/codec.ts'
-import {
-  NodeAvailability,
-  type Service,
-  type Task,
-  TaskState,
-  v1,
-  type Wait,
-  WaitReason,
-} from '../../proto/index.ts'
+import { NodeAvailability, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
 import { groupOf, type MemberGroup, mayBeInGroup } from '../../services/model/group.ts'
 import {
   type GroupMember,
@@ -18,7 +9,6 @@ import {
   membersOf,
 } from '../../services/model/group-members.ts'
 import { nodeReference } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -53,27 +43,13 @@ export function groupObstacle(
     const isOwn = tasks.some(task => working.includes(task))
     const limit = Math.max(group.maxUnavailable, isOwn ? parallelism : 1)
     if (limit === Infinity) continue
-    const members = [...storedMembers(tx, group, latest), ...stoppedMembers(group)]
+    const members = storedMembers(tx, group, latest)
     const wait =
       (staysDown && sharedNodeWait(tx, members, tasks, limit)) ||
       groupWait(group, members, tasks, limit)
     if (wait) return wait
   }
   return undefined
-}
-
-/** A service that is scaled to zero has no tasks, but its peers still count on its data. */
-function stoppedMembers({ services }: MemberGroup): readonly GroupMember[] {
-  const hasRun = ({ identities, previousSpec }: Service): boolean =>
-    identities !== null || Boolean(previousSpec?.replicated?.replicas)
-  return services
-    .filter(service => service.spec?.replicated?.replicas === 0 && hasRun(service))
-    .map(service => ({
-      name: nameOf(service),
-      task: make(v1.Task, { serviceId: service.id, slot: 1 }),
-      trouble: 'is scaled to 0',
-      sinceMs: 0,
-    }))
 }
 
 /**
@@ -153,7 +129,7 @@ export function groupsOfTasks(
     return service !== undefined && mayBeInGroup(service)
   })
   const services = candidates.length > 0 ? tx.list('service') : []
-  const groups = groupBy(candidates, task => groupOf(services, task.serviceId))
+  const groups = groupBy(candidates, task => groupOf(services, task.serviceId, tx.list('volume')))
   return [...groups].flatMap(([group, own]) => (group ? [[group, own] as const] : []))
 }
 

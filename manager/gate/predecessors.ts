@@ -1,11 +1,12 @@
 // @see docs/design/handover.md#data-and-host-ports
-import type { Service } from '../../proto/index.ts'
-import type { MemberGroup } from '../../services/model/group.ts'
+import { type Service, type Wait, WaitReason } from '../../proto/index.ts'
 import { groupWait, isWorkingMember } from '../../services/model/group-members.ts'
 import { holdsResources, isDesired } from '../../services/model/task.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { groupsOfTasks, requireMembers, storedMembers } from './group.ts'
 import { isWrittenOff } from './handover.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { waitOf } from '../../services/model/wait.ts'
 
 /** Whether a pruned service may still be using the service's data or host ports. */
 export function awaitsPredecessor(tx: ReadTx, { predecessors }: Service): boolean {
@@ -19,22 +20,48 @@ export function awaitsPredecessor(tx: ReadTx, { predecessors }: Service): boolea
   })
 }
 
-/** Returns the group that cannot spare a pruned service now. Its successors are the members. */
-export function awaitedGroup(
-  tx: Tx,
-  old: Service,
-  successors: readonly Service[],
-): MemberGroup | undefined {
-  if (!tx.tasksOfService(old.id).some(task => isWorkingMember(task, tx.get('node', task.nodeId))))
-    return undefined
-  const tasks = successors.flatMap(({ id }) => tx.tasksOfService(id))
+/**
+ * Returns why the group of a renamed service cannot spare it now, or undefined if it can. The
+ * caller must delete the service before it asks about the next one.
+ */
+export function renameObstacle(tx: Tx, old: Service): Wait | undefined {
+  const working = tx
+    .tasksOfService(old.id)
+    .filter(task => isWorkingMember(task, tx.get('node', task.nodeId)))
+  const [group] = groupsOfTasks(tx, working)[0] ?? []
+  if (!group) return undefined
+  const declared = group.services.filter(({ retiring }) => !retiring)
+  const successors = declared.filter(({ predecessors }) =>
+    predecessors.some(({ serviceId }) => serviceId === old.id),
+  )
+  // Members that were added with the successors, or later, may be waiting for them.
   const addedAtMs = Math.min(...successors.map(({ meta }) => meta?.createdAtMs ?? 0))
-  for (const [group, own] of groupsOfTasks(tx, tasks)) {
-    // Members that were added with the successors, or later, may be waiting for them.
-    const services = group.services.filter(({ meta }) => (meta?.createdAtMs ?? 0) < addedAtMs)
-    const members = storedMembers(tx, { ...group, services })
-    if (groupWait(group, members, own, group.maxUnavailable)) return group
-  }
-  requireMembers(tx, tasks)
-  return undefined
+  const services = group.services.filter(
+    ({ meta, keptGroup, retiring }) =>
+      retiring || keptGroup || (meta?.createdAtMs ?? 0) < addedAtMs,
+  )
+  const members = storedMembers(tx, { ...group, services })
+  // The limit can only be raised on a service that is still declared.
+  const service = nameOf(successors[0] ?? declared[0])
+  const waitFor = (subject: string, trouble: string, count: number): Wait =>
+    waitOf(WaitReason.WAIT_GROUP, {
+      subject,
+      detail: `of group ${group.name}, which ${trouble}`,
+      service,
+      count,
+    })
+  if (successors.some(({ keptGroup }) => keptGroup) && working.length > group.maxUnavailable)
+    return waitFor(nameOf(old), 'would stop all of its replicas together', working.length)
+  // A member without data is replaced by a service that starts beside it.
+  const unplaced = declared.filter(
+    each =>
+      successors.length === 0 &&
+      each.spec?.replicated?.replicas !== 0 &&
+      !members.some(({ task }) => task.serviceId === each.id),
+  )
+  if (unplaced.length >= group.maxUnavailable)
+    return waitFor(nameOf(unplaced[0]), 'is not running', unplaced.length + 1)
+  requireMembers(tx, working)
+  const stopping = working.map(task => ({ ...task, serviceName: service }))
+  return groupWait(group, members, stopping, group.maxUnavailable)
 }

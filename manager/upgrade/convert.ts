@@ -10,6 +10,7 @@ import { nodeName } from '../../services/model/object-names.ts'
 import type { ManagerGroupMember } from '../state/group.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { recordStackRevision } from '../workloads/stack/history.ts'
+import { hasUnrecordedArbiters, recordArbiters } from './arbiters.ts'
 
 export interface ConversionDeps {
   readonly nodeId: string
@@ -19,7 +20,7 @@ export interface ConversionDeps {
 }
 
 export function needsConversion(tx: ReadTx): boolean {
-  return tx.list('cluster').some(isTooOld)
+  return tx.list('cluster').some(isTooOld) || hasUnrecordedArbiters(tx)
 }
 
 /**
@@ -31,6 +32,8 @@ export function needsConversion(tx: ReadTx): boolean {
 export async function convertState(deps: ConversionDeps): Promise<void> {
   const { store } = deps.member
   const options = { author: deps.nodeId }
+  await store.update(recordArbiters, options)
+  if (!store.view(needsConversion)) return
   for (const node of store.view(tx => tx.list('node'))) await requireReader(deps, node)
   await store.batch(store.view(orphanedRevisions), (tx, id) => tx.delete('revision', id), options)
   await store.batch(store.view(stacksWithoutRevision), recordFirstRevision, options)

@@ -133,7 +133,7 @@ export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
-  ...status('ignoresFailure ignoresHookFailure formerAliases'),
+  ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases'),
   movingRoutes: list(
     message<P.MovingRoute>({
       ...status('successorId handedOver lastVersion splitFromId'),

@@ -41,7 +41,8 @@ export function peerHealth(
 /** Explains why an unhealthy task keeps running, or returns '' for any other task. */
 export function sparedText(state: GroupReader, task: Task): string {
   if (!task.spared || !failsHealthCheck(task)) return ''
-  const group = groupOf(state.list('service'), task.serviceId)
+  // Only members are spared, so the layout of their volumes has been considered already.
+  const group = groupOf(state.list('service'), task.serviceId, [])
   if (!group) return ''
   const members = membersOf(group, {
     tasksOf: ({ id }) => state.tasksOfService(id),

@@ -37,9 +37,14 @@ export interface GroupMember {
   readonly sinceMs: number
 }
 
-/** A slot that never had a node, or whose work is done, is not a member. */
+/**
+ * A slot that never had a node, or whose work is done, is not a member. A renamed service is the
+ * member until it is deleted, and its successor from then on.
+ */
 export function membersOf(group: MemberGroup, state: GroupState): readonly GroupMember[] {
+  const retiring = new Set(group.services.filter(each => each.retiring).map(({ id }) => id))
   return group.services.flatMap(service => {
+    if (service.predecessors.some(({ serviceId }) => retiring.has(serviceId))) return []
     const tasks = state
       .tasksOf(service)
       .filter(task => task.desiredState < TaskState.REMOVE)

@@ -1,6 +1,6 @@
 // Finds the groups of a stack: the slots that hold copies of the same data.
 // @see docs/design/groups.md
-import type { Mount, Service, ServiceSpec } from '../../proto/index.ts'
+import type { Mount, Service, ServiceSpec, Volume } from '../../proto/index.ts'
 import { groupBy, memoized } from '../../runtime/collections.ts'
 import { repositoryOf } from '../spec/image.ts'
 import { volumeOfMount } from './bound-volume.ts'
@@ -12,12 +12,10 @@ import { maxReplicas } from './service.ts'
 import { writtenVolumes } from './task-shutdown.ts'
 import { isRemote } from './volume-driver.ts'
 import { STACK_LABEL } from './compose-project.ts'
+import { sharesOneCopy } from './shared-copy.ts'
 
 /** Two services with the same image are more often unrelated than a cluster. */
-const SERVICES_MIN = 3
-const ARBITER_COMMAND = /(?:^|[\s/])(?:mongod|--replSet)(?:[\s=]|$)/
-/** Ends a service's name, or the value of a variable that selects its role. */
-const ARBITER_NAME = /(?:arbiter|witness|tie-?breaker)[-_\d]*$/i
+export const SERVICES_MIN = 3
 
 export interface MemberGroup {
   /** For users. It is not unique. */
@@ -28,103 +26,156 @@ export interface MemberGroup {
   readonly maxUnavailable: number
 }
 
+/** Services with the same image, each of which has its own data at the same path. */
+export interface AlikeServices {
+  readonly name: string
+  readonly services: readonly Service[]
+}
+
+interface InferredGroup extends MemberGroup {
+  /** Set if the group only exists as long as its replicas have separate copies of one of these. */
+  readonly copiedMounts?: readonly Mount[]
+}
+
 /**
  * Returns the group whose members are the service's slots, if there is one.
  * @param services at least those of the service's owner. Results are cached for each list.
+ * @param volumes their records tell which replicas share a copy
  */
-export function groupOf(services: readonly Service[], serviceId: string): MemberGroup | undefined {
-  return indexOf(services).get(serviceId)
+export function groupOf(
+  services: readonly Service[],
+  serviceId: string,
+  volumes: readonly Volume[],
+): MemberGroup | undefined {
+  const group = indexOf(services).get(serviceId)
+  return group && hasSeparateData(group, volumes) ? group : undefined
+}
+
+export function groupsOf(
+  services: readonly Service[],
+  volumes: readonly Volume[],
+): readonly MemberGroup[] {
+  return inferredGroups(services).filter(group => hasSeparateData(group, volumes))
 }
 
 /** A cheap check. If it fails, the service is in no group. */
 export function mayBeInGroup(service: Service): boolean {
-  const { spec, oneOff, retiring } = service
-  if (spec?.mode !== 'replicated' || oneOff || retiring) return false
+  const { spec, oneOff, retiring, keptGroup } = service
+  if (spec?.mode !== 'replicated' || oneOff) return false
   const { name } = groupSettings(spec)
   if (name !== undefined) return name !== NO_GROUP
-  return dataMounts(spec).length > 0 || anonymousTargets(service).length > 0 || mayBeArbiter(spec)
+  if (retiring || keptGroup) return true
+  return dataMounts(spec).length > 0 || anonymousTargets(service).length > 0
 }
 
-/** An arbiter votes, but needs no data. Sharing an image and a program is too weak a sign of one. */
-const mayBeArbiter = memoized((spec: ServiceSpec): boolean => {
-  if (spec.routes.length > 0 || (maxReplicas(spec) ?? 1) > 1) return false
-  const { command = [], args = [], env = [] } = spec.task?.container ?? {}
-  const roles = env.filter(entry => /^\w*(?:MODE|ROLE|TYPE)=/.test(entry))
-  return (
-    [...command, ...args].some(word => ARBITER_COMMAND.test(word)) ||
-    [spec.annotations?.name ?? '', ...roles].some(name => ARBITER_NAME.test(name))
-  )
-})
+/** An owner is a stack, or a service outside any stack. No owner can join another's group. */
+export function byOwner(services: readonly Service[]): readonly (readonly Service[])[] {
+  const ownerOf = ({ owner, spec, id }: Service): string =>
+    owner || spec?.annotations?.labels[STACK_LABEL] || id
+  return [...groupBy(services, ownerOf).values()]
+}
 
-/** Returns the candidates that vote with services that have at least two copies of their data. */
-function arbitersOf(
-  members: readonly Service[],
-  candidates: readonly Service[],
-): readonly Service[] {
-  if (members.length < 2 && !members.some(({ spec }) => spec && (maxReplicas(spec) ?? 1) > 1))
-    return []
+/**
+ * Returns the sets of alike services that have no group setting, the largest first.
+ * @param services those of one owner
+ */
+export function alikeServices(services: readonly Service[]): readonly AlikeServices[] {
+  const declared = services.filter(each => mayBeInGroup(each) && !each.retiring)
+  const shared = sharedSources(declared)
+  const targets = declared
+    .filter(({ spec }) => groupSettings(spec).name === undefined)
+    .flatMap(service =>
+      [
+        ...new Set([
+          ...ownMounts(service, shared).map(each => each.target),
+          ...anonymousTargets(service).map(target => `${target} ${programOf(service)}`),
+        ]),
+      ].flatMap(target => imagesOf(service).map(image => ({ service, image, target }))),
+    )
+  return [...groupBy(targets, ({ image, target }) => `${image} ${target}`).values()]
+    .sort((a, b) => b.length - a.length)
+    .map(each => ({
+      name: each[0]?.image.split('/').at(-1) ?? '',
+      services: each.map(({ service }) => service),
+    }))
+}
+
+export function runsSameProgram(a: Service, b: Service): boolean {
   // Arguments that begin with an option are passed to the image's default program.
   const program = (service: Service): string => programOf(service).replace(/(?:^|\s)-.*/s, '')
-  const isAlike = (a: Service, b: Service): boolean =>
-    program(a) === program(b) && imagesOf(a).some(image => imagesOf(b).includes(image))
-  return candidates.filter(
-    each => !members.includes(each) && members.some(member => isAlike(member, each)),
-  )
+  return program(a) === program(b) && imagesOf(a).some(image => imagesOf(b).includes(image))
 }
 
 const indexOf = memoized(
-  (services: readonly Service[]): ReadonlyMap<string, MemberGroup> =>
-    new Map(groupsOf(services).flatMap(group => group.services.map(({ id }) => [id, group]))),
+  (services: readonly Service[]): ReadonlyMap<string, InferredGroup> =>
+    new Map(inferredGroups(services).flatMap(group => group.services.map(({ id }) => [id, group]))),
 )
 
-export function groupsOf(services: readonly Service[]): readonly MemberGroup[] {
-  // An owner is a stack, or a service outside any stack. No owner can join another's group.
-  const owners = groupBy(
-    services.filter(mayBeInGroup),
-    each => each.owner || each.spec?.annotations?.labels[STACK_LABEL] || each.id,
-  )
-  return [...owners.values()].flatMap(groupsOfOwner)
+const volumesByName = memoized(
+  (volumes: readonly Volume[]): ReadonlyMap<string, Volume> =>
+    new Map(volumes.map(volume => [nameOf(volume), volume])),
+)
+
+function hasSeparateData({ copiedMounts }: InferredGroup, volumes: readonly Volume[]): boolean {
+  const isShared = (mount: Mount): boolean =>
+    !mount.volumeSubpath.includes('.Task.') &&
+    sharesOneCopy(mount, volumesByName(volumes).get(mount.source))
+  return !copiedMounts?.every(isShared)
 }
 
-function groupsOfOwner(services: readonly Service[]): readonly MemberGroup[] {
+function inferredGroups(services: readonly Service[]): readonly InferredGroup[] {
+  return byOwner(services.filter(mayBeInGroup)).flatMap(own =>
+    withKeptGroups(declaredGroups(own.filter(({ retiring }) => !retiring)), own),
+  )
+}
+
+function declaredGroups(services: readonly Service[]): readonly InferredGroup[] {
   const named = groupBy(services, ({ spec }) => groupSettings(spec).name ?? '')
-  const groups = [...named].flatMap(([name, members]) => (name ? toGroup(name, members) : []))
-  const shared = sharedSources(services)
-  const ownMounts = ({ spec }: Service): readonly Mount[] =>
-    (spec ? dataMounts(spec) : []).filter(mount => !shared.has(sourceOf(mount)))
+  const groups: InferredGroup[] = [...named].flatMap(([name, members]) =>
+    name ? toGroup(name, members) : [],
+  )
   const left = new Set(named.get(''))
-  const targets = [...left].flatMap(service =>
-    [
-      ...new Set([
-        ...ownMounts(service).map(each => each.target),
-        ...anonymousTargets(service).map(target => `${target} ${programOf(service)}`),
-      ]),
-    ].flatMap(target => imagesOf(service).map(image => ({ service, image, target }))),
-  )
-  const alike = groupBy(targets, ({ image, target }) => `${image} ${target}`)
-  const grouped = new Set(
-    [...alike.values()]
-      .filter(each => each.length >= SERVICES_MIN)
-      .flat()
-      .map(({ service }) => service),
-  )
-  const candidates = [...left].filter(
-    each => each.spec && mayBeArbiter(each.spec) && !grouped.has(each),
-  )
-  for (const each of [...alike.values()].sort((a, b) => b.length - a.length)) {
-    const holders = each.map(({ service }) => service).filter(service => left.has(service))
-    const arbiters = arbitersOf(holders, candidates).filter(service => left.has(service))
-    if (holders.length < SERVICES_MIN && arbiters.length === 0) continue
-    const members = [...holders, ...arbiters]
+  for (const alike of alikeServices(services)) {
+    const members = alike.services.filter(service => left.has(service))
+    if (members.length < SERVICES_MIN) continue
     for (const member of members) left.delete(member)
-    groups.push(toGroup(each[0]?.image.split('/').at(-1) ?? '', members))
+    groups.push(toGroup(alike.name, members))
   }
+  const shared = sharedSources(services)
   for (const service of left) {
-    const hasSlotData = ownMounts(service).some(isPerSlot) || anonymousTargets(service).length > 0
-    const slots = (service.spec && maxReplicas(service.spec)) ?? 1
-    if (hasSlotData && slots > 1) groups.push(toGroup(nameOf(service), [service]))
+    if (((service.spec && maxReplicas(service.spec)) ?? 1) < 2) continue
+    const group = toGroup(nameOf(service), [service])
+    const copiedMounts = ownMounts(service, shared).filter(isPerSlot)
+    if (anonymousTargets(service).length > 0) groups.push(group)
+    else if (copiedMounts.length > 0) groups.push({ ...group, copiedMounts })
   }
   return groups
+}
+
+/** Joins the services of each kept group, and adds a renamed service to its successor's group. */
+function withKeptGroups(
+  declared: readonly InferredGroup[],
+  services: readonly Service[],
+): readonly InferredGroup[] {
+  let groups = declared
+  const join = (name: string, joined: readonly Service[]): void => {
+    const merged = groups.filter(group => group.services.some(each => joined.includes(each)))
+    const members = new Set([...merged.flatMap(group => group.services), ...joined])
+    groups = [...groups.filter(group => !merged.includes(group)), toGroup(name, [...members])]
+  }
+  for (const kept of groupBy(services, ({ keptGroup }) => keptGroup?.id).values())
+    if (kept[0]?.keptGroup) join(kept[0].keptGroup.name, kept)
+  const retiring = new Map(services.filter(each => each.retiring).map(each => [each.id, each]))
+  for (const next of services) {
+    const old = next.predecessors.flatMap(({ serviceId }) => retiring.get(serviceId) ?? [])
+    const group = old.length > 0 && groups.find(each => each.services.includes(next))
+    if (group) join(group.name, [next, ...old])
+  }
+  return groups
+}
+
+function ownMounts({ spec }: Service, shared: ReadonlySet<string>): readonly Mount[] {
+  return (spec ? dataMounts(spec) : []).filter(mount => !shared.has(sourceOf(mount)))
 }
 
 function toGroup(name: string, services: readonly Service[]): MemberGroup {

@@ -35,7 +35,9 @@ const liveTasks = ({ task }: Objects) => task.filter(each => !isTerminal(observe
 
 function checkObjects(t: Test, objects: Objects): void {
   const tasksOf = (name: string) => liveTasks(objects).filter(task => task.serviceName === name)
-  const groups = groupsOf(objects.service).map(({ services }) => services.map(nameOf).toSorted())
+  const groups = groupsOf(objects.service, objects.volume).map(({ services }) =>
+    services.map(nameOf).toSorted(),
+  )
   t.strictSame(groups, [['kv_a', 'kv_b', 'kv_c']], 'the services of kv form the only group')
   t.strictSame(
     ['kv_a', 'kv_b', 'kv_c'].map(name => [

@@ -52,6 +52,7 @@ import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
 import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
 import { restoreFilesOf } from '../../workloads/rollout/returning-files.ts'
+import { keepGroups } from '../../workloads/stack/kept-groups.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -130,7 +131,9 @@ export async function updateService(
     checkSequence('service', service, request.specVersion)
     if (service.stopped) requireNoRemoval(tx, stackOf(service) ?? '')
     const nowMs = deps.clock.now()
-    const peers = mayBeInGroup(service) ? groupOf(tx.list('service'), service.id)?.services : []
+    const group = mayBeInGroup(service)
+      ? groupOf(tx.list('service'), service.id, tx.list('volume'))
+      : undefined
     const next = requested
       ? admitServiceUpdate(tx, service, requested, { nowMs, images, message })
       : rolledBack(tx, service, request, { nowMs, message })
@@ -151,6 +154,7 @@ export async function updateService(
     admitAddedReplicas(tx, changed, { isRollback: !requested })
     checkBackedUpVolumes(tx, changed)
     checkServiceRoutes(tx, changed, nowMs)
+    if (group) keepGroups(tx, [group], group.services)
     const reason = `service ${nameOf(service)} was rolled back`
     const notices = [
       ...fileWarnings,
@@ -162,7 +166,10 @@ export async function updateService(
         ? pauseLink(tx, stackOf(service), reason, nowMs)
         : renewPause(tx, stackOf(service), nowMs)),
     ]
-    const dataWarnings = [...mountChangeWarnings(tx, service), ...quorumWarnings(tx, peers ?? [])]
+    const dataWarnings = [
+      ...mountChangeWarnings(tx, service),
+      ...quorumWarnings(tx, group?.services ?? []),
+    ]
     return { id: service.id, dataWarnings, notices }
   })
   await retain()

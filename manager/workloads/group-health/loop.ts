@@ -1,4 +1,5 @@
 // Sets Task.spared on the members of groups, and clears it once an unhealthy member should fail.
+// It also releases the groups that were kept for a change.
 import type { Service, Task } from '../../../proto/index.ts'
 import { groupsOf, mayBeInGroup } from '../../../services/model/group.ts'
 import { failsHealthCheck, peerHealth } from '../../../services/model/group-health.ts'
@@ -11,6 +12,7 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import { REJOIN_MS, sparedForMs, hasNewPeer } from './decide.ts'
 import { healthConfig } from '../../nodes/dispatcher/node-health.ts'
+import { releasedServices } from '../stack/kept-groups.ts'
 
 const POLL_MS = 1_000
 /** A node is lost after three periods. The rest allows for late heartbeats. */
@@ -29,12 +31,15 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
   const { store, clock } = deps
   /** The services that may have spared tasks. */
   let serviceIds = new Set<string>()
+  let keptIds = new Set<string>()
   let waits = new Map<string, HealthWait>()
   let startedMs = 0
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
-    if (kind === 'service') return [before, after].some(each => each && mayBeInGroup(each))
+    if (kind === 'service')
+      return [before, after].some(each => each && (mayBeInGroup(each) || each.keptGroup))
     if (kind !== 'task' || !after || !serviceIds.has(after.serviceId)) return false
+    if (keptIds.has(after.serviceId)) return true
     return isPlaced(after) && (!after.spared || failsHealthCheck(after) || waits.has(after.id))
   }
 
@@ -67,7 +72,7 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
 
   /** Returns the tasks whose flag is wrong. */
   const plan = (tx: ReadTx): readonly Task[] => {
-    const groups = groupsOf(tx.list('service'))
+    const groups = groupsOf(tx.list('service'), tx.list('volume'))
     const next = new Map<string, HealthWait>()
     const wrong: Task[] = []
     for (const group of groups) {
@@ -85,6 +90,7 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
       .flatMap(id => (grouped.has(id) ? [] : tx.tasksOfService(id)))
       .filter(task => task.spared && isPlaced(task))
     serviceIds = new Set([...grouped, ...former.map(task => task.serviceId)])
+    keptIds = new Set(tx.list('service').flatMap(({ id, keptGroup }) => (keptGroup ? id : [])))
     waits = next
     return [...wrong, ...former]
   }
@@ -96,6 +102,12 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
       for (const task of tx.list('task')) if (task.spared) serviceIds.add(task.serviceId)
     },
     async pass(writer) {
+      const [released] = store.view(releasedServices)
+      if (released)
+        await writer.one({ kind: 'service', id: released.id }, tx => {
+          for (const each of releasedServices(tx))
+            tx.update('service', { ...each, keptGroup: null })
+        })
       await writer.all(store.view(plan), {
         subject: ({ id }) => ({ kind: 'task', id }),
         change(tx, { id, spared }) {

@@ -95,7 +95,7 @@ export class HostLossAdvisor {
 
   async #crowded(view: ClusterView, pace: TimeSlicer): Promise<readonly CrowdedGroup[]> {
     const { store, clock, addresses } = this.#deps
-    const groups = store.view(tx => groupsOf(tx.list('service')))
+    const groups = store.view(tx => groupsOf(tx.list('service'), tx.list('volume')))
     const memberIds = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
     const endMs = clock.monotonic() + CHECK_LIMIT_MS
     const crowded: CrowdedGroup[] = []

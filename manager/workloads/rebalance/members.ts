@@ -37,7 +37,7 @@ export interface SpreadPlan {
 
 export function planSpread(input: SpreadInput): SpreadPlan {
   const { tx } = input.planner
-  const groups = groupsOf(tx.list('service'))
+  const groups = groupsOf(tx.list('service'), tx.list('volume'))
   const visible = groups.filter(({ services }) =>
     services.every(service => input.access.allows('view', 'service', service)),
   )

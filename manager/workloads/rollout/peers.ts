@@ -11,7 +11,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 export function failedPeer(tx: ReadTx, service: Service): string | undefined {
   const { id, watch } = service
   if (!watch || !mayBeInGroup(service)) return undefined
-  const peers = groupOf(tx.list('service'), id)?.services ?? []
+  const peers = groupOf(tx.list('service'), id, tx.list('volume'))?.services ?? []
   const failed = peers.find(peer => peer.id !== id && failedAttemptMs(peer) >= watch.startedAtMs)
   return failed && nameOf(failed)
 }

@@ -38,7 +38,8 @@ export class ServiceIndex {
   groupOf(serviceId: string): MemberGroup | undefined {
     if (!this.#groupable.has(serviceId)) return undefined
     this.#groupableList ??= [...this.#groupable.values()]
-    return groupOf(this.#groupableList, serviceId)
+    // The replicas of one service are spread anyway, so it does not matter if they share a copy.
+    return groupOf(this.#groupableList, serviceId, [])
   }
 
   /** Whether `name` now belongs to an owner that the service is not bound to. */

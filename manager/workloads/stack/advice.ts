@@ -12,6 +12,10 @@ import { equal } from '../../../runtime/equal.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { publishedTargets } from '../../../services/routes/address.ts'
 import { portsText } from '../../../services/model/listening.ts'
+import { alikeServices, mayBeInGroup, runsSameProgram } from '../../../services/model/group.ts'
+import { groupSettings } from '../../../services/model/group-settings.ts'
+import { namesText } from '../../../services/format/counted.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 
 export interface ServiceReplacement {
   /** The spec as the file declares it, without defaults. */
@@ -32,6 +36,7 @@ const ADVISERS: readonly Adviser[] = [
   cachedAddressTexts,
   healthCheckAdvice,
   closedPortAdvice,
+  arbiterAdvice,
   startFirstAdvice,
 ]
 
@@ -93,4 +98,22 @@ function closedPortAdvice(tx: ReadTx, { before, after }: ServiceReplacement): re
   return [
     `the running tasks were not seen listening on ${portsText(closed)}; check the port, because a wrong one can interrupt the service until the update fails`,
   ]
+}
+
+/** Two alike services are no group, even if a third one without data votes with them. */
+function arbiterAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
+  if (after.spec?.mode !== 'replicated' || after.spec.routes.length > 0) return []
+  if (
+    groupSettings(after.spec).name !== undefined ||
+    mayBeInGroup(tx.get('service', after.id) ?? after)
+  )
+    return []
+  const holders = alikeServices(partsOf(tx, 'service', stackOf(after) ?? '')).find(
+    ({ services }) => services.length > 1 && services.every(each => runsSameProgram(each, after)),
+  )
+  return holders
+    ? [
+        `may stop together with ${namesText(holders.services.map(nameOf))}; if it votes with them, give them all the same x-skein.group`,
+      ]
+    : []
 }

@@ -15,6 +15,7 @@ import {
 import { equal } from '../../../runtime/equal.ts'
 import { ErrorCollector } from '../../../runtime/error-collector.ts'
 import { mapBackups } from '../../../services/model/backup-destinations.ts'
+import { groupsOf } from '../../../services/model/group.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
@@ -40,7 +41,7 @@ import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep, newPortTexts } from './change-step.ts'
 import { checkData } from './data-checks.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
-import { checkLeavingMembers, quorumWarnings } from './group-checks.ts'
+import { groupWarnings, quorumWarnings } from './group-checks.ts'
 import { groupSteps } from './group-steps.ts'
 import { recordStackRevision } from './history.ts'
 import { deployKeptVolumes } from './kept-volumes.ts'
@@ -136,6 +137,7 @@ class Deploy {
     parts.throwAny()
     const stored = partsOf(this.#tx, 'service', name)
     const earlier = stored.filter(({ retiring }) => !retiring)
+    const groups = groupsOf(stored, this.#tx.list('volume'))
     const served = resolveRoutes(this.#tx)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
     // Remove resources before creating services, so that a new service can reuse a removed
@@ -149,7 +151,7 @@ class Deploy {
     errors.throwAny()
     const written = partsOf(this.#tx, 'service', name)
     const moveWarnings = recordMovedRoutes(this.#tx, written, served, nowMs)
-    const retiring = deployRenames(this.#tx, this.#declared, stored, this.#before)
+    const retiring = deployRenames(this.#tx, this.#declared, stored, this.#before, groups)
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
     errors.run(() => checkServiceRoutes(this.#tx, this.#before, nowMs))
     // Stop at the first error, so that a dependency cycle is reported only once.
@@ -163,7 +165,7 @@ class Deploy {
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
       ...reserveNames(this.#tx, name, stored, this.#declared.isRollback),
-      ...(this.#declared.isRollback ? [] : checkLeavingMembers(this.#tx, name, earlier)),
+      ...(this.#declared.isRollback ? [] : groupWarnings(this.#tx, name, groups)),
       ...quorumWarnings(this.#tx, earlier),
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),

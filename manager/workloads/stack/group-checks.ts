@@ -1,18 +1,17 @@
 // An inferred group depends on its members' images and volumes, so an edit can dissolve it.
 // @see docs/design/groups.md#leaving-a-group
 import type { Service } from '../../../proto/index.ts'
-import { objectError } from '../../../runtime/errors.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { groupOf, groupsOf, type MemberGroup } from '../../../services/model/group.ts'
 import { groupSettings, NO_GROUP } from '../../../services/model/group-settings.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { replacesTasks } from '../../../services/spec/diff.ts'
 import { type DataMount, dataMounts } from '../../data/mount-changes.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { sharedData } from './data-checks.ts'
 import { partsOf } from './labels.ts'
-import { hasServingTask } from './takeover.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
+import { settledServices } from './kept-groups.ts'
+import { successorsOf } from './takeover.ts'
 
 interface MemberChange {
   readonly before: Service
@@ -20,43 +19,33 @@ interface MemberChange {
 }
 
 /**
- * Returns a warning for each group that services leave without an explicit setting.
- * @param earlier the stack's services before the deploy
- * @throws StatusError FailedPrecondition if members would share their data, or stop together
+ * Returns a warning for each group that services leave without an explicit setting, and for each
+ * member that is pointed at another's data.
+ * @param groups the stack's groups before the deploy
  */
-export function checkLeavingMembers(
+export function groupWarnings(
   tx: ReadTx,
   stack: string,
-  earlier: readonly Service[],
+  groups: readonly MemberGroup[],
 ): readonly string[] {
-  const updated = partsOf(tx, 'service', stack).map(each => ({ ...each, workingSpec: null }))
-  const groups = groupsOf(earlier).filter(({ services }) => services.length > 1)
+  const updated = settledServices(partsOf(tx, 'service', stack))
   return groups.flatMap(group => {
+    const renames = group.services.flatMap(old => renameWarnings(tx, old))
+    if (group.services.length < 2) return renames
     const members = group.services.flatMap(before => {
-      const after = updated.find(({ id, retiring }) => id === before.id && !retiring)
+      const after = updated.find(({ id }) => id === before.id)
       return after && groupSettings(after.spec).name !== NO_GROUP ? { before, after } : []
     })
-    checkSeparateData(group, members)
-    const leaving = members.filter(
-      ({ after }) =>
-        !groupSettings(after.spec).name && (groupOf(updated, after.id)?.services.length ?? 0) < 2,
-    )
-    if (leaving.length === 0) return []
-    const text = `${namesText(leaving.map(({ after }) => nameOf(after)))} would leave the group, which needs three services with the same image and data path`
-    const advice = `Set x-skein.group to ${group.name} on all members to keep the group, or to false if they are independent`
-    const stopping = members.filter(
-      ({ before, after }) =>
-        before.spec &&
-        after.spec &&
-        replacesTasks(before.spec, after.spec) &&
-        hasServingTask(tx, before),
-    )
-    if (stopping.length <= group.maxUnavailable) return `group ${group.name}: ${text}. ${advice}`
-    throw objectError(
-      'FailedPrecondition',
-      `group ${group.name}`,
-      `${text}, so several members would stop together. ${advice}`,
-    )
+    const leaving = members
+      .map(({ after }) => after)
+      .filter(({ spec }) => !groupSettings(spec).name)
+      .filter(({ id }) => (groupOf(updated, id, [])?.services.length ?? 0) < 2)
+    const text = `group ${group.name}: after this deploy, ${namesText(leaving.map(nameOf))} would leave the group, which needs three services with the same image and data path. Set x-skein.group to ${group.name} on all members to keep the group, or to false if they are independent`
+    return [
+      ...renames,
+      ...sharedDataWarnings(group, members),
+      ...(leaving.length > 0 ? [text] : []),
+    ]
   })
 }
 
@@ -68,7 +57,7 @@ export function quorumWarnings(tx: ReadTx, earlier: readonly Service[]): readonl
   const countOf = (service: Service | undefined): number =>
     (service?.spec && desiredReplicas(service.spec, service.scaling)) ?? 0
   const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b, 0)
-  return groupsOf(earlier).flatMap(({ name, services, maxUnavailable }) => {
+  return groupsOf(earlier, tx.list('volume')).flatMap(({ name, services, maxUnavailable }) => {
     const had = services.map(countOf)
     const left = sum(services.map(({ id }) => countOf(tx.get('service', id))))
     // The peers of a service that is scaled to zero still count on it.
@@ -79,22 +68,33 @@ export function quorumWarnings(tx: ReadTx, earlier: readonly Service[]): readonl
   })
 }
 
-function checkSeparateData(group: MemberGroup, members: readonly MemberChange[]): void {
-  for (const { before, after } of members) {
+/** A service is handed over as a whole, which its group does not permit without a higher limit. */
+function renameWarnings(tx: ReadTx, old: Service): readonly string[] {
+  const replicas = (old.spec && desiredReplicas(old.spec, old.scaling)) ?? 0
+  const [next] = replicas > 1 && tx.get('service', old.id)?.retiring ? successorsOf(tx, old) : []
+  const group = next && groupOf(tx.list('service'), next.id, tx.list('volume'))
+  if (!group || replicas <= group.maxUnavailable) return []
+  return [
+    `group ${group.name}: the rename of ${nameOf(old)} waits, because its replicas stop together. Keep its name or, to accept the downtime, set x-skein.group.max_unavailable to ${replicas} on ${nameOf(next)}`,
+  ]
+}
+
+function sharedDataWarnings(
+  group: MemberGroup,
+  members: readonly MemberChange[],
+): readonly string[] {
+  return members.flatMap(({ before, after }) => {
     const earlier = dataMounts(before.spec)
     const isRedirected = ({ mount, location }: DataMount): boolean =>
       earlier.some(each => each.mount.target === mount.target && each.location !== location)
-    if (!dataMounts(after.spec).some(isRedirected)) continue
-    for (const owner of members.filter(each => each.after !== after)) {
-      const takenFrom = (service: Service): DataMount | undefined =>
-        sharedData(after, service).find(([ours]) => isRedirected(ours))?.[0]
-      const taken = takenFrom(owner.before) && takenFrom(owner.after)
-      if (taken)
-        throw objectError(
-          'FailedPrecondition',
-          `service ${nameOf(after)}`,
-          `would write to ${taken.location}, which has the data of ${nameOf(owner.after)} in group ${group.name}. Give each member its own volume or, if they can share it, set x-skein.group to false`,
-        )
-    }
-  }
+    if (!dataMounts(after.spec).some(isRedirected)) return []
+    const takenFrom = (service: Service): DataMount | undefined =>
+      sharedData(after, service).find(([ours]) => isRedirected(ours))?.[0]
+    return members.flatMap(owner => {
+      const taken = owner.after !== after && takenFrom(owner.before) && takenFrom(owner.after)
+      return taken
+        ? `service ${nameOf(after)}: would write to ${taken.location}, which has the data of ${nameOf(owner.after)} in group ${group.name}. Give each member its own volume, unless they can share it`
+        : []
+    })
+  })
 }

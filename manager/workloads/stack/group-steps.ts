@@ -9,7 +9,8 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { partsOf } from './labels.ts'
 
 export function groupSteps(tx: ReadTx, stack: string): readonly StackStep[] {
-  return groupsOf(partsOf(tx, 'service', stack)).map(({ name, services, maxUnavailable }) => {
+  const declared = partsOf(tx, 'service', stack).filter(({ retiring }) => !retiring)
+  return groupsOf(declared, tx.list('volume')).map(({ name, services, maxUnavailable }) => {
     const members = services
       .map(({ spec, scaling }) => (spec && desiredReplicas(spec, scaling)) ?? 0)
       .reduce((sum, replicas) => sum + replicas, 0)

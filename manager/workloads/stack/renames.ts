@@ -9,13 +9,16 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deleteService } from '../revisions/history.ts'
 import { isRenamed, isServer, stopTasks } from './data-checks.ts'
 import type { DeclaredStack } from './declared.ts'
-import { checkCopies, checkGroups, handoverObstacle, requireStopped } from './rename-checks.ts'
+import { checkCopies, handoverObstacle, requireStopped } from './rename-checks.ts'
 import { removeRetired } from './retiring.ts'
 import { linkSuccessors, type ServicesBefore, similarity } from './takeover.ts'
+import { keepGroups } from './kept-groups.ts'
+import type { MemberGroup } from '../../../services/model/group.ts'
 
 /**
  * Call this once the declared services have been written to `tx`.
  * @param stored all services of the stack before the deploy
+ * @param groups the stack's groups before the deploy
  * @returns the pruned services that keep serving for now. The others are deleted.
  * @throws StatusError FailedPrecondition if a rename is not safe
  */
@@ -24,6 +27,7 @@ export function deployRenames(
   { name, nowMs, isRollback }: DeclaredStack,
   stored: readonly Service[],
   declared: ServicesBefore,
+  groups: readonly MemberGroup[],
 ): readonly Service[] {
   // The first service in a chain of renames goes first, so that its names are passed on.
   const undeclared = stored
@@ -48,8 +52,8 @@ export function deployRenames(
     if (!isRollback) errors.run(() => requireStopped(tx, name, old, obstacle))
     blocked.push(old)
   }
-  errors.run(() => checkGroups(tx, stored, pruned, { declared, isRollback }))
   errors.throwAny()
+  keepGroups(tx, groups, stored)
   for (const old of blocked) {
     deleteService(tx, old.id)
     stopTasks(tx, old, nowMs)

@@ -25,7 +25,7 @@ import { hasWorked } from '../rollout/working.ts'
 import { make } from '../../../proto/codec.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
-import { awaitedGroup } from '../../gate/predecessors.ts'
+import { renameObstacle } from '../../gate/predecessors.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { isServer } from './data-checks.ts'
 import {
@@ -39,6 +39,7 @@ import {
 import { canTakeOver, hasServingTask, successorsOf } from './takeover.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
+import { waitText } from '../../../services/model/wait.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
@@ -104,10 +105,17 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
       clients.push(old)
     }
   for (const old of retiring) {
-    const retirement = kept.get(old.id)
+    const retirement = kept.get(old.id) ?? groupRetirement(tx, old)
     if (!retirement) deleteService(tx, old.id)
     else if (!equal(retirement, old.retirement)) tx.update('service', { ...old, retirement })
   }
+}
+
+function groupRetirement(tx: Tx, old: Service): Retirement | undefined {
+  const wait = renameObstacle(tx, old)
+  if (!wait) return undefined
+  const waitsFor = `its group can spare it (${waitText(wait)})`
+  return make(v1.Retirement, { ...old.retirement, waitsFor })
 }
 
 /**
@@ -139,10 +147,9 @@ function awaitedTakeover(tx: Tx, old: Service, nowMs: number): string {
   const successors = successorsOf(tx, old)
   if (successors.length > 0) {
     const late = successors.filter(next => !canTakeOver(tx, old, next)).map(nameOf)
-    if (late.length > 0)
-      return `${namesText(late)} can start in its place, which requires the image and a node with room`
-    const group = awaitedGroup(tx, old, successors)
-    return group ? `the other members of group ${group.name} are healthy` : ''
+    return late.length > 0
+      ? `${namesText(late)} can start in its place, which requires the image and a node with room`
+      : ''
   }
   const own = trafficHandovers(tx).filter(({ from }) => from.id === old.id)
   const awaited = [

@@ -8,18 +8,19 @@ import { problemsIn } from '../../services/status/support.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
 import { spec } from '../workloads/stack/fixture.ts'
 import { SECOND } from '../world.ts'
-import { aGroup, FORMS, member } from './group-fixture.ts'
+import { aGroup, FORMS, labelled, member } from './group-fixture.ts'
 import { aPathWorld, service } from '../data/paths/path-world.ts'
 
 for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST])
   t.test(`order ${order}: two members and an arbiter are updated in turn`, async t => {
     const more = {
+      ...labelled({ 'skein.group': 'db' }),
       update: { order, parallelism: 1 },
       task: { container: { args: ['mongod', '--replSet', 'a'] } },
     }
     const of = (image: string) => [
       ...[1, 2].map(n => member(`db${n}`, image, `data${n}`, more)),
-      spec('db3', image, more),
+      spec('db3', image, { ...more, annotations: { ...more.annotations, name: 'db3' } }),
     ]
     const g = await aGroup(t, of('db:1'))
     g.startAs(TaskState.STARTING)

@@ -1,9 +1,11 @@
 // Goal: a mistake in a file costs a group of services at most one member.
 // Method: run the leader's loops in virtual time, and compare the tasks before and after a deploy.
 import t from 'tap'
-import { NodeAvailability, TaskState, UpdateFailureAction } from '../../../proto/index.ts'
+import { TaskState, UpdateFailureAction } from '../../../proto/index.ts'
 import { SECOND } from '../world.ts'
 import { aGroup, FORMS, labelled, member } from './group-fixture.ts'
+import { spec } from '../workloads/stack/fixture.ts'
+import { hasUnrecordedArbiters, recordArbiters } from '../../../manager/upgrade/arbiters.ts'
 
 const of = FORMS['three services']
 const CHANGED = { task: { container: { env: ['A=1'] } } }
@@ -40,30 +42,118 @@ for (const action of ['FAILURE_PAUSE', 'FAILURE_ROLLBACK'] as const)
     )
   })
 
-t.test('another image for one member does not restart all of them together', async t => {
+t.test('a deploy that dissolves a group still replaces one member at a time', async t => {
   const g = await aGroup(t, of('db:1'))
-  const file = (more: object) => of('db:1', more).with(0, member('db1', 'fork:1', 'data1', more))
-  await t.rejects(g.start(file(CHANGED)), /group db.*would stop together\. Set x-skein.group to db/)
-  t.match((await g.start(file({}), { dryRun: true })).warnings?.join(), /would leave the group/)
-  await t.resolves(g.start(of('fork:1'), { dryRun: true }))
-  await g.deploy(file({ ...CHANGED, ...labelled({ 'skein.group': 'db' }) }))
-  t.same([g.versions().map(String).toSorted(), g.seen.fewest], [['db:1', 'db:1', 'fork:1'], 2])
-})
-
-t.test("a member is not pointed at another member's volume", async t => {
-  const g = await aGroup(t, of('db:1'))
-  const file = (more: object) => of('db:1').with(1, member('db2', 'db:1', 'data1', more))
-  await t.rejects(g.start(file({})), /db2.*would write to .*data1, which has the data of db1/)
-  await t.resolves(g.start(file(labelled({ 'skein.group': 'false' }))))
-})
-
-t.test('a member that is scaled to zero counts as down', async t => {
-  const g = await aGroup(t, of('db:1'))
-  await g.deploy(
-    of('db:1').with(0, member('db1', 'db:1', 'data1', { replicated: { replicas: 0 } })),
+  const file = [1, 2, 3].map(n => member(`db${n}`, `fork${n}:1`, `data${n}`, {}))
+  t.match((await g.start(file, { dryRun: true })).warnings?.join(), /would leave the group/)
+  await g.deploy(file)
+  await g.run(60 * SECOND)
+  t.same([g.versions().toSorted(), g.seen.fewest], [['fork1:1', 'fork2:1', 'fork3:1'], 2])
+  t.notOk(
+    g.tasks().some(task => task.spared),
+    'the group ends with the deploy',
   )
-  await g.set(g.tasks()[0]?.nodeId ?? '', NodeAvailability.DRAIN)
-  await g.run(5 * SECOND)
-  t.equal(g.seen.fewest, 2)
-  t.match(g.waits().join(), /waiting for db1 of group db, which is scaled to 0/)
 })
+
+for (const image of ['db:1', 'fork:1'])
+  t.test(`members that are renamed together, to ${image}, stop one at a time`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    const names = () => g.tasks().map(task => task.serviceName)
+    g.startAs(TaskState.STARTING)
+    await g.start(
+      [1, 2, 3].map(n => member(`db-new${n}`, image, `data${n}`, {})),
+      { prune: true },
+    )
+    await g.run(120 * SECOND)
+    t.match(names(), [/^db\d$/, /^db\d$/], 'the others wait for the first successor')
+    g.startAs(TaskState.RUNNING)
+    await g.run(60 * SECOND)
+    t.same([names().toSorted(), g.seen.fewest], [['db-new1', 'db-new2', 'db-new3'], 2])
+  })
+
+t.test('renamed members without data keep running until the new ones are healthy', async t => {
+  const file = (prefix: string) =>
+    [1, 2, 3].map(n =>
+      spec(prefix + n, 'db:1', {
+        annotations: { name: prefix + n, labels: { 'skein.group': 'db' } },
+      }),
+    )
+  const g = await aGroup(t, file('db'))
+  g.startAs(TaskState.STARTING)
+  await g.start(file('db-new'), { prune: true })
+  await g.run(30 * SECOND)
+  t.equal(g.seen.fewest, 3)
+  g.startAs(TaskState.RUNNING)
+  await g.run(30 * SECOND)
+  t.same(
+    g
+      .tasks()
+      .map(task => task.serviceName)
+      .toSorted(),
+    ['db-new1', 'db-new2', 'db-new3'],
+  )
+})
+
+t.test('a renamed service waits for permission to stop all of its members', async t => {
+  const g = await aGroup(t, FORMS['three replicas']('db:1'))
+  const file = (more: object) => [
+    member('db-new', 'db:1', 'data{{.Task.Slot}}', { replicated: { replicas: 3 }, ...more }),
+  ]
+  const { warnings } = await g.start(file({}), { prune: true })
+  t.match(warnings?.join(), /replicas stop together.*max_unavailable to 3/)
+  await g.run(60 * SECOND)
+  t.equal(g.seen.fewest, 3)
+  await g.start(file(labelled({ 'skein.group.max-unavailable': '3' })), { prune: true })
+  await g.run(30 * SECOND)
+  t.same(
+    g.tasks().map(task => task.serviceName),
+    ['db-new', 'db-new', 'db-new'],
+  )
+})
+
+t.test("the plan warns of a member that is pointed at another member's volume", async t => {
+  const g = await aGroup(t, of('db:1'))
+  const { warnings } = await g.start(of('db:1').with(1, member('db2', 'db:1', 'data1', {})))
+  t.match(warnings?.join(), /db2.*would write to .*data1, which has the data of db1/)
+})
+
+t.test('a service that is scaled to zero does not hold up the others', async t => {
+  const g = await aGroup(t, of('db:1'))
+  const file = (image: string) =>
+    of(image).with(0, member('db1', image, 'data1', { replicated: { replicas: 0 } }))
+  await g.deploy(file('db:1'))
+  await g.start(file('db:2'))
+  await g.run(60 * SECOND)
+  t.same([g.versions(), g.seen.fewest], [['db:2', 'db:2'], 1])
+})
+
+for (const wasMember of [true, false])
+  t.test(
+    `an unnamed arbiter that 0.5 ${wasMember ? 'inferred is kept' : 'never saw is no member'}`,
+    async t => {
+      const more = { task: { container: { args: ['mongod', '--replSet', 'a'] } } }
+      const file = (image: string) => [
+        ...[1, 2].map(n => member(`db${n}`, image, `data${n}`, more)),
+        spec('db3', image, more),
+      ]
+      const g = await aGroup(t, file('db:1'))
+      const before = g.tasks().map(({ id }) => id)
+      await g.w.store.update(tx => {
+        for (const task of tx.list('task')) tx.update('task', { ...task, spared: wasMember })
+        recordArbiters(tx)
+      })
+      await g.run(30 * SECOND)
+      t.same(
+        g.tasks().map(({ id }) => id),
+        before,
+        'no task restarts',
+      )
+      t.notOk(g.w.store.view(hasUnrecordedArbiters))
+      for (const image of ['db:2', 'db:3']) {
+        const { steps } = await g.deploy(file(image))
+        t.equal(/if it votes with them/.test(JSON.stringify(steps)), !wasMember, 'advice')
+        await g.run(30 * SECOND)
+      }
+      t.same([g.versions(), g.seen.fewest === 2], [['db:3', 'db:3', 'db:3'], wasMember])
+    },
+  )

@@ -15,7 +15,7 @@ function service(
   return make(v1.Service, { id, owner, spec })
 }
 const found = (...all: Service[]) =>
-  groupsOf(all).map(({ name, services }) => `${name}: ${services.map(({ id }) => id).join('')}`)
+  groupsOf(all, []).map(({ name, services }) => `${name}: ${services.map(({ id }) => id).join('')}`)
 const [a, b] = [service('a'), service('b')]
 
 t.test('three services need the same image and their own data at one path', async t => {
@@ -66,23 +66,11 @@ t.test("an image's volume joins only services that run the same program", async 
   t.same(running('bundle exec puma', 'bundle exec sidekiq', 'bundle exec clock'), [])
 })
 
-t.test('only an arbiter joins two members without having their data path', async t => {
-  const withThird = (name: string, theirs: string, own = theirs, env: string[] = []) =>
-    found(
-      ...['a', 'b', name].map(id => {
-        const mounts = [{ type: MountType.VOLUME, source: id, target: '/data' }]
-        const rest =
-          id === name ? { args: own.split(' '), env } : { args: theirs.split(' '), mounts }
-        const task = { container: { image: 'app', ...rest } }
-        const spec = { annotations: { name: id }, task, replicated: { replicas: 1 } }
-        return make(v1.Service, { id, owner: 'shop', spec })
-      }),
-    )
-  t.same(withThird('c', '/bin/mongod -f a.conf'), ['app: abc'])
-  t.same(withThird('c', '--replSet rs', '--port 1 --replSet rs'), ['app: abc'])
-  t.same(withThird('c', '', '', ['MONGODB_REPLICA_SET_MODE=arbiter']), ['app: abc'])
-  t.same(withThird('witness', 'serve'), ['app: abwitness'])
-  t.same(withThird('add-arbiter', 'mongod', 'mongosh'), [])
-  t.same(withThird('scheduler', 'start', 'start', ['ROLE=scheduler']), [])
-  t.same(withThird('cache', 'redis-server'), [])
+t.test('replicas that share one copy are no group', async t => {
+  const withCopies = (...owners: string[]) => {
+    const copies = owners.map(owner => ({ nodeId: 'n1', owner }))
+    const volume = make(v1.Volume, { spec: { annotations: { name: 'a' } }, copies })
+    return groupsOf([service('a', { replicas: 2 })], [volume]).length
+  }
+  t.same([withCopies('a.1'), withCopies('a.1', '')], [1, 0])
 })

@@ -86,9 +86,8 @@ for (const [mode, more] of Object.entries({ replicated: {}, global: { global: {}
     t.match(hostnames('dump'), [/^dump-/])
   })
 
-t.test('a deploy renames only as many members as the group can spare', async t => {
+t.test('the members of a group are renamed, and the rename rolled back', async t => {
   const { deploy, images, control, run } = await aShop(t, ...members('a b c'))
-  await t.rejects(deploy(...members('x y z')), { message: /3 members.*max_unavailable to 3/ })
   await deploy(...members('x b c'))
   t.same(images('x'), ['v1'])
   const labels = { 'skein.group.max-unavailable': '3' }
@@ -117,9 +116,11 @@ t.test('a renamed member runs until the others are healthy', async t => {
   await deploy(...members('x b c'))
   await deploy(...members('x y c'))
   t.same(images('b'), ['v1'])
-  await t.rejects(deploy(...members('x y z')), { message: /2 members/ })
+  await deploy(...members('x y z'))
+  t.same(['b', 'c'].flatMap(images), ['v1', 'v1'])
   for (const task of w.store.view(tx => tx.tasksOfService(service('x').id)))
     agent.report(task, TaskState.RUNNING)
   await run(30 * SECOND)
-  t.same([service('b'), images('y')], [undefined, ['v1']])
+  t.same([service('b'), service('c')], [undefined, undefined])
+  t.same(['y', 'z'].flatMap(images), ['v1', 'v1'])
 })
