@@ -8,6 +8,8 @@ import { isDesired, isSameSlot, observedState, taskName } from '../../services/m
 import type { ReadTx } from '../state/store/types.ts'
 import { isDrainedFor } from '../../services/model/node.ts'
 import { waitOf } from '../../services/model/wait.ts'
+import { trusts } from '../state/name-binding.ts'
+import { labelledStack, storedOwner } from '../state/owner.ts'
 
 /** How long a dependent may take to be replaced, and to exit after its grace period. */
 const LIMIT_MS = 120_000
@@ -29,7 +31,7 @@ export function dependentWait(
   // Dependents are told to leave only once all of the drain's moves are prepared.
   const beganMs =
     node.drain?.failed === false ? (node.drain.preparedAtMs ?? nowMs) : node.meta?.updatedAtMs
-  for (const service of dependentsAmong(tx.list('service'), own)) {
+  for (const service of drainDependents(tx, own)) {
     const tasks = tx.tasksOfService(service.id)
     for (const task of tasks.filter(each => each.nodeId === node.id)) {
       if (observedState(task) !== TaskState.RUNNING) continue
@@ -52,14 +54,27 @@ export function dependentWait(
   return undefined
 }
 
+/** Returns the dependents that a drain stops first. One stack never delays another's drain. */
+export function drainDependents(tx: ReadTx, services: readonly Service[]): readonly Service[] {
+  return dependentsAmong(tx.list('service'), services, (dependent, service) => {
+    const [theirs, own] = [storedOwner(dependent), storedOwner(service)]
+    if (theirs === own) return true
+    // A service outside any stack is its own owner.
+    const hasStack = [dependent, service].some(({ spec }) => labelledStack(spec?.annotations))
+    return !hasStack && trusts(tx.list('role'), own, theirs)
+  })
+}
+
 /** Returns the candidates that depend on one of the services, even indirectly. */
 export function dependentsAmong(
   candidates: readonly Service[],
   services: readonly Service[],
+  counts: (dependent: Service, service: Service) => boolean = () => true,
 ): readonly Service[] {
   const chain = new Set(services)
   for (const each of chain)
-    for (const other of candidates) if (dependsOn(other, each)) chain.add(other)
+    for (const other of candidates)
+      if (dependsOn(other, each) && counts(other, each)) chain.add(other)
   return [...chain].filter(each => !services.some(({ id }) => id === each.id))
 }
 

@@ -25,7 +25,7 @@ import { portsConflict } from '../../services/model/port.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { observedState, taskLabel } from '../../services/model/task.ts'
 import { hasDefaultOrder } from '../../services/spec/default-order.ts'
-import type { TaskStop } from './stop.ts'
+import type { PlannedStop } from './stop.ts'
 import { waitOf } from '../../services/model/wait.ts'
 
 export interface Handover {
@@ -97,7 +97,7 @@ function leavesHostMode({ predecessor, successor }: Handover, { spec }: GateCont
 }
 
 /** Returns how to stop the predecessor, or why it keeps running. */
-export function passGate(handover: Handover, context: GateContext): TaskStop | Wait {
+export function passGate(handover: Handover, context: GateContext): PlannedStop | Wait {
   const { cause, successor } = handover
   const order = orderOf(handover, context)
   if (order.overlaps)
@@ -105,7 +105,15 @@ export function passGate(handover: Handover, context: GateContext): TaskStop | W
   const isPrepared = observedState(successor) >= TaskState.READY
   if (!isPrepared && !context.fitsOnlyAfterStop(handover)) return awaitSuccessor(successor, context)
   const obstacle = nodeObstacle(handover, context) ?? context.gapObstacle(handover)
-  return obstacle ?? { cause, stopFirst: order.reason }
+  const limit = cause === 'update' && { parallelism: gapLimit(context.updateConfig) }
+  return obstacle ?? { cause, stopFirst: order.reason, ...limit }
+}
+
+/** Returns how many slots an update may leave without a running task. */
+export function gapLimit(config: UpdateConfig | null | undefined): number {
+  // A parallelism that was chosen for start-first could stop all replicas at once.
+  if (!config || config.order === UpdateOrder.START_FIRST) return 1
+  return config.parallelism === 0 ? Infinity : config.parallelism
 }
 
 /** Whether a task that has not been reported as stopped no longer holds up its successor. */

@@ -1,25 +1,51 @@
 // The only code that tells a service's task to stop. It begins the shutdown sequence: the task
 // leaves every endpoint table, its connections drain, and its agent then sends the stop signal.
-// test/tidy/gate.test.ts lists who may call it, and with which cause.
+// A planned cause is accepted only by the functions that run the group check themselves.
+// test/tidy/gate.test.ts lists who may call them, and with which cause.
 import {
   type Leaving,
   RestartCondition,
   type ServiceSpec,
   type Task,
   TaskState,
+  type Wait,
 } from '../../proto/index.ts'
 import { drainEndsWhenIdle } from '../../services/model/idle-drain.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { drainWaitMs, isOnHostNetwork, writtenVolumes } from '../../services/model/task-shutdown.ts'
 import { isJobTask, observedState } from '../../services/model/task.ts'
 import { statusIn } from '../state/task-status.ts'
+import { isLasting } from '../../services/model/wait.ts'
+import type { Tx } from '../state/store/types.ts'
+import { type GroupCheckOptions, groupObstacle, requireMembers } from './group.ts'
 
-export interface TaskStop {
-  readonly cause: StopCause
+/** The task has failed or is out of reach, or the user has asked for the stop. */
+export type UncheckedCause = Extract<
+  StopCause,
+  'exit' | 'joined' | 'lost' | 'scale' | 'request' | 'eviction' | 'restore'
+>
+
+export interface TaskStop<Cause extends StopCause = StopCause> {
+  readonly cause: Cause
   /** Whether the task is deleted once it has stopped, instead of staying in its slot's history. */
   readonly removes?: boolean
   /** Set if the slot's next task has to wait for this one: the reason that users see. */
   readonly stopFirst?: string | undefined
+}
+
+export interface PlannedStop extends TaskStop {
+  /** The task that justifies the stop. The decision is repeated if that task changes first. */
+  readonly because?: Task | undefined
+  /** Set for an update that leaves a gap: how many gaps its settings permit. */
+  readonly parallelism?: number
+  /** Set if waiting would protect nothing, because the task cannot continue as a member. */
+  readonly isInevitable?: boolean
+}
+
+export interface GroupCheck {
+  obstacle(options: GroupCheckOptions): Wait | undefined
+  /** Whether the task's revision returns mostly errors. */
+  readonly servesErrors: boolean
 }
 
 export interface StopContext {
@@ -33,7 +59,52 @@ export interface StopContext {
 }
 
 /** Returns the task as it must be stored, or the same task if it has already been told to stop. */
-export function stopTask(task: Task, stop: TaskStop, context: StopContext): Task {
+export function stopTask(task: Task, stop: TaskStop<UncheckedCause>, context: StopContext): Task {
+  return shutDown(task, stop, context)
+}
+
+/** Like stopTask(), for any cause. Returns a wait instead if a group cannot spare the task. */
+export function stopIfSpared(
+  task: Task,
+  stop: PlannedStop,
+  context: StopContext,
+  check: GroupCheck,
+): Task | Wait {
+  const { cause, because, stopFirst, parallelism, isInevitable } = stop
+  if (isInevitable || cause === 'exit' || cause === 'joined') return shutDown(task, stop, context)
+  const overlaps = because !== undefined && stopFirst === undefined
+  const staysDown = cause === 'drain' && because === undefined
+  const wait = check.obstacle({ overlaps, staysDown, parallelism: parallelism ?? 1 })
+  // A task that returns mostly errors is kept only for a member that is about to return.
+  const isExpendable = check.servesErrors && (overlaps || parallelism !== undefined)
+  return wait && !(isExpendable && isLasting(wait, context.nowMs))
+    ? wait
+    : shutDown(task, stop, context)
+}
+
+/**
+ * Stops tasks that count as one, unless a group cannot spare them. The transaction is repeated if
+ * a member that it counts on changes first.
+ * @param stopOf returns undefined for a task that has stopped already, or that stops later
+ * @returns the wait, if nothing was written
+ */
+export function stopTogether(
+  tx: Tx,
+  tasks: readonly Task[],
+  stopOf: (task: Task) => TaskStop | undefined,
+  context: StopContext,
+): Wait | undefined {
+  const wait = groupObstacle(tx, tasks)
+  if (wait) return wait
+  requireMembers(tx, tasks)
+  for (const task of tasks) {
+    const stop = stopOf(task)
+    if (stop) tx.update('task', shutDown(task, stop, context))
+  }
+  return undefined
+}
+
+function shutDown(task: Task, stop: TaskStop, context: StopContext): Task {
   const desiredState = stop.removes ? TaskState.REMOVE : TaskState.SHUTDOWN
   if (task.desiredState >= desiredState) return task
   const stopped = { ...task, desiredState, leaving: task.leaving ?? leavingOf(task, stop, context) }
@@ -52,7 +123,8 @@ function leavingOf(
   const serves = observedState(task) === TaskState.RUNNING && !isLost
   const isListed = serves && task.networks.length > 0
   // Nothing takes over while a volume is copied, so a drain wait would only prolong the downtime.
-  const waitMs = serves && cause !== 'volume' && cause !== 'backup' ? drainWaitMs(task, spec) : 0
+  const isCopied = cause === 'volume' || cause === 'backup' || cause === 'restore'
+  const waitMs = serves && !isCopied ? drainWaitMs(task, spec) : 0
   const endedByDrain = cause === 'drain' && task.spec?.restart?.condition === RestartCondition.NONE
   if (!isListed && waitMs === 0 && stopFirst === undefined && !endedByDrain) return null
   // The members of a database may not take over from each other until one has exited.

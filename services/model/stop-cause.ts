@@ -13,6 +13,7 @@ export type StopCause =
   | 'volume'
   | 'backup'
   | 'eviction'
+  | 'restore'
 
 /** Returns why the task was stopped ahead of its successor, or undefined if it was not. */
 export function stopFirstCause({ leaving }: Task): StopCause | 'unknown' | undefined {

@@ -3,6 +3,8 @@
 // callers and their causes.
 import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
+import type { stopTask } from '../../manager/gate/stop.ts'
+import type { StopCause } from '../../services/model/stop-cause.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 const SOURCES = ['manager', 'services'].flatMap(module =>
@@ -35,16 +37,18 @@ t.test('only the gate sets a desired state that can stop a task', async t => {
 })
 
 t.test('every stop outside the decision of a slot has a documented cause', async t => {
-  const callers = SOURCES.filter(({ text }) => /(?<!function )stopTask\(|draft\.stop\(/.test(text))
+  const callers = SOURCES.filter(({ text }) =>
+    /(?<!function )\b(?:stopTask|stopTogether|stopIfSpared|draft\.stop)\(/.test(text),
+  )
   const causes = callers.map(({ path, text }) => [
     path.replace('manager/', ''),
     [...new Set(Array.from(text.matchAll(/\{ cause: '(\w+)'/g), match => match[1]))].join(),
   ])
   t.strictSame(Object.fromEntries(causes), {
-    'api/service/replace.ts': 'volume',
+    'api/service/replace.ts': 'lost',
     'api/volume/release.ts': 'volume',
     'certificates/acme/dns-hook.ts': 'request',
-    'data/cluster-restore/state.ts': 'volume',
+    'data/cluster-restore/state.ts': 'restore',
     'data/volumes/move/successors.ts': 'volume',
     'data/volumes/stop-tasks.ts': 'volume,backup',
     'workloads/orchestrator/draft.ts': '',
@@ -62,6 +66,25 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/rollout/loop.ts': 'request',
     'workloads/scheduler/priority/evictions.ts': 'eviction',
   })
+})
+
+t.test('a planned stop cannot avoid the group check', async t => {
+  const planned = ['drain', 'unfit', 'move', 'update', 'surplus', 'volume', 'backup'] as const
+  // This compiles only if stopTask() rejects exactly the planned causes.
+  type Rejected = Exclude<StopCause, Parameters<typeof stopTask>[1]['cause']>
+  const causes: readonly Rejected[] = planned
+  const all: readonly (typeof planned)[number][] = causes
+  t.same(filesWith(new RegExp(`stopTask\\([^)]*cause: '(?:${all.join('|')})'`)), [])
+  t.same(filesWith(/(?<![.\w])stopIfSpared\(/), [
+    'manager/gate/stop.ts',
+    // Provides the check for a plan that is not written yet.
+    'manager/workloads/orchestrator/draft.ts',
+  ])
+  t.same(filesWith(/isInevitable/), [
+    'manager/gate/stop.ts',
+    // A newer task is using the data, or a migration has run out of time.
+    'manager/workloads/orchestrator/slot/rules.ts',
+  ])
 })
 
 t.test('no decision depends on the wording of why a task stopped first', async t => {

@@ -68,7 +68,7 @@ export function replaceSlot(
     // The old task must not continue if its node returns before the successor has started.
     for (const old of tx.tasksOfSlot(service.id, task.slot))
       if (isDesired(old) && old.nodeId === lost.nodeId)
-        tx.update('task', stopTask(old, { cause: 'volume' }, { nowMs, isLost: true }))
+        tx.update('task', stopTask(old, { cause: 'lost' }, { nowMs, isLost: true }))
     return response
   })
 }

@@ -14,7 +14,7 @@ import type { ListedEngineVolume, VolumeDiscoveryDeps } from '../../data/volumes
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { tasksUsing } from '../../data/volumes/users.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
-import { stopTask } from '../../gate/stop.ts'
+import { stopTogether } from '../../gate/stop.ts'
 
 const AUTHOR = { author: 'loop:volumes', ownUse: true }
 
@@ -104,6 +104,6 @@ function release(tx: Tx, placed: PlacedVolume, nowMs: number): void {
   const volume = idleVolume(tx, placed)
   if (!volume) return
   tx.update('volume', { ...volume, copies: [] })
-  for (const task of tasksUsing(tx, placed.name, placed.nodeId).filter(isDesired))
-    tx.update('task', stopTask(task, { cause: 'volume' }, { nowMs }))
+  const prepared = tasksUsing(tx, placed.name, placed.nodeId).filter(isDesired)
+  stopTogether(tx, prepared, () => ({ cause: 'volume' }), { nowMs })
 }

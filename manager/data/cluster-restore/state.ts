@@ -72,7 +72,7 @@ export function restoredState(
   for (const volume of tables.of('volume').list())
     tables.put('volume', awaitingInventory(withSourcesKept(withLatestSnapshots(volume))))
   for (const task of tables.of('task').list().filter(isStartingWriter))
-    tables.put('task', stopTask(task, { cause: 'volume' }, { nowMs }))
+    tables.put('task', stopTask(task, { cause: 'restore' }, { nowMs }))
   for (const cluster of tables.of('cluster').list())
     tables.put('cluster', withRestoreRecord(withDelayedBackup(cluster, nowMs), record))
   for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))

@@ -1,50 +1,74 @@
 // Stops the tasks that mount a volume. The orchestrator creates replacement tasks, which wait for
-// the volume.
+// the volume. If a group cannot spare the tasks, these functions write nothing and return the wait.
 import {
   type StandaloneContainer,
   type Task,
   TaskState,
   type Volume,
   type VolumeMove,
+  type Wait,
 } from '../../../proto/index.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
-import type { Tx } from '../../state/store/types.ts'
+import { stopTogether, type TaskStop } from '../../gate/stop.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { tasksUsing } from './users.ts'
-import { stopTask } from '../../gate/stop.ts'
 
-/** Stops the tasks on the source node of a move. Standalone containers are handled by `remake`. */
+/** A task, and the first of the given volumes that it mounts. */
+type VolumeUser = readonly [Task, Volume]
+
+/**
+ * Stops the tasks on the source node of volumes that move together. Standalone containers are
+ * handled by `remake`.
+ */
 export function stopForMove(
   tx: Tx,
-  volume: Volume,
+  volumes: readonly Volume[],
   { fromNodeId, toNodeId, restore }: VolumeMove,
   deps: {
     readonly nowMs: number
     readonly stopsLater?: (task: Task) => boolean
     readonly remake: (container: StandaloneContainer, task: Task) => void
   },
-): void {
-  const host = nodeNameOf(tx, toNodeId)
-  const how = restore ? 'is being restored on' : 'is moving to'
-  const stopFirst = `volume ${nameOf(volume)} ${how} ${host}`
-  const context = { nowMs: deps.nowMs, isFallback: !restore }
-  for (const task of tasksUsing(tx, nameOf(volume), fromNodeId)) {
+): Wait | undefined {
+  const how = `${restore ? 'is being restored on' : 'is moving to'} ${nodeNameOf(tx, toNodeId)}`
+  const users = usersOf(tx, volumes, () => [fromNodeId])
+  const stops = new Map<Task, TaskStop>()
+  const containers = new Map<Task, StandaloneContainer>()
+  for (const [task, volume] of users) {
     if (!isDesired(task) || deps.stopsLater?.(task)) continue
     const container = tx.get('container', task.containerWorkloadId)
-    if (container) deps.remake(container, task)
-    else tx.update('task', stopTask(task, { cause: 'volume', stopFirst }, context))
+    if (container) containers.set(task, container)
+    else stops.set(task, { cause: 'volume', stopFirst: `volume ${nameOf(volume)} ${how}` })
   }
+  const tasks = users.map(([task]) => task)
+  const context = { nowMs: deps.nowMs, isFallback: !restore }
+  const wait = stopTogether(tx, tasks, task => stops.get(task), context)
+  if (!wait) for (const [task, container] of containers) deps.remake(container, task)
+  return wait
 }
 
 /**
  * Stops service tasks for a backup. Job tasks are allowed to finish, because stopping them would
  * lose their work.
  */
-export function stopForBackup(tx: Tx, volume: Volume, nowMs: number): void {
-  const stopFirst = `volume ${nameOf(volume)} is being backed up`
-  const context = { nowMs, isFallback: true }
-  for (const { nodeId } of volume.copies)
-    for (const task of tasksUsing(tx, nameOf(volume), nodeId))
-      if (isDesired(task) && task.serviceId !== '' && task.desiredState !== TaskState.COMPLETE)
-        tx.update('task', stopTask(task, { cause: 'backup', stopFirst }, context))
+export function stopForBackup(tx: Tx, volumes: readonly Volume[], nowMs: number): Wait | undefined {
+  const users = new Map(usersOf(tx, volumes, ({ copies }) => copies.map(({ nodeId }) => nodeId)))
+  const stopOf = (task: Task): TaskStop | undefined =>
+    isDesired(task) && task.serviceId !== '' && task.desiredState !== TaskState.COMPLETE
+      ? { cause: 'backup', stopFirst: `volume ${nameOf(users.get(task))} is being backed up` }
+      : undefined
+  return stopTogether(tx, [...users.keys()], stopOf, { nowMs, isFallback: true })
+}
+
+function usersOf(
+  tx: ReadTx,
+  volumes: readonly Volume[],
+  nodeIdsOf: (volume: Volume) => readonly string[],
+): readonly VolumeUser[] {
+  const users = new Map<string, VolumeUser>()
+  for (const volume of volumes)
+    for (const task of nodeIdsOf(volume).flatMap(id => tasksUsing(tx, nameOf(volume), id)))
+      if (!users.has(task.id)) users.set(task.id, [task, volume])
+  return [...users.values()]
 }

@@ -21,7 +21,14 @@ import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { hasOldFiles, isDirty } from '../../../services/model/outdated.ts'
 import { TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
 import { isLostNode, isDrainedFor } from '../../../services/model/node.ts'
-import { stopTask, type TaskStop } from '../../gate/stop.ts'
+import {
+  type PlannedStop,
+  type StopContext,
+  stopIfSpared,
+  stopTask,
+  type TaskStop,
+  type UncheckedCause,
+} from '../../gate/stop.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
@@ -39,6 +46,8 @@ import {
   waitToStore,
 } from '../../../services/model/wait.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { awaitGroup } from './slot/group.ts'
+import { servesErrors } from '../../../services/model/working-revision.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 
@@ -257,20 +266,33 @@ export class PlanDraft {
    * @param because the task that takes over. If it changes before the stop is committed, the plan
    * is recomputed.
    */
-  stop(task: Task, stop: TaskStop, because?: Task): void {
-    const current = this.latest(task)
+  stop(task: Task, stop: TaskStop<UncheckedCause>, because?: Task): void {
+    const context = this.#stopContext(task, stop, because)
+    this.#stopped(task, stopTask(this.latest(task), stop, context), because)
+  }
+
+  /** Like stop(), for any cause. Returns the wait if the gate keeps the task for its group. */
+  stopIfSpared(task: Task, stop: PlannedStop): Wait | undefined {
+    const context = this.#stopContext(task, stop, stop.because)
+    const result = stopIfSpared(this.latest(task), stop, context, {
+      obstacle: options => awaitGroup(this, task, options),
+      servesErrors: servesErrors(this.service),
+    })
+    if ('reason' in result) return result
+    this.#stopped(task, result, stop.because)
+    return undefined
+  }
+
+  #stopContext(task: Task, stop: TaskStop, because: Task | undefined): StopContext {
     // Other nodes may still reach a task on a DOWN node, so it is drained if the two may overlap.
     const isLost = onLostNode(this, task) && (!because || stop.stopFirst !== undefined)
-    const context = {
-      nowMs: this.nowMs,
-      spec: this.service.spec,
-      isLost,
-      isFallback: !stop.removes,
-    }
-    const stopped = stopTask(current, stop, context)
-    if (stopped === current) return
-    this.#put(stopped)
-    if (because) this.#replacedBy.set(task.id, because.id)
+    return { nowMs: this.nowMs, spec: this.service.spec, isLost, isFallback: !stop.removes }
+  }
+
+  #stopped(before: Task, after: Task, because: Task | undefined): void {
+    if (after === this.latest(before)) return
+    this.#put(after)
+    if (because) this.#replacedBy.set(after.id, because.id)
   }
 
   /**

@@ -14,7 +14,7 @@ import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
-import { stopTask } from '../../gate/stop.ts'
+import { stopTogether } from '../../gate/stop.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { unfitOn } from './unfit.ts'
 import { mayStillWrite } from '../../data/unfenced.ts'
@@ -156,7 +156,7 @@ function enforce(
     if (hasExclusiveVolume(task)) {
       // The volume is in use until the agent reports that the container has stopped.
       const stopFirst = task.spec?.restart?.condition === RestartCondition.NONE ? undefined : UNFIT
-      tx.update('task', stopTask(task, { cause: 'unfit', stopFirst }, { nowMs }))
+      stopTogether(tx, [task], () => ({ cause: 'unfit', stopFirst }), { nowMs })
       continue
     }
     const status = statusIn(task, TaskState.REJECTED, REJECTION, nowMs, UNFIT)

@@ -23,7 +23,7 @@ export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
   // The successor of a task that follows its volume has to be prepared on the volume's new node.
   if (mover.move?.volumeMove)
     for (const task of wanted(slot).filter(isUnrelatedSuccessor))
-      draft.stop(task, { cause: 'surplus', removes: true })
+      draft.stopIfSpared(task, { cause: 'surplus', removes: true })
   const others = wanted(draft.reread(slot)).filter(task => task.id !== mover.id)
   const obstacle = obstacleOf(draft, mover, others)
   if (obstacle === '') return
@@ -31,7 +31,7 @@ export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
   // These successors would wait for ever, for the volume's data or for the target node.
   for (const task of others)
     if (task.awaitsMove !== '' || (task.nodeId !== '' && observedState(task) < TaskState.ASSIGNED))
-      draft.stop(task, { cause: 'surplus', removes: true })
+      draft.stopIfSpared(task, { cause: 'surplus', removes: true })
 }
 
 /** An update may have created it, or even placed it, before the move was recorded. */

@@ -1,11 +1,12 @@
 // Goal: a mistake in a file costs a group of services at most one member.
 // Method: run the leader's loops in virtual time, and compare the tasks before and after a deploy.
 import t from 'tap'
-import { TaskState, UpdateFailureAction } from '../../../proto/index.ts'
+import { TaskState, UpdateFailureAction, WaitReason } from '../../../proto/index.ts'
 import { SECOND } from '../world.ts'
 import { aGroup, FORMS, labelled, member } from './group-fixture.ts'
 import { spec } from '../workloads/stack/fixture.ts'
 import { hasUnrecordedArbiters, recordArbiters } from '../../../manager/upgrade/arbiters.ts'
+import { stopTogether } from '../../../manager/gate/stop.ts'
 
 const of = FORMS['three services']
 const CHANGED = { task: { container: { env: ['A=1'] } } }
@@ -157,3 +158,14 @@ for (const wasMember of [true, false])
       t.same([g.versions(), g.seen.fewest === 2], [['db:3', 'db:3', 'db:3'], wasMember])
     },
   )
+
+t.test('the gate stops no second member, even for a caller that has checked nothing', async t => {
+  const g = await aGroup(t, of('db:1'))
+  await g.run(30 * SECOND)
+  const waits = await g.w.store.update(tx =>
+    g
+      .tasks()
+      .map(task => stopTogether(tx, [task], () => ({ cause: 'backup' }), { nowMs: 1 })?.reason),
+  )
+  t.same([waits, g.seen.fewest], [[undefined, WaitReason.WAIT_GROUP, WaitReason.WAIT_GROUP], 2])
+})

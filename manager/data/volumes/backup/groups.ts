@@ -1,19 +1,17 @@
 // A backup interrupts only one member of a group at a time.
 import type { Task, Volume } from '../../../../proto/index.ts'
-import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { groupObstacle, groupsOfTasks } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import type { NodeLoopDeps } from '../node-orders.ts'
 import { tasksUsing } from '../users.ts'
-import type { SetMember } from './set.ts'
+import { runKey, type SetMember, type SetMembers } from './set.ts'
 import { pausesIfNeeded } from '../../../../services/model/backup-mode.ts'
 import { storedWaitText, waitText, waitToStore } from '../../../../services/model/wait.ts'
 
 /** After this wait, the backup fails, so that users learn why they have none. */
 const WAIT_LIMIT_MS = 5 * 60_000
-const POLL_MS = 1_000
+export const GROUP_POLL_MS = 1_000
 
 export function usersOfAll(tx: ReadTx, volumes: readonly Volume[]): readonly Task[] {
   return volumes.flatMap(volume =>
@@ -36,18 +34,33 @@ export function groupWaitText(tx: ReadTx, volume: Volume, nowMs: number): string
   return storedWaitText(waitToStore(groupObstacle(tx, usersOfAll(tx, [volume])), nowMs))
 }
 
-/** @throws StatusError FailedPrecondition if the groups cannot spare the volumes' tasks in time */
-export async function awaitGroups(
-  { store, clock }: NodeLoopDeps,
-  volumes: readonly SetMember[],
-  signal: AbortSignal,
-): Promise<void> {
-  const endMs = clock.monotonic() + WAIT_LIMIT_MS
-  for (;;) {
-    const wait = store.view(tx => groupObstacle(tx, usersOfAll(tx, volumes)))
-    if (!wait) return
-    if (clock.monotonic() >= endMs)
-      throw new StatusError('FailedPrecondition', `timed out ${waitText(wait)}`)
-    await sleep(clock, POLL_MS, signal)
+/**
+ * The backups that are waiting for their groups. They do not run meanwhile, so they hold none of
+ * the capacity that other stacks' backups need. A new leader starts each wait again.
+ */
+export class BackupGroupWaits {
+  /** The monotonic time at which each wait began, by runKey(). */
+  #sinceMs = new Map<string, number>()
+  #earlier = new Map<string, number>()
+
+  get isWaiting(): boolean {
+    return this.#sinceMs.size > 0
+  }
+
+  /** Begins a pass. A wait ends unless the pass checks it again. */
+  begin(): void {
+    this.#earlier = this.#sinceMs
+    this.#sinceMs = new Map()
+  }
+
+  /** Returns whether the set may start, or the error with which it fails. */
+  check(tx: ReadTx, set: SetMembers, monotonicMs: number): boolean | StatusError {
+    const stopping = set.filter(({ backup }) => backup.stop)
+    const wait = groupObstacle(tx, usersOfAll(tx, stopping))
+    if (!wait) return true
+    const sinceMs = this.#earlier.get(runKey(set)) ?? monotonicMs
+    this.#sinceMs.set(runKey(set), sinceMs)
+    if (monotonicMs - sinceMs < WAIT_LIMIT_MS) return false
+    return new StatusError('FailedPrecondition', `timed out ${waitText(wait)}`)
   }
 }

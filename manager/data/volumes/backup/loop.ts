@@ -2,13 +2,17 @@ import { TaskState, type VolumeBackup } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { RESOURCE_LIMITS } from '../../../../runtime/resource-limits.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
-import { type OperationPlan, OperationRunner } from '../../../loops/operations.ts'
+import {
+  type LeaderOperation,
+  type OperationPlan,
+  OperationRunner,
+} from '../../../loops/operations.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
 import { awaitsFirstData } from './first-backup.ts'
-import { groupKeys } from './groups.ts'
+import { BackupGroupWaits, GROUP_POLL_MS, groupKeys } from './groups.ts'
 import { backupOperation, type SetSummary } from './operation.ts'
 import { isLate, nextCheckMs, plannedBackup } from './schedule.ts'
 import {
@@ -26,6 +30,7 @@ import {
   updateRun,
 } from './set.ts'
 import { awaitsStackStart } from './stopped-users.ts'
+import type { StatusError } from '../../../../runtime/errors.ts'
 
 /**
  * Backups to other destinations than a volume's most frequent one may use half of the leader's
@@ -44,6 +49,11 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
   /** Whether the start of a task could cause a delayed backup to become due. */
   let awaitsTasks = false
   const interruptions = new Map<string, number>()
+  const groupWaits = new BackupGroupWaits()
+  /** The running backups that have to wait for a group again, by runKey(). */
+  const postponed = new Set<string>()
+  /** The backups of this pass whose wait has run out, by runKey(). */
+  const timedOut = new Map<string, StatusError>()
   const configured = (): readonly SetMember[] =>
     store.view(tx => {
       const volumes = tx
@@ -60,22 +70,43 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
   const plan = async (writer: LoopWriter): Promise<OperationPlan<SetSummary>> => {
     const nowMs = clock.now()
     for (const each of configured()) await schedule(writer, each, nowMs)
-    sets = await wantedSets(writer)
+    // A backup that this pass does not list is cancelled.
+    const cancelled = new Set(postponed)
+    postponed.clear()
+    sets = await wantedSets(writer, cancelled)
     const keys = new Set(sets.map(runKey))
     for (const key of interruptions.keys()) if (!keys.has(key)) interruptions.delete(key)
-    const operations = sets.map(
-      set => runner.active(runKey(set)) ?? backupOperation(deps, set, interruptions),
-    )
+    const operations = sets.map(set => runner.active(runKey(set)) ?? operationOf(set))
     const backups = configured().map(({ backup }) => backup)
-    return { operations, dueMs: nextCheckMs(backups, nowMs) }
+    const dueMs =
+      groupWaits.isWaiting || cancelled.size > 0
+        ? nowMs + GROUP_POLL_MS
+        : nextCheckMs(backups, nowMs)
+    return { operations, dueMs }
+  }
+
+  const operationOf = (set: SetMembers): LeaderOperation<SetSummary> => {
+    const operation = backupOperation(deps, set, interruptions, () => {
+      postponed.add(runKey(set))
+      runner.trigger()
+    })
+    const error = timedOut.get(runKey(set))
+    return error ? { ...operation, isUrgent: true, run: () => Promise.reject(error) } : operation
   }
 
   /**
    * Returns the running backup sets, followed by the sets that can start, ordered by request time.
    */
-  const wantedSets = async (writer: LoopWriter): Promise<readonly SetMembers[]> => {
+  const wantedSets = async (
+    writer: LoopWriter,
+    cancelled: ReadonlySet<string>,
+  ): Promise<readonly SetMembers[]> => {
+    groupWaits.begin()
+    timedOut.clear()
     const wanted = store.view(tx =>
-      sets.filter(set => runner.active(runKey(set)) && isCurrent(tx, set)),
+      sets.filter(
+        set => runner.active(runKey(set)) && !cancelled.has(runKey(set)) && isCurrent(tx, set),
+      ),
     )
     const keysOf = (set: SetMembers): readonly string[] =>
       store.view(tx => [
@@ -104,7 +135,11 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
         set = ready()
       }
       if (!set || set.some(isIdle) || keysOf(set).some(key => busy.has(key))) continue
-      if (isSecondary(set) && ++secondary > SECONDARY_MAX) continue
+      if (cancelled.has(runKey(set))) continue
+      const verdict = store.view(tx => groupWaits.check(tx, set, clock.monotonic()))
+      if (!verdict) continue
+      if (verdict !== true) timedOut.set(runKey(set), verdict)
+      else if (isSecondary(set) && ++secondary > SECONDARY_MAX) continue
       wanted.push(set)
       for (const key of keysOf(set)) busy.add(key)
     }
@@ -137,7 +172,11 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
         ? awaitsTasks && change.after?.status?.state === TaskState.RUNNING
         : change.kind === 'volume' && Boolean(change.before?.backup ?? change.after?.backup),
     plan,
-    stopped: () => interruptions.clear(),
+    stopped() {
+      interruptions.clear()
+      postponed.clear()
+      groupWaits.begin()
+    },
   })
   return runner
 }

@@ -1,7 +1,6 @@
 import { type BackupOrder, BackupPhase, type VolumeOrder } from '../../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { groupObstacle, requireMembers } from '../../../gate/group.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
@@ -10,7 +9,7 @@ import { type BackupDestination, withDestination } from '../holders/first-holder
 import { isTransient, type NodeLoopDeps, orderNode } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
 import { tasksUsingAny } from '../users.ts'
-import { awaitGroups, usersOfAll } from './groups.ts'
+import { GROUP_POLL_MS } from './groups.ts'
 import { backupHome } from './home.ts'
 import { storableSummary } from './known-repositories.ts'
 import { backupOrder } from './order.ts'
@@ -24,12 +23,15 @@ import {
   storedRun,
   updateRun,
 } from './set.ts'
+import { sleep } from '../../../../runtime/clock.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
 const RETRY_TIMEOUT_MS = 120_000
 /** However old a run is, each leader retries it for this long after its first interruption. */
 const RECONNECT_MS = 60_000
 const RETRY_MS = 5_000
+/** How long a running backup waits for a group, while it occupies the leader and its node. */
+const GROUP_WAIT_MS = 20_000
 
 /** The result for each volume in a backup set, keyed by volume ID. */
 export type SetSummary = ReadonlyMap<string, BackupRunSummary>
@@ -38,11 +40,13 @@ export type SetSummary = ReadonlyMap<string, BackupRunSummary>
  * Creates the operation that backs up a set of volumes once. It sends the backup request to the
  * node and stores the results.
  * @param interruptions the monotonic time at which each run first failed, by runKey()
+ * @param postpone cancels the operation, which starts again once its groups can spare its tasks
  */
 export function backupOperation(
   deps: NodeLoopDeps,
   members: SetMembers,
   interruptions: Map<string, number>,
+  postpone: () => void,
 ): LeaderOperation<SetSummary> {
   const { store, clock, registry, log } = deps
   const key = runKey(members)
@@ -65,7 +69,8 @@ export function backupOperation(
           members,
           members[0].backup.repository,
           context,
-          destination => runBackup(deps, members, context, destination, record),
+          destination =>
+            runBackup(deps, members, context, destination, { onVerified: record, postpone }),
         )
       } finally {
         // Wait for the record, because the next attempt must exempt that snapshot from retention.
@@ -110,12 +115,17 @@ function recordSnapshots(tx: Tx, members: SetMembers, summaries: SetSummary, now
     updateRun(tx, member, backup => withSnapshot(backup, summaryOf(summaries, member.id), nowMs))
 }
 
+interface RunHooks {
+  onVerified(summaries: SetSummary): void
+  postpone(): void
+}
+
 async function runBackup(
   deps: NodeLoopDeps,
   members: SetMembers,
   context: OperationContext,
   destination: BackupDestination,
-  onVerified: (summaries: SetSummary) => void,
+  { onVerified, postpone }: RunHooks,
 ): Promise<SetSummary> {
   const { store, clock, random, log } = deps
   const [first] = members
@@ -133,22 +143,22 @@ async function runBackup(
     ),
   )
   const stopping = members.filter(({ backup }) => backup.stop)
-  if (stopping.length > 0) await awaitGroups(deps, stopping, destination.signal)
   store.view(tx => requireNoOneOff(tx, stopping, nodeId))
   const summaries = new Map<string, BackupRunSummary>()
   let wasRead = stopping.length === 0
   const orderedAtMs = clock.now()
   const ended = new AbortController()
   const holdAll = async (): Promise<void> => {
-    // The group may have lost a member during the live pass. The node's own wait is limited.
-    for (let isDone = false; !isDone && !ended.signal.aborted && !context.signal.aborted; ) {
-      if (!wasRead) await awaitGroups(deps, stopping, ended.signal)
+    // The group may have lost a member during the live pass.
+    const endMs = clock.monotonic() + GROUP_WAIT_MS
+    while (!ended.signal.aborted && !context.signal.aborted) {
+      let isDone = false
       await context.write(tx => {
-        const tasks = wasRead ? [] : usersOfAll(tx, stopping)
-        isDone = !groupObstacle(tx, tasks)
-        requireMembers(tx, tasks)
-        if (isDone) for (const each of stopping) hold(tx, each, wasRead ? 0 : clock.now())
+        isDone = hold(tx, stopping, wasRead ? 0 : clock.now())
       })
+      if (isDone) return
+      if (clock.monotonic() >= endMs) return postpone()
+      await sleep(clock, GROUP_POLL_MS)
     }
   }
   await orderNode(deps, nodeId, order, destination.signal, report => {
@@ -211,11 +221,11 @@ function summaryOf(summaries: SetSummary, volumeId: string): BackupRunSummary {
 
 /**
  * Keeps the volume's tasks stopped until all data has been read. A `stoppedSinceMs` of 0 allows
- * them to start again.
+ * them to start again. Returns false if a group cannot spare the tasks.
  */
-function hold(tx: Tx, member: SetMember, stoppedSinceMs: number): void {
-  const volume = storedRun(tx, member)
-  if (!volume) return
-  updateRun(tx, member, backup => ({ ...backup, stoppedSinceMs }))
-  if (stoppedSinceMs !== 0) stopForBackup(tx, volume, stoppedSinceMs)
+function hold(tx: Tx, members: readonly SetMember[], stoppedSinceMs: number): boolean {
+  const volumes = members.flatMap(member => storedRun(tx, member) ?? [])
+  if (stoppedSinceMs !== 0 && stopForBackup(tx, volumes, stoppedSinceMs)) return false
+  for (const member of members) updateRun(tx, member, backup => ({ ...backup, stoppedSinceMs }))
+  return true
 }

@@ -5,6 +5,7 @@ import {
   type Volume,
   type VolumeMove,
   type Node,
+  type Wait,
 } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
@@ -42,11 +43,16 @@ import {
 import { stopForMove } from '../stop-tasks.ts'
 import { type CompanionVolumes, companionsOf, movingWith } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
-import { groupObstacle, requireMembers } from '../../../gate/group.ts'
+import { groupObstacle } from '../../../gate/group.ts'
 import { completeMove, omittedVolumes } from './members.ts'
 import { rehomeKeptSlot } from '../anonymous.ts'
 import { dependentWait } from '../../../gate/dependents.ts'
-import { isDrainMove, hasRunningDependent, withLeavingDependents } from './drain-order.ts'
+import {
+  isDrainMove,
+  hasRunningDependent,
+  areMovesCopied,
+  withLeavingServices,
+} from './drain-order.ts'
 import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 
 const RECHECK_MS = 2_000
@@ -57,6 +63,9 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
   const restorer = new Restorer(deps, remake)
   /** Volume move jobs, keyed by move ID. */
   const jobs = new Map<string, MoveJob>()
+
+  /** Since when all moves of a node's drain have been copied, on the monotonic clock. */
+  const copiedSinceMs = new Map<string, number>()
 
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'volume') return Boolean(change.before?.move ?? change.after?.move)
@@ -93,8 +102,12 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
         operations.push(finalCheckOperation({ ...deps, remake }, volume, move, job, unchecked))
     }
     operations.push(...store.view(tx => restartOperations(deps, tx)))
-    for (const id of new Set(moving.map(({ move }) => move?.fromNodeId ?? '')))
-      await evacuateDependents(writer, id)
+    const draining = store.view(tx =>
+      tx.list('node').filter(({ drain }) => drain?.failed === false),
+    )
+    for (const id of copiedSinceMs.keys())
+      if (!draining.some(node => node.id === id)) copiedSinceMs.delete(id)
+    if (moving.length > 0) for (const node of draining) await evacuate(writer, node)
     // A group's limit, and the time until its wait is reported, cause no event for this loop.
     return {
       operations,
@@ -102,9 +115,14 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     }
   }
 
-  const evacuateDependents = async (writer: LoopWriter, id: string): Promise<void> => {
+  const evacuate = async (writer: LoopWriter, draining: Node): Promise<void> => {
+    const { id } = draining
+    const progressOf = (moveId: string) => jobs.get(moveId)?.progress
+    if (!store.view(tx => areMovesCopied(tx, draining, progressOf))) copiedSinceMs.delete(id)
+    else if (!copiedSinceMs.has(id)) copiedSinceMs.set(id, clock.monotonic())
+    const waitedMs = clock.monotonic() - (copiedSinceMs.get(id) ?? Infinity)
     const next = (tx: ReadTx): Node | undefined =>
-      withLeavingDependents(tx, id, moveId => jobs.get(moveId)?.progress, clock.now())
+      withLeavingServices(tx, id, progressOf, { nowMs: clock.now(), waitedMs })
     if (!store.view(next)) return
     await writer.one({ kind: 'node', id }, tx => {
       const node = next(tx)
@@ -123,10 +141,11 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       return { isCopied: isCopied(other.progress), isReserved, isFresh: isRecent, isSettled }
     })
     const stopping = stoppedBy(tx, volume, volume.move)
-    const wait = volume.move.restore
-      ? undefined
-      : (groupObstacle(tx, stopping) ??
-        dependentWait(tx, stopping, clock.now(), isDrainMove(tx, volume)))
+    const wait =
+      groupObstacle(tx, stopping) ??
+      (volume.move.restore
+        ? undefined
+        : dependentWait(tx, stopping, clock.now(), isDrainMove(tx, volume)))
     return nextMoveStep({
       groupWait: wait,
       lastingWait: waitToStore(wait, clock.now()),
@@ -171,12 +190,14 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     const volume = tx.get('volume', id)
     if (!volume?.move) return undefined
     const nowMs = clock.now()
-    const stopUsers = (of: Volume, move: VolumeMove): void =>
-      stopForMove(tx, of, move, {
+    const { move } = volume
+    const together = [volume, ...movingWith(tx, move)]
+    const stopUsers = (): Wait | undefined =>
+      stopForMove(tx, together, move, {
         nowMs,
         stopsLater: task =>
           needsFinalCheck(task, move) ||
-          (isDrainMove(tx, of) && hasRunningDependent(tx, task, stoppedBy(tx, of, move))),
+          (isDrainMove(tx, volume) && hasRunningDependent(tx, task, stoppedBy(tx, volume, move))),
         remake: (container, task) => remake(tx, container, task, newId(random)),
       })
     if (step.do === 'report') {
@@ -184,18 +205,15 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       const wait = { groupWait: storedWaitText(step.wait), ...(step.wait && { wait: step.wait }) }
       tx.update('volume', { ...volume, move: { ...rest, ...wait } })
     }
-    if (step.do === 'settle') {
-      requireMembers(tx, stoppedBy(tx, volume, volume.move))
-      requireSuccessors(tx, [volume, ...movingWith(tx, volume.move)])
+    if (step.do === 'settle' && !stopUsers()) {
+      requireSuccessors(tx, together)
       const phase = v1.VolumeMove.Phase.SETTLING
-      // The group check holds only for this transaction, so all volumes settle in it.
-      for (const each of [volume, ...movingWith(tx, volume.move)]) {
-        if (!each.move || each.move.phase === phase) continue
-        tx.update('volume', { ...each, move: { ...each.move, phase, settlingAtMs: nowMs } })
-        stopUsers(each, each.move)
-      }
+      // The tasks of all these volumes are stopping, so all of them settle.
+      for (const each of together.flatMap(({ id }) => tx.get('volume', id) ?? []))
+        if (each.move && each.move.phase !== phase)
+          tx.update('volume', { ...each, move: { ...each.move, phase, settlingAtMs: nowMs } })
     }
-    if (step.do === 'stop') stopUsers(volume, volume.move)
+    if (step.do === 'stop') stopUsers()
     if (step.do === 'prepare') {
       const reason = `volume ${nameOf(volume)} is moving to that node`
       requestSuccessors(tx, volume.move, step.tasks, { reason, nowMs })
@@ -229,6 +247,7 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     plan,
     stopped() {
       jobs.clear()
+      copiedSinceMs.clear()
       restorer.reset()
     },
   })

@@ -20,7 +20,7 @@ import { isDirty } from '../../../../services/model/outdated.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
-import { stopTask } from '../../../gate/stop.ts'
+import { stopTogether } from '../../../gate/stop.ts'
 import { workingService } from '../../../../services/model/working-revision.ts'
 import { dataVolumeNames } from '../mounted.ts'
 import { isMoving } from '../../../../services/model/task-shutdown.ts'
@@ -129,8 +129,7 @@ export function endSuccessors(tx: Tx, volume: Volume, reason: string, nowMs: num
   for (const task of tasksUsing(tx, nameOf(volume), move.fromNodeId))
     if (task.move?.volumeMove === move.id && task.move.givenUp === '')
       tx.update('task', { ...task, move: { ...task.move, givenUp: reason } })
-  for (const task of awaiting(tx, move))
-    tx.update('task', stopTask(task, { cause: 'volume', removes: true }, { nowMs }))
+  stopTogether(tx, awaiting(tx, move), () => ({ cause: 'volume', removes: true }), { nowMs })
 }
 
 function awaiting(tx: ReadTx, move: VolumeMove): readonly Task[] {

@@ -8,7 +8,6 @@ import { isDesired, taskName } from '../../../../services/model/task.ts'
 import { groupObstacle, groupsOfTasks, storedMembers } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { tasksThatUsed } from '../users.ts'
-import { isOutOfService } from './state.ts'
 import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 
 /**
@@ -20,10 +19,8 @@ export function restoreGroupObstacle(
   users: readonly Task[],
   nowMs: number,
 ): string | undefined {
-  const stopping = users.filter(
-    task => isDesired(task) && !isOutOfService(tx.get('node', task.nodeId)),
-  )
-  const wait = groupObstacle(tx, stopping)
+  const stopping = users.filter(isDesired)
+  const wait = groupObstacle(tx, users)
   if (!wait) return undefined
   const text = storedWaitText(waitToStore(wait, nowMs))
   const names = stopping.map(taskName).join(', ')

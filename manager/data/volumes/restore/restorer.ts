@@ -12,7 +12,6 @@ import { orderRestore } from './order.ts'
 import { isRestoreInPlace } from './state.ts'
 import { nextRestoreStep, type RestoreJob, type RestoreMember, type RestoreStep } from './step.ts'
 import { stopForMove } from '../stop-tasks.ts'
-import { requireMembers } from '../../../gate/group.ts'
 
 const { Step } = v1.RestoreOrder
 const RETRY_MS = 1_000
@@ -139,7 +138,15 @@ export class Restorer {
   #write(tx: Tx, members: readonly RestoreMember[], step: RestoreStep): void {
     const { clock, random } = this.#deps
     const nowMs = clock.now()
-    if (step.do === 'stop') requireMembers(tx, step.users)
+    const [first] = members
+    if (step.do === 'stop' && first) {
+      const volumes = members.map(({ volume }) => volume)
+      const wait = stopForMove(tx, volumes, first.move, {
+        nowMs,
+        remake: (container, task) => this.#remake(tx, container, task, newId(random)),
+      })
+      if (wait) return
+    }
     for (const { volume, move, job } of members) {
       if (step.do === 'give up') abandonRestore(tx, volume, step.error, nowMs)
       if (step.do === 'commit')
@@ -154,10 +161,6 @@ export class Restorer {
         settlingAtMs: move.settlingAtMs || nowMs,
       }
       tx.update('volume', { ...volume, move: { ...move, ...settling } })
-      stopForMove(tx, volume, move, {
-        nowMs,
-        remake: (container, task) => this.#remake(tx, container, task, newId(random)),
-      })
     }
   }
 }

@@ -44,7 +44,7 @@ export interface RestoreMember {
 
 export type RestoreStep =
   | { readonly do: 'wait' | 'commit' }
-  | { readonly do: 'stop'; readonly users: readonly Task[] }
+  | { readonly do: 'stop' }
   | { readonly do: 'stage' | 'swap'; readonly members: readonly RestoreMember[] }
   | { readonly do: 'give up'; readonly error: string }
 
@@ -72,10 +72,10 @@ export function nextRestoreStep(
     const unstaged = members.filter(({ job }) => job.isStaged !== true)
     if (unstaged.length > 0) return { do: 'stage', members: unstaged }
     const obstacle = restoreGroupObstacle(tx, users, clock.now())
-    if (obstacle === undefined) return { do: 'stop', users }
+    if (obstacle === undefined) return { do: 'stop' }
     return obstacle === '' ? { do: 'wait' } : { do: 'give up', error: obstacle }
   }
-  if (users.some(isDesired)) return { do: 'stop', users }
+  if (users.some(isDesired)) return { do: 'stop' }
   if (users.length > 0 && !isLostNode(tx.get('node', move.fromNodeId))) return { do: 'wait' }
   const unswapped = members.filter(({ job }) => job.isSwapped !== true)
   return unswapped.length > 0 ? { do: 'swap', members: unswapped } : { do: 'commit' }

@@ -47,7 +47,8 @@ function decideSlot(state: SlotState): Wait | undefined {
   let first: Wait | undefined
   let lacksRoom = false
   for (const member of state.members) {
-    const verdict = verdictOf(member, state)
+    const row = verdictOf(member, state)
+    const verdict = ('cause' in row && draft.stopIfSpared(member.task, row)) || row
     const wait = 'reason' in verdict ? verdict : undefined
     draft.setWait(member.task, wait && TASK_WAITS.has(wait.reason) ? wait : undefined)
     if (!('cause' in verdict)) {
@@ -55,7 +56,6 @@ function decideSlot(state: SlotState): Wait | undefined {
       if (wait && isLasting(wait, draft.nowMs) && draft.isDirty(member.task)) first ??= wait
       continue
     }
-    draft.stop(member.task, verdict, verdict.because)
     if (verdict.lacksRoom) reportStopFirst(draft, member.task)
     lacksRoom ||= verdict.lacksRoom === true
   }

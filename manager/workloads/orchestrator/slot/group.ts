@@ -2,11 +2,9 @@
 import type { Task, Wait } from '../../../../proto/index.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
-import { servesErrors } from '../../../../services/model/working-revision.ts'
 import type { GroupCheckOptions } from '../../../gate/group.ts'
 import type { PlanDraft } from '../draft.ts'
 import { type TaskSlot, wanted } from '../slots.ts'
-import { isLasting } from '../../../../services/model/wait.ts'
 
 /** A change in another service of the group does not wake this one. */
 const RECHECK_MS = 500
@@ -17,6 +15,9 @@ export function awaitGroup(
   task: Task,
   options: GroupCheckOptions = {},
 ): Wait | undefined {
+  if (!isWorkingMember(task, draft.node(task.nodeId))) return undefined
+  // A task whose successor serves matters only to the members that join its namespaces.
+  if (options.overlaps && !draft.situation.sidecars?.length) return undefined
   const latest = (each: Task): Task => draft.latest(each)
   const wait = draft.situation.groupObstacle?.(task, { ...options, latest })
   if (!wait) return options.overlaps ? undefined : awaitDependents(draft, task)
@@ -26,18 +27,10 @@ export function awaitGroup(
 }
 
 function awaitDependents(draft: PlanDraft, task: Task): Wait | undefined {
-  const wait =
-    isWorkingMember(task, draft.node(task.nodeId)) && draft.situation.dependentWait?.(task)
+  const wait = draft.situation.dependentWait?.(task)
   if (!wait) return undefined
   draft.due(draft.nowMs + RECHECK_MS)
   return wait
-}
-
-/** Like awaitGroup(), for a task whose successor serves. Members may have joined its namespaces. */
-export function awaitJoiners(draft: PlanDraft, task: Task): Wait | undefined {
-  if (!draft.situation.sidecars?.length) return undefined
-  const wait = awaitGroup(draft, task, { overlaps: true })
-  return wait && isLasting(wait, draft.nowMs) && servesErrors(draft.service) ? undefined : wait
 }
 
 /**

@@ -13,7 +13,7 @@ import { exclusiveReason, overlapConflict } from '../../../../services/model/ove
 import { byAge, holdsResources, observedState } from '../../../../services/model/task.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { passGate } from '../../../gate/handover.ts'
-import type { TaskStop } from '../../../gate/stop.ts'
+import type { PlannedStop } from '../../../gate/stop.ts'
 import { onDrainedNode, onLostNode } from '../draft.ts'
 import { isExcluded } from '../global.ts'
 import { isRunning, mayBeRunning } from '../slots.ts'
@@ -26,12 +26,10 @@ import { isRunningMigration } from './migration.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
-import { awaitGroup, awaitJoiners } from './group.ts'
+import { awaitGroup } from './group.ts'
 import { waitsForSlotData } from '../../../data/slot-data.ts'
 
-export interface SlotStop extends TaskStop {
-  /** The task that justifies the stop. The decision is repeated if that task changes first. */
-  readonly because?: Task | undefined
+export interface SlotStop extends PlannedStop {
   /** Set if the task is exchanged for one that shares its predecessor's room. */
   readonly lacksRoom?: true
 }
@@ -55,7 +53,7 @@ const ROWS: readonly Row[] = [
   noData,
   current,
   notStarted,
-  ifSpared(nowhereToGo),
+  nowhereToGo,
   surplus,
   replaced,
 ]
@@ -66,16 +64,6 @@ export function verdictOf(member: SlotMember, state: SlotState): Verdict {
     if (verdict) return verdict
   }
   return KEEP
-}
-
-/** For a row that stops a task without a successor, and therefore does not pass the gate. */
-function ifSpared(row: Row): Row {
-  return (member, state) => {
-    const verdict = row(member, state)
-    return verdict && 'cause' in verdict
-      ? (awaitGroup(state.draft, member.task, { staysDown: verdict.cause === 'drain' }) ?? verdict)
-      : verdict
-  }
 }
 
 function backoff({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
@@ -102,9 +90,8 @@ function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | und
     const conflict = overlapConflict(state.gate.spec, task, next)
     if (!conflict) continue
     // A drain that discards the data is still a planned change.
-    const isPlanned = cause === 'drain' && !mayBeRunning(next)
-    const wait = isPlanned ? awaitGroup(state.draft, task) : undefined
-    return wait ?? { cause: cause ?? 'lost', stopFirst: conflict.reason, because: next }
+    const isInevitable = cause !== 'drain' || mayBeRunning(next)
+    return { cause: cause ?? 'lost', stopFirst: conflict.reason, because: next, isInevitable }
   }
   return undefined
 }
@@ -129,7 +116,8 @@ function drainedMigration(
     return undefined
   if (draft.nowMs >= migrationDeadlineMs(task)) {
     const isFinal = task.spec?.restart?.condition === RestartCondition.NONE
-    return { cause: 'drain', ...(!isFinal && { stopFirst: 'a migration must run only once' }) }
+    const stopFirst = isFinal ? undefined : 'a migration must run only once'
+    return { cause: 'drain', stopFirst, isInevitable: true }
   }
   draft.due(migrationDeadlineMs(task))
   return migrationWait(draft, task, WaitReason.WAIT_DRAINED_MIGRATION)
@@ -228,7 +216,7 @@ function surplus(member: SlotMember, state: SlotState): Verdict | undefined {
   const because = [successor, predecessor?.task].find(each => each && draft.serves(each))
   if (!because) return member.cause === 'lost' ? undefined : KEEP
   if (awaitsDaemon(draft, member.task)) return daemonWait(draft, member.task)
-  return awaitJoiners(draft, member.task) ?? { cause: member.cause ?? 'surplus', because }
+  return { cause: member.cause ?? 'surplus', because }
 }
 
 function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
@@ -238,7 +226,7 @@ function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | unde
   if (cause === 'update' && awaitsDaemon(state.draft, task)) return daemonWait(state.draft, task)
   const verdict = passGate({ cause: cause ?? 'surplus', predecessor: task, successor }, state.gate)
   if (!('cause' in verdict)) return verdict
-  return awaitJoiners(state.draft, task) ?? { ...verdict, because: successor }
+  return { ...verdict, because: successor }
 }
 
 /** A successor that was never allowed to start leaves no history. */

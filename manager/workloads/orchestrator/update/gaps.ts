@@ -1,32 +1,31 @@
 // A slot whose task has stopped first is in a gap until its successor runs. Turns limit how many
 // successors an update creates, but those may all become prepared at once, so gaps are limited too.
-import { UpdateOrder, WaitReason } from '../../../../proto/index.ts'
+import { type Task, UpdateOrder, WaitReason } from '../../../../proto/index.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, isDesired, taskLabel } from '../../../../services/model/task.ts'
 import { mayFailRevision, servesErrors } from '../../../../services/model/working-revision.ts'
-import type { GateContext } from '../../../gate/handover.ts'
+import { type GateContext, gapLimit } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
-import { awaitGroup } from '../slot/group.ts'
 import { LASTING_MS } from '../../rollout/watch/error-rate.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isOfNewRevision } from './blame.ts'
-import { isLasting } from '../../../../services/model/wait.ts'
 
 const RECHECK_MS = 500
 /** With few requests, or errors that the working revision also has, there is never a verdict. */
 const VERDICT_WAIT_MS = 2 * LASTING_MS
 
-/** Returns the gate's last check. Each gap that it permits counts against the later ones. */
+/** Returns the check that precedes the group check. Each gap that it permits counts against the later ones. */
 export function gapKeeper(
   draft: PlanDraft,
   slots: readonly TaskSlot[],
 ): GateContext['gapObstacle'] {
   let free: number | undefined
+  let permitted: Task | undefined
   return ({ cause, predecessor, successor }) => {
     const subject = taskLabel(successor, draft.node(successor.nodeId))
     const isDataMissing = draft.situation.isDataMissing?.(successor)
@@ -36,18 +35,18 @@ export function gapKeeper(
         ? draft.waitFor(WaitReason.WAIT_MISSING_DATA, { subject })
         : draft.waitFor(WaitReason.WAIT_FILE_ROLLBACK)
     }
-    if (cause !== 'update') return awaitGroup(draft, predecessor)
+    if (cause !== 'update') return undefined
     if (draft.isPausedAt(successor)) return draft.waitFor(WaitReason.WAIT_PAUSE)
     if (!isWorkingMember(predecessor, draft.node(predecessor.nodeId))) return undefined
-    // A parallelism that was chosen for start-first could stop all replicas at once.
-    const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
-    const wait = awaitGroup(draft, predecessor, { parallelism: limit })
-    // A task that returns mostly errors is kept only for a member that is about to return.
-    if (servesErrors(draft.service)) return wait && !isLasting(wait, draft.nowMs) ? wait : undefined
-    if (wait) return wait
+    if (servesErrors(draft.service)) return undefined
     if (awaitsVerdict(draft)) return draft.waitFor(WaitReason.WAIT_VERDICT)
-    free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
-    return free-- > 0 ? undefined : draft.waitFor(WaitReason.WAIT_TURN, { subject })
+    free ??=
+      gapLimit(draft.updateConfig) -
+      slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
+    // The task that was permitted last may have been kept for its group.
+    if (permitted && !isDesired(draft.latest(permitted))) free--
+    permitted = free > 0 ? predecessor : undefined
+    return permitted ? undefined : draft.waitFor(WaitReason.WAIT_TURN, { subject })
   }
 }
 

@@ -82,7 +82,7 @@ for (const [name, mistake] of Object.entries({
     const [first] = w.running(id)
     await w.update(id, () => ({ task: { ...task, ...mistake } }))
     await w.run(2 * SECOND)
-    await w.store.update(tx => stopForBackup(tx, tx.resolve('volume', 'data'), w.clock.now()))
+    await w.store.update(tx => stopForBackup(tx, [tx.resolve('volume', 'data')], w.clock.now()))
     await w.run(8 * SECOND)
     t.same(
       w.running(id).map(each => [each.spec, each.id === first?.id]),

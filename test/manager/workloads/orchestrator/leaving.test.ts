@@ -8,7 +8,7 @@ import {
   stopDeadlineMs,
   TABLE_LIMIT_MS,
 } from '../../../../services/model/task-withdrawal.ts'
-import { stopTask } from '../../../../manager/gate/stop.ts'
+import { stopUngrouped } from '../../gate/stop-fixture.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { MountType, NodeAvailability, NodeState, TaskState } from '../../../../proto/index.ts'
 import {
@@ -34,29 +34,29 @@ t.test(
   async t => {
     const service = aService('web')
     const named = aTask(service, ON_BACK)
-    t.match(stopTask(named, UPDATE, HOW), {
+    t.match(stopUngrouped(named, UPDATE, HOW), {
       desiredState: SHUTDOWN,
       leaving: { sinceMs: NOW, waitMs: 2_000, withdrawnAtMs: 0 },
     })
     const published = aTask(service)
-    t.match(stopTask(published, UPDATE, HOW).leaving, {
+    t.match(stopUngrouped(published, UPDATE, HOW).leaving, {
       waitMs: 2_000,
       withdrawnAtMs: NOW,
     })
-    t.equal(stopTask(published, UPDATE, waiting(0)).leaving, null)
+    t.equal(stopUngrouped(published, UPDATE, waiting(0)).leaving, null)
     const starting = aTask(service, { ...ON_BACK, status: { state: TaskState.STARTING } })
     t.equal(
-      stopTask(starting, UPDATE, HOW).leaving,
+      stopUngrouped(starting, UPDATE, HOW).leaving,
       null,
       'no DNS name resolves to a task that is still starting',
     )
-    t.equal(stopTask(named, UPDATE, { ...HOW, isLost: true }).leaving, null)
+    t.equal(stopUngrouped(named, UPDATE, { ...HOW, isLost: true }).leaving, null)
   },
 )
 
 t.test('a task that is already leaving keeps its progress', async t => {
-  const leaving = stopTask(aTask(aService('web'), ON_BACK), UPDATE, HOW)
-  const later = stopTask(
+  const leaving = stopUngrouped(aTask(aService('web'), ON_BACK), UPDATE, HOW)
+  const later = stopUngrouped(
     leaving,
     { cause: 'scale', removes: true },
     { ...waiting(9), nowMs: NOW + 999 },
@@ -70,7 +70,7 @@ const busy = (name: string) => ({ name, isConnected: true })
 t.test(
   'a task stops when all nodes have acknowledged, when the timeout expires, or when its node is lost',
   async t => {
-    const task = stopTask(aTask(aService('web'), ON_BACK), UPDATE, HOW)
+    const task = stopUngrouped(aTask(aService('web'), ON_BACK), UPDATE, HOW)
     t.equal(completeWithdrawal(task, [away('n2')], false, NOW + 10), undefined)
     t.match(completeWithdrawal(task, [], false, NOW + 10)?.leaving, {
       withdrawnAtMs: NOW + 10,
@@ -99,7 +99,7 @@ t.test(
 )
 
 t.test('waits longer for a slow connected node than for a disconnected node', async t => {
-  const task = stopTask(aTask(aService('web'), ON_BACK), UPDATE, HOW)
+  const task = stopUngrouped(aTask(aService('web'), ON_BACK), UPDATE, HOW)
   const senders = [away('n2'), busy('n3')]
   t.equal(completeWithdrawal(task, senders, false, NOW + TABLE_LIMIT_MS), undefined)
   t.equal(completeWithdrawal(task, senders, false, NOW + SLOW_TABLE_LIMIT_MS - 1), undefined)
@@ -148,7 +148,7 @@ t.test(
   'the one-minute wait for a predecessor begins when the predecessor is allowed to stop',
   async t => {
     const service = aService('web')
-    const told = stopTask(aTask(service, ON_BACK), UPDATE, waiting(90_000))
+    const told = stopUngrouped(aTask(service, ON_BACK), UPDATE, waiting(90_000))
     const old = completeWithdrawal(told, [], false, NOW) ?? told
     t.equal(stopDeadlineMs(old), NOW + 90_000)
     t.equal(stopDeadlineMs(told), NOW + SLOW_TABLE_LIMIT_MS + 90_000)
@@ -181,7 +181,7 @@ t.test('tasks of a removed service leave in the same order', async t => {
 t.test(
   'the status of a leaving task shows what it is waiting for, and later anything unusual',
   async t => {
-    const task = stopTask(
+    const task = stopUngrouped(
       aTask(aService('web'), ON_BACK),
       { ...UPDATE, stopFirst: 'v is one' },
       HOW,
@@ -216,7 +216,7 @@ t.test('a task that stops first may finish slow requests if other replicas serve
     const service = aService('web', { replicated: { replicas } })
     const task = aTask(service, { ...ON_BACK, status: { state: TaskState.RUNNING }, ...parts })
     const context = { nowMs: NOW, spec: service.spec }
-    return stopTask(task, { ...UPDATE, stopFirst: 'x' }, context).leaving?.hasPeers
+    return stopUngrouped(task, { ...UPDATE, stopFirst: 'x' }, context).leaving?.hasPeers
   }
   const spec = { container: { mounts: [{ type: MountType.VOLUME, source: 'data' }] } }
   t.ok(hasPeers(2), 'behind a virtual IP')
@@ -230,6 +230,6 @@ t.test("a task on the host's network may finish its requests", async t => {
   const service = aService('web', { replicated: { replicas: 2 }, task })
   const running = aTask(service, { status: { state: TaskState.RUNNING } })
   const context = { nowMs: NOW, spec: service.spec }
-  const { leaving } = stopTask(running, { ...UPDATE, stopFirst: 'x' }, context)
+  const { leaving } = stopUngrouped(running, { ...UPDATE, stopFirst: 'x' }, context)
   t.match(leaving, { waitMs: DRAIN_WAIT_MS, hasPeers: true })
 })

@@ -9,7 +9,7 @@ import {
   TaskState,
   UpdateFailureAction,
 } from '../../../../proto/index.ts'
-import { stopTask } from '../../../../manager/gate/stop.ts'
+import { stopUngrouped } from '../../gate/stop-fixture.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import { aDescription } from '../../fake-agent.ts'
 import { aNode, type SpecInit } from '../../world.ts'
@@ -40,7 +40,7 @@ const DISTURBANCES: Record<string, (world: ElectingWorld, db: Service) => unknow
     world.store.update(tx => {
       const how = { nowMs: world.clock.now() }
       for (const task of tx.tasksOfService(db.id))
-        tx.update('task', stopTask(task, { cause: 'volume', stopFirst: 'backup' }, how))
+        tx.update('task', stopUngrouped(task, { cause: 'volume', stopFirst: 'backup' }, how))
     }),
   'an update that does not fit, and its reversal': async (world, db) => {
     await outgrow(world, db)

@@ -1,0 +1,121 @@
+// Goal: one stack's waits never hold up another stack's drain or backup.
+// Method: the real handlers and the leader's loops, in virtual time. An assertion named "control"
+// shows the outcome without the wait.
+import t from 'tap'
+import { NodeAvailability } from '../../../proto/index.ts'
+import { DataWorld } from '../data/volumes/data-world.ts'
+import { SECOND } from '../world.ts'
+import { aLeader, attempt, MINUTE, ROOT, STACK_LABEL } from './fixture.ts'
+
+const times = (n: number, each: (i: number) => string): string =>
+  Array.from({ length: n }, (_, i) => each(i)).join('')
+
+const BANK = `volumes: {data: {}}
+services:
+  web: {image: "web:1"}
+  db: {image: "db:1", volumes: ["data:/data"]}`
+
+t.test("depends_on does not let a user hold another stack's database in a drain", async t => {
+  const placesWith = async (dependsOn: readonly object[]) => {
+    const s = await aLeader(t, ['n1', 'n2'])
+    await s.setAvailability('n2', NodeAvailability.PAUSE)
+    const worker = (rollout: object) => ({
+      annotations: { name: 'shop_worker', labels: { [STACK_LABEL]: 'shop' } },
+      task: { container: { image: 'worker:1', stopGraceMs: 365 * 24 * 60 * MINUTE } },
+      replicated: { replicas: 1 },
+      rollout,
+    })
+    await s.call(s.bob, 'createService', { spec: worker({}) })
+    await s.run(10 * SECOND)
+    // skein service update --depends-on-add bank_db, before that service exists.
+    await attempt(
+      s.call(s.bob, 'updateService', { id: 'shop_worker', spec: worker({ dependsOn }) }),
+    )
+    await s.deploy(ROOT, 'bank', BANK)
+    await s.run(30 * SECOND)
+    await s.setAvailability('n2', NodeAvailability.ACTIVE)
+    new DataWorld(s.w)
+    // The worker ignores its stop signal.
+    const [[busy], agent] = [s.running('shop_worker'), s.w.agent('n1')]
+    const report = agent.report.bind(agent)
+    agent.report = (task, state) => (task.id === busy?.id ? undefined : report(task, state))
+    await s.call(ROOT, 'drainNode', { id: 'n1', moveData: true })
+    await s.run(30 * SECOND, 500)
+    await s.run(5 * MINUTE, MINUTE)
+    await s.run(30 * SECOND, 500)
+    return [...s.nodesOf('bank_db'), ...s.nodesOf('bank_web')]
+  }
+  t.same(await placesWith([]), ['n2', 'n2'], 'control: bank leaves the node')
+  t.same(await placesWith([{ service: 'bank_db' }]), ['n2', 'n2'], 'bank leaves despite the worker')
+})
+
+const group = (i: number, image: string) => `
+  a${i}: {image: "kv:1", volumes: ["v${i}:/data"], x-skein: {group: g${i}}}
+  b${i}: {image: "${image}", x-skein: {group: g${i}}}`
+const groups = (n: number, image: string) =>
+  `volumes: {${times(n, i => `v${i}: {},`)}}\nservices:${times(n, i => group(i, image))}`
+
+t.test("an unhealthy group does not keep other stacks' tasks on a draining node", async t => {
+  const placesWith = async (image: string) => {
+    const s = await aLeader(t, ['n1', 'n2'])
+    await s.setAvailability('n2', NodeAvailability.PAUSE)
+    await s.deploy(ROOT, 'bank', BANK)
+    await s.deploy(s.bob, 'shop', groups(1, image))
+    await s.run(20 * SECOND)
+    await s.setAvailability('n2', NodeAvailability.ACTIVE)
+    new DataWorld(s.w)
+    await s.call(ROOT, 'drainNode', { id: 'n1', moveData: true })
+    await s.run(30 * SECOND, 500)
+    await s.run(5 * MINUTE, MINUTE)
+    await s.run(30 * SECOND, 500)
+    return ['bank_web', 'bank_db', 'shop_a0'].flatMap(s.nodesOf)
+  }
+  t.same(await placesWith('kv:1'), ['n2', 'n2', 'n2'], 'control: both stacks leave the node')
+  t.same(await placesWith('slow:1'), ['n2', 'n2', 'n1'], 'only the member is still waiting')
+})
+
+t.test("backups that wait for their groups do not delay another stack's backup", async t => {
+  const delayWith = async (image: string): Promise<number> => {
+    const s = await aLeader(t, ['n1', 'n2'])
+    await s.call(ROOT, 'createBackupTarget', { name: 'nas', repository: '/nas', stacks: ['*'] })
+    await s.deploy(ROOT, 'bank', BANK)
+    await s.deploy(s.bob, 'shop', groups(8, image))
+    await s.run(20 * SECOND, 2 * SECOND)
+    const disks = new DataWorld(s.w)
+    for (let i = 0; i < 8; i++) {
+      const settings = { repository: 'nas', stop: true }
+      await s.call(s.bob, 'backupVolume', { id: `shop_v${i}`, settings })
+    }
+    await s.run(2 * SECOND)
+    await s.call(ROOT, 'backupVolume', { id: 'bank_data', settings: { repository: 'nas' } })
+    let seconds = 0
+    for (; seconds < 900 && !disks.backupOrders.flat().includes('bank_data'); seconds += 10)
+      await s.run(10 * SECOND, 5 * SECOND)
+    return seconds
+  }
+  t.ok((await delayWith('kv:1')) <= 60, 'control: it starts within a minute')
+  const seconds = await delayWith('slow:1')
+  t.ok(seconds <= 60, `it starts within a minute (took ${seconds} s)`)
+})
+
+t.test('a backup fails if its group cannot spare the member for five minutes', async t => {
+  const s = await aLeader(t, ['n1', 'n2'])
+  await s.call(ROOT, 'createBackupTarget', { name: 'nas', repository: '/nas', stacks: ['*'] })
+  await s.deploy(s.bob, 'shop', groups(1, 'slow:1'))
+  await s.run(20 * SECOND, 2 * SECOND)
+  new DataWorld(s.w)
+  const before = s.running('shop_a0').map(({ id }) => id)
+  await s.call(s.bob, 'backupVolume', {
+    id: 'shop_v0',
+    settings: { repository: 'nas', stop: true },
+  })
+  const backup = () => JSON.stringify(s.w.store.view(tx => tx.resolve('volume', 'shop_v0').backup))
+  await s.run(4 * MINUTE, 30 * SECOND)
+  t.notMatch(backup(), /timed out/)
+  await s.run(2 * MINUTE, 30 * SECOND)
+  t.match(backup(), /timed out waiting for shop_b0/)
+  t.same(
+    s.running('shop_a0').map(({ id }) => id),
+    before,
+  )
+})
