@@ -63,7 +63,7 @@ export function stopTask(task: Task, stop: TaskStop<UncheckedCause>, context: St
   return shutDown(task, stop, context)
 }
 
-/** Like stopTask(), for any cause. Returns a wait instead if a group cannot spare the task. */
+/** Like `stopTask`, for any cause. Returns a wait instead if a group cannot spare the task. */
 export function stopIfSpared(
   task: Task,
   stop: PlannedStop,

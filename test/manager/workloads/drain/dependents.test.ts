@@ -67,8 +67,10 @@ async function draining(t: Test, layout: Layout) {
 for (const [name, layout] of Object.entries(LAYOUTS))
   t.test(`a queue stops after its worker if ${name}`, async t => {
     const { world, staying, finishJob } = await draining(t, layout)
-    await world.run(130 * SECOND)
+    await world.run(100 * SECOND)
     t.same(staying(), layout.moveData === false ? ['queue'] : ['other', 'queue'])
+    await world.run(40 * SECOND)
+    t.same(staying(), ['queue'], 'an unrelated service does not wait any longer')
     await finishJob()
     t.same(staying(), [])
   })
