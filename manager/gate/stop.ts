@@ -25,6 +25,8 @@ export type UncheckedCause = Extract<
   'exit' | 'joined' | 'lost' | 'scale' | 'request' | 'eviction' | 'restore'
 >
 
+const COPY_CAUSES: ReadonlySet<StopCause> = new Set(['volume', 'backup', 'restore'])
+
 export interface TaskStop<Cause extends StopCause = StopCause> {
   readonly cause: Cause
   /** Whether the task is deleted once it has stopped, instead of staying in its slot's history. */
@@ -123,7 +125,7 @@ function leavingOf(
   const serves = observedState(task) === TaskState.RUNNING && !isLost
   const isListed = serves && task.networks.length > 0
   // Nothing takes over while a volume is copied, so a drain wait would only prolong the downtime.
-  const isCopied = cause === 'volume' || cause === 'backup' || cause === 'restore'
+  const isCopied = COPY_CAUSES.has(cause)
   const waitMs = serves && !isCopied ? drainWaitMs(task, spec) : 0
   const endedByDrain = cause === 'drain' && task.spec?.restart?.condition === RestartCondition.NONE
   if (!isListed && waitMs === 0 && stopFirst === undefined && !endedByDrain) return null

@@ -46,7 +46,7 @@ import {
   waitToStore,
 } from '../../../services/model/wait.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { awaitGroup } from './slot/group.ts'
+import { awaitGroup } from './group-check.ts'
 import { servesErrors } from '../../../services/model/working-revision.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>

@@ -49,7 +49,10 @@ t.test('a deploy that dissolves a group still replaces one member at a time', as
   t.match((await g.start(file, { dryRun: true })).warnings?.join(), /would leave the group/)
   await g.deploy(file)
   await g.run(60 * SECOND)
-  t.same([g.versions().toSorted(), g.seen.fewest], [['fork1:1', 'fork2:1', 'fork3:1'], 2])
+  t.same(
+    [g.versions().map(String).toSorted(), g.seen.fewest],
+    [['fork1:1', 'fork2:1', 'fork3:1'], 2],
+  )
   t.notOk(
     g.tasks().some(task => task.spared),
     'the group ends with the deploy',

@@ -116,8 +116,8 @@ function recordSnapshots(tx: Tx, members: SetMembers, summaries: SetSummary, now
 }
 
 interface RunHooks {
-  onVerified(summaries: SetSummary): void
-  postpone(): void
+  readonly onVerified: (summaries: SetSummary) => void
+  readonly postpone: () => void
 }
 
 async function runBackup(

@@ -26,7 +26,7 @@ import { isRunningMigration } from './migration.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
-import { awaitGroup } from './group.ts'
+import { awaitGroup } from '../group-check.ts'
 import { waitsForSlotData } from '../../../data/slot-data.ts'
 
 export interface SlotStop extends PlannedStop {
