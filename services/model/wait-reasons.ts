@@ -343,6 +343,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   [WaitReason.WAIT_GIT_MIGRATION]: {
     code: 'git-migration',
     meaning: "A commit is deployed once the stack's running migration has ended.",
+    limit: "10 minutes from the start of the task, or a hook's timeout",
     subject: 'SERVICE',
     text: w => `waiting for ${w.subject}, which may be migrating data`,
     override: a => `if it hangs, run: skein stack rollback ${a.service}`,

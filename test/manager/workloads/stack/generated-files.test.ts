@@ -68,6 +68,6 @@ t.test(
     await s.run(30 * SECOND)
     t.same([s.results()[2], s.running()['web']], ['succeeded', 'v1'])
     t.equal(s.w.tasks(s.service('assets').id).length, 3)
-    t.match(await problemsIn(s.w), [{ name: 'assets', message: /code 1.*changed the schema/ }])
+    t.match(await problemsIn(s.w), [{ name: 'assets', message: /code 1; ignored/ }])
   },
 )
