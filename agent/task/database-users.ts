@@ -1,7 +1,7 @@
 // Finds the tasks on a node that compete with a hook or a one-off command for a database's files.
 import { type Mount, type Node, type Task, TaskState } from '../../proto/index.ts'
 import { withUnboundMounts } from '../../services/model/bound-volume.ts'
-import { isCommand } from '../../services/model/databases.ts'
+import { isCommand } from '../../services/model/commands.ts'
 import { isTerminal, observedState } from '../../services/model/task.ts'
 import { expandTask } from '../../services/template/expand.ts'
 import type { TaskManager } from './task-manager.ts'
@@ -56,7 +56,7 @@ function writtenLocations(
 }
 
 /** Returns a task's mounts as the engine of a node gets them. */
-export function mountsOn(task: Task, node: Node): readonly Mount[] {
+function mountsOn(task: Task, node: Node): readonly Mount[] {
   try {
     return expandTask(withUnboundMounts(task), node).container?.mounts ?? []
   } catch {

@@ -10,6 +10,7 @@ import type {
   VolumeReport,
 } from '../../proto/index.ts'
 import { hasCode, StatusError, toStatusError } from '../../runtime/errors.ts'
+import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
@@ -52,6 +53,7 @@ const CONCURRENT_READS = 4
 
 export interface BackupDeps extends TransferDeps, SuspensionDeps {
   readonly hostPaths: HostPaths
+  readonly pinDirectory: PinDirectory
   readonly caches: ResticCaches
   readonly clusterId?: string
 }

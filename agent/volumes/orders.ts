@@ -1,5 +1,7 @@
 import { make } from '../../proto/codec.ts'
 import {
+  type CheckData,
+  type DataMark,
   type BackupMember,
   type BackupPhase,
   type SeedOrder,
@@ -19,6 +21,7 @@ import { withDirectories } from './directories.ts'
 import { copyRepository } from './holder/copy.ts'
 import { type HolderDeps, Repositories } from './holder/repositories.ts'
 import { linkedOrder, type OpenLink, withTunnels } from './holder/tunnel.ts'
+import { reportDatabases } from './find-databases.ts'
 import { LatestWork } from './latest-work.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
 import { checkCurrentData, clearMoved, recordMoved, requireCurrentData } from './moved.ts'
@@ -106,8 +109,7 @@ export class VolumeOrders {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
-    else if (order.kind === 'check')
-      report({ checked: await checkCurrentData(this.#deps, order.check) })
+    else if (order.kind === 'check') report({ checked: await this.#check(order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })
     else if (order.kind === 'serve') await this.#held.serve(order.serve, abort.signal, report)
     else if (order.kind === 'copy')
@@ -119,6 +121,13 @@ export class VolumeOrders {
         this.#runExclusive(order, abort, () => this.#do(order, abort.signal, report))
       await (membersOf(order).length > 0 ? this.#rollbacks.runBackup(volumes, abort, run) : run())
     }
+  }
+
+  async #check(check: CheckData): Promise<DataMark> {
+    const found = await checkCurrentData(this.#deps, check)
+    // The source may be a file, or unreadable. Neither may fail the check for missing data.
+    const databases = await reportDatabases(this.#deps, check.source).catch(() => undefined)
+    return databases === undefined ? found : { ...found, databases }
   }
 
   /** A seed request cancels no earlier work, except that a rollback interrupts a backup. */

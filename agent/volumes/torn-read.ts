@@ -1,7 +1,9 @@
 // Detects that a backup which ran beside its containers may mix a database's older and newer data.
-import { relative } from 'node:path'
+import { basename, relative } from 'node:path'
+import type { PinDirectory } from '../../runtime/pinned-file.ts'
+import { DATABASE_FILE } from '../../services/model/databases.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
-import { JOURNAL, TRANSIENT } from './open-databases.ts'
+import { findDatabases } from './find-databases.ts'
 import type { UnverifiedSnapshot } from './restic/read.ts'
 import { FLUSHED_TAG, tagValue } from './restic/snapshots.ts'
 import type { TransferDeps } from './transfer.ts'
@@ -13,8 +15,6 @@ const FILES_MAX = 5_000
 /** Prints the creation time (0 if unknown) and path of the files under $1 written since $2. */
 const WRITTEN = String.raw`LC_ALL=C find "$1" -ignore_readdir_race -type f -newerct "@$2" \
   -newermt "@$2" -exec stat --printf '%.3W %n\0' {} + 2>/dev/null | head -z -n ${FILES_MAX}`
-/** The last name is ClickHouse's, which replaces its files instead of changing them. */
-const DATABASE_FILE = /\.(?:[lm]?db|sqlite3?|aof|sst|ibd|wt)$|\/checksums\.txt$/i
 const CHANGED_BYTES = String.raw`find "$1" -ignore_readdir_race -type f -newerct "@$2" \
   -printf '%s\n' 2>/dev/null | awk '{ sum += $1 } END { printf "%.0f", sum }'`
 /**
@@ -23,11 +23,14 @@ const CHANGED_BYTES = String.raw`find "$1" -ignore_readdir_race -type f -newerct
  */
 const RATE_MIN = 50_000
 const RATE_MAX = 1_000_000
-const SESSION = /(?:^|\/)sess(?:ions\/|_)/
 
-/** New files, such as uploads, and changes to logs and caches do not count. */
+type TornReadDeps = Pick<TransferDeps, 'commands' | 'volumes'> & {
+  readonly pinDirectory: PinDirectory
+}
+
+/** Whether a database's file was written, or a file in a database's directory changed in place. */
 export async function mayBeTorn(
-  { commands, volumes }: Pick<TransferDeps, 'commands' | 'volumes'>,
+  { commands, volumes, pinDirectory }: TornReadDeps,
   { name, path, original = path }: LocalEngineVolume,
   startedAtMs: number,
 ): Promise<boolean> {
@@ -35,13 +38,22 @@ export async function mayBeTorn(
   const since = ((startedAtMs - TICK_MS) / 1_000).toFixed(3)
   const output = await runTool(commands, LONG_MS, ['sh', '-c', WRITTEN, 'sh', original, since])
   const entries = output.split('\0').slice(0, -1)
-  const isOfDatabase = (entry: string): boolean => {
-    const file = relative(original, entry.slice(entry.indexOf(' ') + 1))
-    if (DATABASE_FILE.test(file) || JOURNAL.test(file)) return true
-    const existed = Number.parseFloat(entry) * 1_000 <= startedAtMs
-    return existed && !TRANSIENT.test(file) && !SESSION.test(file)
+  const fileOf = (entry: string): string => entry.slice(entry.indexOf(' ') + 1)
+  // A volume that is a single file has no relative path.
+  const nameOf = (entry: string): string => relative(original, fileOf(entry)) || basename(original)
+  // A list that was cut short may lack the database's files.
+  if (entries.length === FILES_MAX || entries.some(entry => DATABASE_FILE.test(nameOf(entry))))
+    return true
+  const changed = entries.filter(entry => Number.parseFloat(entry) * 1_000 <= startedAtMs)
+  if (changed.length === 0) return false
+  const root = await pinDirectory(path)
+  try {
+    const isChanged = (at: string): boolean =>
+      at === '' || changed.some(entry => nameOf(entry).startsWith(`${at}/`))
+    return (await findDatabases(root)).some(isChanged)
+  } finally {
+    await root.close()
   }
-  return entries.length === FILES_MAX || entries.some(isOfDatabase)
 }
 
 /** Estimates how long it takes to read the files that have changed since the first pass began. */

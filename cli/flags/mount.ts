@@ -12,7 +12,7 @@ const CONSISTENCIES = ['default', 'consistent', 'cached', 'delegated'] as const
  * Parses `--mount type=volume,source=data-{{.Task.Slot}},target=/data`. Skein adds options to
  * Docker's. `volume-locality=preferred` and `bind-locality=preferred` allow a task to start without
  * its data if the node that stores the data is lost. `volume-exclusive` allows only one task at a
- * time to use the volume. `volume-shared` and `bind-shared` declare whether replicas share one copy.
+ * time to use the volume. `volume-shared` and `bind-shared` declare whether replicas share a copy.
  * @throws Failure (usage)
  */
 export function parseMount(text: string, flag = '--mount'): Mount {

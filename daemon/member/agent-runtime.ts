@@ -38,7 +38,6 @@ import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import { systemLargeFiles } from '../../runtime/large-files.ts'
 import { Loop } from '../../runtime/loop.ts'
 import { systemOomKiller } from '../../runtime/oom-killer.ts'
-import { systemOpenFiles } from '../../runtime/open-files.ts'
 import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
@@ -158,7 +157,6 @@ export class AgentRuntime {
       commands: hostCommands,
       networkCommands: options.commands,
       pinDirectory: systemPinDirectory,
-      openFiles: systemOpenFiles,
       fs,
       tracker,
       logSettings: config,

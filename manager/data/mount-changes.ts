@@ -21,7 +21,7 @@ import { satisfies } from '../../services/model/task-constraints.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { volumeOfBind } from './volumes/directories/mounts.ts'
 import { homeOf } from './volumes/home.ts'
-import { serviceVolumes } from './volumes/mounted.ts'
+import { declaredSharing, serviceVolumes } from './volumes/mounted.ts'
 
 /** A mount of a named volume, or of a host path that can hold application data. */
 export interface DataMount {
@@ -136,7 +136,7 @@ function leftBehind(tx: ReadTx, what: string, target: string, nodeIds: readonly 
 }
 
 /** Returns the new number of replicas if it has grown, and otherwise 0. */
-function grownReplicas(before: Service, after: Service): number {
+export function grownReplicas(before: Service, after: Service): number {
   const [had = 0, slots = 0] = [before, after].map(({ spec, scaling }) =>
     spec ? desiredReplicas(spec, scaling) : 0,
   )
@@ -162,10 +162,11 @@ export function emptyCopies(tx: ReadTx, before: Service, after: Service): readon
       kind: 'slot',
       slots,
       isAlone,
+      shared: declaredSharing(after.spec?.task, name),
     })
     if (home.nodeIds.length > 0 || home.owner === undefined) return []
     const nodes = [...new Set(volume.copies.map(({ nodeId }) => nodeNameOf(tx, nodeId)))].toSorted()
-    return `volume ${name} has data on ${nodes.join(', ')}, so new replicas on other nodes start with an empty copy; to share one copy, add a constraint that selects its node`
+    return `volume ${name} has data on ${nodes.join(', ')}, so new replicas on other nodes start with an empty copy`
   })
 }
 

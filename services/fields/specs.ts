@@ -88,7 +88,7 @@ const ROLLOUT = message<P.RolloutConfig>({
   // A hook runs its command with the same access as the service's tasks.
   ...each(
     'before after',
-    message<P.RolloutHook>({ ...plain('command timeoutMs'), limits: RESOURCES }),
+    message<P.RolloutHook>({ ...plain('command timeoutMs force'), limits: RESOURCES }),
   ),
   canary: operational(message<P.Canary>(plain('tasks bakeMs manual'))),
 })

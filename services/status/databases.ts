@@ -3,7 +3,7 @@ import type { Service, Task } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from '../format/counted.ts'
-import { commonDatabaseMount } from '../model/databases.ts'
+import { commonDatabaseMount, type DataRecords } from '../model/databases.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { isDesired, isJobTask, taskName } from '../model/task.ts'
 import type { Finding } from './problem.ts'
@@ -13,12 +13,13 @@ export function sharedDatabaseFinding(
   service: Service,
   tasks: readonly Task[],
   nodes: NodesById,
+  records: DataRecords,
 ): Finding | undefined {
-  const mount = commonDatabaseMount({ spec: service.spec?.task ?? null })
+  const mount = tasks.length > 1 && commonDatabaseMount(service.spec?.task, records)
   if (!mount) return undefined
   const writers = tasks
     .filter(task => isDesired(task) && !isJobTask(task))
-    .filter(task => commonDatabaseMount(task)?.source === mount.source)
+    .filter(task => commonDatabaseMount(task.spec, records)?.source === mount.source)
   for (const [nodeId, together] of groupBy(writers, task => task.nodeId)) {
     const node = nodes.get(nodeId)
     const names = [...new Set(together.map(taskName))].toSorted()
@@ -26,7 +27,7 @@ export function sharedDatabaseFinding(
     return {
       code: 'database-shared',
       message: `may corrupt its data: replicas ${namesText(names)} write to one database in ${mount.source} on ${nodeName(node)}`,
-      remedy: `give each replica its own volume with per_slot, or run: skein service scale ${shellQuote(displayName(service))}=1`,
+      remedy: `set shared: true if they can share the files, give each replica its own volume with per_slot, or run: skein service scale ${shellQuote(displayName(service))}=1`,
       nodes: [nodeName(node)],
     }
   }

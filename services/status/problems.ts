@@ -11,6 +11,7 @@ import type { StoreTables } from '../kinds/tables.ts'
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { backupFindings, copyConflictFinding, volumeFindings } from './backups.ts'
+import { storedRecords } from '../model/databases.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { linkFinding, retryFinding } from './git.ts'
@@ -86,7 +87,12 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       // The data may be why the service is failing.
       finding && data && !isReportedByLink && rollback,
       facts.newerFilesOf(service),
-      sharedDatabaseFinding(service, state.tasksOfService(service.id), nodes),
+      sharedDatabaseFinding(
+        service,
+        state.tasksOfService(service.id),
+        nodes,
+        storedRecords(state, service.id),
+      ),
       outdatedFinding(state.tasksOfService(service.id), nodes),
       retirementFinding(service, nowMs),
       killedProcessFinding(state.tasksOfService(service.id), nodes),

@@ -8,8 +8,6 @@ import { POSTGRES_BINDS, postgresCommand, postgresPath } from '../chaos/postgres
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 
-/** A server that keeps no file open, and saves when it is stopped. */
-const WIKI = `trap 'touch /data/saved; exit' INT TERM; httpd -f -p 8080 & wait`
 const STEP_MS = 180_000
 const LIMIT = { timeout: 900_000 }
 t.setTimeout(LIMIT.timeout)
@@ -52,10 +50,16 @@ function deploy(extra: object = {}): ReturnType<typeof cluster.skein> {
   const db = { ...service('data', ['sh', '-c', postgresCommand()]), ...extra }
   const cache = service('keys', ['redis-server', '--dir', '/data'])
   const file = join(h1.dir, 'compose.json')
-  const queue = service('jobs', ['sh', '-c', 'mkdir -p /data/q; exec sleep 3600 3>>/data/q/jobs'])
-  const wiki = service('pages', ['sh', '-c', WIKI])
-  const volumes = { data: {}, keys: {}, jobs: {}, pages: {} }
-  writeFileSync(file, JSON.stringify({ services: { db, cache, queue, wiki }, volumes }))
+  const queue = service('jobs', ['sh', '-c', 'exec httpd -f -p 8080 3>>/data/events.jsonl'])
+  const script = service('values', ['sh', '-c', 'redis-server --dir /data'])
+  // Only its files show what this service runs.
+  const unnamed = service('items', [
+    'sh',
+    '-c',
+    'cd /data; exec $$(echo redis)-server --appendonly yes',
+  ])
+  const volumes = { data: {}, keys: {}, jobs: {}, values: {}, items: {} }
+  writeFileSync(file, JSON.stringify({ services: { db, cache, queue, script, unnamed }, volumes }))
   return cluster.skein(h1, 'deploy', '--name', 'app', '-f', file)
 }
 
@@ -74,17 +78,24 @@ t.test('a command can import rows and write files, but not start a server', LIMI
   })
   const redis = 'cd /data; redis-server --port 7000 --appendonly yes'
   t.match(await sh('app_cache', redis, '--timeout=30s'), { code: 1, stdout: /Read-only file/ })
-  t.match(await sh('app_queue', 'touch /data/upload && echo job >>/data/q/jobs'), {
-    stderr: /jobs: Read-only file system.*Note: the database in \/data\/q /s,
-  })
+  t.match(await sh('app_db', 'touch /data/pg/note', '--force'), { code: 0 })
 })
 
-t.test('a second instance of an unknown server is killed before it saves', LIMIT, async t => {
-  t.match(await sh('app_wiki', `sleep 1; ${WIKI}`, '--timeout=30s'), {
-    code: 137,
-    stderr: /listens on port 8080 and can write to \/data/,
-  })
-  t.match(await sh('app_wiki', 'test ! -e /data/saved && touch /data/upload'), { code: 0 })
+t.test("a command can open the service's port, and append to its open file", LIMIT, async t => {
+  const script = 'httpd -p 8080 && sleep 2 && echo {} >>/data/events.jsonl'
+  t.match(await sh('app_queue', script, '--timeout=30s'), { code: 0 })
+})
+
+t.test('scaling starts no second Redis, whatever its command looks like', LIMIT, async t => {
+  const unnamed = await containerOf('app_unnamed')
+  await waitFor('Redis has written', async () =>
+    (await h2.docker('exec', unnamed, 'ls', '/data')).includes('appendonly'),
+  )
+  for (const name of ['app_script', 'app_unnamed'])
+    t.match(await cluster.skein(h1, 'service', 'scale', `${name}=2`), {
+      code: 1,
+      stderr: /holds\s+a\s+database/,
+    })
 })
 
 t.test("the manual's example imports a dump into a database with a password", LIMIT, async t => {

@@ -134,6 +134,22 @@ export const BAD_SPECS: readonly BadSpecCase[] = [
     volume({ source: '', volumeExclusive: true }),
     '[0].volumeExclusive: is only supported for named volumes',
   ),
+  mount(
+    volume({ source: '', volumeShared: true }),
+    '[0].volumeShared: is only supported for named',
+  ),
+  mount(
+    volume({ source: 'a-{{.Task.Slot}}', volumeShared: true }),
+    '[0].volumeShared: cannot be true for a source',
+  ),
+  mount(
+    volume({ volumeLocality: 1, volumeShared: true }),
+    '[0].volumeShared: cannot be true with preferred',
+  ),
+  mount(
+    volume({ volumeOptions: { type: 'nfs' }, volumeShared: false }),
+    '[0].volumeShared: can be false only for a local volume',
+  ),
   mount(volume({ volumeCreateSubpath: true }), '[0].volumeCreateSubpath: requires a subpath'),
   mount(volume({ volumeLocality: 7 as 0 }), '[0].volumeLocality: unknown value 7'),
   mount(volume({ volumeLabels: { '': 'x' } }), '[0].volumeLabels: has an entry with an empty key'),

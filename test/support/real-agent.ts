@@ -26,7 +26,6 @@ import { systemHostPaths } from '../../runtime/host-paths.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
-import { systemOpenFiles } from '../../runtime/open-files.ts'
 import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
 import { newId, systemRandom } from '../../runtime/random.ts'
@@ -152,7 +151,6 @@ export class RealAgent {
       kernelFiles: systemKernelFiles,
       commands: hostCommands,
       pinDirectory: systemPinDirectory,
-      openFiles: systemOpenFiles,
       clusterId,
       runDir,
       stateDir: this.#stateDir,

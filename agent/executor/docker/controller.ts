@@ -130,11 +130,8 @@ export class DockerController implements Controller {
 
   async #observe(isQuiet: boolean): Promise<Observation> {
     const { pid = 0, containerId = '' } = this.#running?.container ?? {}
-    if (isQuiet && this.#running && this.#deps.processes.isRunning(pid, containerId)) {
-      const running = this.#running
-      await this.#deps.databases?.watch(containerId, pid)
-      return running
-    }
+    if (isQuiet && this.#running && this.#deps.processes.isRunning(pid, containerId))
+      return this.#running
     this.#running = undefined
     const known = this.#known()
     if (known) {
@@ -144,9 +141,7 @@ export class DockerController implements Controller {
     }
     const inspect = await this.#inspector.inspect()
     this.#phase = inspect ? phaseOf(inspect.State.Status) : 'absent'
-    const { databases } = this.#deps
-    if (inspect) await databases?.watch(inspect.Id, inspect.State.Pid)
-    databases?.observed(inspect?.Config.Labels)
+    this.#deps.databases?.observed(inspect?.Config.Labels)
     if (!inspect) return ABSENT
     await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const phase = phaseOf(inspect.State.Status)
@@ -169,7 +164,6 @@ export class DockerController implements Controller {
       health: phase !== 'running' ? '' : this.#hooks.isStarting ? 'starting' : health,
       needsHealthPolling:
         !this.#isPaused && health !== 'unhealthy' && healthOf(inspect) === 'unhealthy',
-      ...(isServing && databases && { recheckInMs: databases.recheckInMs }),
       ...(isServing && health === 'starting' && { recheckInMs: this.#probe.poll(inspect) }),
       exitCode: inspect.State.ExitCode,
       ...(inspect.oomCause === 'neighbours' && { isShortageVictim: true }),

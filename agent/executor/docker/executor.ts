@@ -14,11 +14,10 @@ import type { Fs } from '../../../runtime/fs.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
-import type { ListOpenFiles } from '../../../runtime/open-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { BundleSource } from '../../../services/model/bundle.ts'
-import { isCommand } from '../../../services/model/databases.ts'
+import { isCommand } from '../../../services/model/commands.ts'
 import { containerName } from '../../../services/model/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
 import { runTool } from '../../volumes/workspace.ts'
@@ -45,7 +44,6 @@ import type {
 } from '../types.ts'
 import { EngineAdapter, type EngineInfo, graceMsOf } from './adapter.ts'
 import { containerUser } from './container-user.ts'
-import { mountsOn } from '../../task/database-users.ts'
 import { DatabaseGuard } from './database-guard.ts'
 import { DockerController } from './controller.ts'
 import { archiveLog, containerLines } from './container-logs.ts'
@@ -87,7 +85,6 @@ export interface DockerExecutorDeps extends LoopContext {
   /** Runs the tools that change the host's network. Defaults to `commands`. */
   readonly networkCommands?: Commands
   readonly pinDirectory: PinDirectory
-  readonly openFiles: ListOpenFiles
   /** Used to read the host's devices and TCP connection tables. */
   readonly fs: Fs
   readonly rateLimits: RegistryRateLimits
@@ -218,10 +215,7 @@ export class DockerExecutor implements Executor {
       },
     }
     if (task.engine) return new ContainerController(task, deps)
-    const mounts = () => mountsOn(task, objects.node())
-    const databases = isCommand(task)
-      ? new DatabaseGuard(task, { ...deps, writersOf, mounts })
-      : undefined
+    const databases = isCommand(task) ? new DatabaseGuard({ ...deps, writersOf }) : undefined
     return new DockerController(task, objects, { ...deps, databases })
   }
 

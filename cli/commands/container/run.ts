@@ -4,7 +4,7 @@ import { type CreateOneOffResponse, OneOffStage, type OneOffStatus } from '../..
 import { sleep } from '../../../runtime/clock.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
-import { READ_ONLY_LABEL, readOnlyAdvice } from '../../../services/model/databases.ts'
+import { READ_ONLY_LABEL, readOnlyAdvice } from '../../../services/model/commands.ts'
 import { OneOffFollower } from '../../../services/one-off/follower.ts'
 import type { Api } from '../../connection.ts'
 import { ContainerClient } from '../../container/client.ts'
@@ -37,6 +37,7 @@ const REJECTED_FLAGS: Readonly<Record<string, string>> = {
 interface Options extends ProcessOptions {
   readonly entrypoint?: string
   readonly timeout?: string
+  readonly force?: boolean
   /** False with `-T`. */
   readonly TTY: boolean
 }
@@ -52,6 +53,7 @@ export function command(context: CommandContext): Command {
   addProcessOptions(run)
     .option('--entrypoint <program>', "replace the image's entrypoint")
     .option('--timeout <duration>', 'stop the command after this time', durationParser('--timeout'))
+    .option('--force', 'allow the command to write to a database that a running task uses')
     .passThroughOptions()
   // These flags of Compose ask for what the command does anyway.
   for (const flags of ['--rm', '--no-deps', '-T, --no-TTY'])
@@ -87,11 +89,11 @@ async function runCommand(
   const { detach, interactive, tty, env } = settings
   const api = await context.connect()
   const [, id = '', slot = ''] = /^([^.]*)\.?(.*)$/s.exec(target.trim()) ?? []
-  const { entrypoint, user, workdir: dir, timeout } = options
+  const { entrypoint, user, workdir: dir, timeout, force } = options
   const timeoutMs = timeout === undefined ? 0 : durationMs('--timeout', timeout)
   const request = { command: argv, entrypoint, env, user, dir, tty, interactive, detach, timeoutMs }
   const interrupt = new Promise<void>(resolve => scope.trapInterrupt(resolve))
-  const job = await api.control.createOneOff({ id, slot, ...request }).catch(async error => {
+  const job = await api.control.createOneOff({ id, slot, force, ...request }).catch(async error => {
     throw await explained(api, error, target)
   })
   for (const warning of job.warnings) stderr.write(`Warning: ${warning}\n`)

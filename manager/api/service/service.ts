@@ -38,12 +38,13 @@ import { requireBundles } from './bundles.ts'
 import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
-import { mountChangeWarnings } from '../../data/mount-changes.ts'
+import { grownReplicas, mountChangeWarnings } from '../../data/mount-changes.ts'
 import { checkChangedMounts } from '../../data/paths/changed-mounts.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
+import { layoutNotices } from '../../data/volumes/layout-notices.ts'
 import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
 import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { attachmentWarnings } from '../../workloads/stack/lost-peers.ts'
@@ -126,7 +127,7 @@ export async function updateService(
       deps.store.view(tx => tx.resolve('service', request.id).spec),
     )
   await requireFiles(deps, request, requested)
-  const { id, dataWarnings, notices } = await deps.store.update(tx => {
+  const { id, dataWarnings, layouts, notices } = await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
     checkSequence('service', service, request.specVersion)
     if (service.stopped) requireNoRemoval(tx, stackOf(service) ?? '')
@@ -170,7 +171,8 @@ export async function updateService(
       ...mountChangeWarnings(tx, service),
       ...quorumWarnings(tx, group?.services ?? []),
     ]
-    return { id: service.id, dataWarnings, notices }
+    const layouts = next && grownReplicas(service, next) ? layoutNotices(tx, next) : []
+    return { id: service.id, dataWarnings, layouts, notices }
   })
   await retain()
   const response = await serviceResponse(deps, id, [
@@ -178,7 +180,8 @@ export async function updateService(
     ...dataWarnings,
     ...notices,
   ])
-  return { ...response, dataWarnings }
+  // `service scale` prints only these.
+  return { ...response, dataWarnings: [...dataWarnings, ...layouts] }
 }
 
 /** Applies requireBundles() to the spec that an update or rollback leads to. */

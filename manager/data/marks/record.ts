@@ -54,8 +54,8 @@ export function recordMark(
   if (!equal(query, siteQuery(tx, site))) return
   const { kind, name, nodeId } = site
   const found = { ...response, mark: siteMark(site, response.mark) }
-  const { mark = '', missing = '' } = storedMark(tx, site) ?? {}
-  if (mark === found.mark && missing === found.missing) return
+  const { mark = '', missing = '', databases } = storedMark(tx, site) ?? {}
+  if (mark === found.mark && missing === found.missing && databases === found.databases) return
   const own = found.mark === '' ? [] : [{ ...found, nodeId }]
   const marksOf = (data: Pick<Volume, 'marks'>): readonly DataMark[] =>
     [...marksExcept(data, nodeId), ...own].slice(0, MARKS_MAX)

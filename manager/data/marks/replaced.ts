@@ -99,7 +99,7 @@ function exactMarkOf(volume: Volume): DataMark | undefined {
 }
 
 /** Returns undefined if the node does not respond. It still checks before it starts a task. */
-async function tryQuery(
+export async function tryQuery(
   deps: VolumeDiscoveryDeps,
   nodeId: string,
   query: CheckData,

@@ -1,5 +1,5 @@
 // Added replicas share a volume's only copy, as on one engine, unless the spec declares separate
-// copies. The choice is stored in the volume, so that a 0.4 leader follows it too.
+// copies. The choice is stored in the volume, so that an older leader follows it too.
 import { make } from '../../../proto/codec.ts'
 import {
   type Mount,
@@ -7,21 +7,20 @@ import {
   type Service,
   type ServiceSpec,
   type Volume,
+  type VolumeCopy,
   VolumeLocality,
   v1,
 } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { isDatabase } from '../../../services/model/databases.ts'
+import { holdsDatabase, isPerTask, storedRecords } from '../../../services/model/databases.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isJob, maxReplicas } from '../../../services/model/service.ts'
+import { dataSlotName, isDesired } from '../../../services/model/task.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { isOfService } from './home.ts'
 import { literalVolumes, serviceVolumes } from './mounted.ts'
 import { homeNodeIds } from './restore/state.ts'
-
-const REDIS_IMAGE = /(?:^|\/)(?:redis|valkey|keydb)(?:[:@]|$)/
-/** Signs that a new server gets its data from its peers. */
-const REPLICATION = /\{\{|wsrep|replica|replset|slaveof|sentinel|cluster|patroni/i
 
 /**
  * Call this after all services of the change have been written to `tx`.
@@ -35,75 +34,99 @@ export function admitAddedReplicas(
 ): void {
   for (const [id, before] of changed) {
     const spec = tx.get('service', id)?.spec
-    if (!spec || isJob(spec) || replicasOf(spec) < 2) continue
+    if (!spec || isJob(spec)) continue
     const accepted =
       before && replicasOf(before.spec) >= replicasOf(spec) ? serviceVolumes(before.spec) : []
     for (const mount of spec.task?.container?.mounts ?? []) {
       const [name] = literalVolumes([mount])
-      const volume = name && !accepted.includes(name) && onlyCopy(tx, name, id, spec)
-      if (!volume) continue
-      const owned = volume.copies.filter(({ owner, unclaimed }) => unclaimed || owner !== '')
-      if (owned.length < volume.copies.length) {
-        // Otherwise all replicas but one would stay pending.
-        if (isOnePerNode(spec)) tx.update('volume', { ...volume, copies: owned })
-      } else if (!declaresCopies(spec, mount)) {
-        if (!isDatabase(spec)) share(tx, volume)
-        else if (!isRollback && !mount.readOnly && ![before?.spec ?? spec, spec].every(isCache))
-          requireReplication(spec, volume)
+      const [volume] = name ? tx.byName('volume', name) : []
+      if (!name || !volume) continue
+      if (mount.volumeShared === false) separate(tx, volume, id, spec)
+      else if (replicasOf(spec) < 2 || homeNodeIds(volume).length !== 1) continue
+      else if (mount.volumeShared) share(tx, volume)
+      else if (!accepted.includes(name) && belongsToSlots(tx, volume, id, spec)) {
+        if (volume.copies.some(isShared)) {
+          // Otherwise all replicas but one would stay pending.
+          if (isOnePerNode(spec))
+            tx.update('volume', { ...volume, copies: volume.copies.filter(it => !isShared(it)) })
+        } else if (declaresCopies(spec, mount)) continue
+        else if (!holdsDatabase(spec.task, mount, storedRecords(tx, id))) share(tx, volume)
+        else if (!isRollback) rejectSecondServer(spec, volume)
       }
     }
   }
 }
 
-/** Returns the volume if its data is on one node, and belongs to the service's slots alone. */
-function onlyCopy(tx: Tx, name: string, id: string, spec: ServiceSpec): Volume | undefined {
-  const [volume] = tx.byName('volume', name)
-  if (!volume || homeNodeIds(volume).length !== 1) return undefined
-  if (!volume.copies.some(({ owner }) => isOfService(owner, `${specName(spec)}.1`)))
-    return undefined
-  const isOtherUser = (other: Service): boolean =>
-    other.id !== id && !other.oneOff && serviceVolumes(other.spec).includes(name)
-  return tx.list('service').some(isOtherUser) ? undefined : volume
+function belongsToSlots(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): boolean {
+  const hasSlot = volume.copies.some(({ owner }) => isOfService(owner, `${specName(spec)}.1`))
+  return hasSlot && !hasOtherUsers(tx, volume, id)
+}
+
+function hasOtherUsers(tx: Tx, volume: Volume, id: string): boolean {
+  const name = specName(volume.spec)
+  return tx
+    .list('service')
+    .some(it => it.id !== id && !it.oneOff && serviceVolumes(it.spec).includes(name))
 }
 
 /** The slots keep their records, which lets them return to separate copies. */
 function share(tx: Tx, volume: Volume): void {
-  const shared = make(v1.VolumeCopy, { ...volume.copies.find(copy => !copy.unclaimed), owner: '' })
+  const claimed = volume.copies.find(copy => !copy.unclaimed)
+  if (!claimed || volume.copies.some(isShared)) return
+  const shared = make(v1.VolumeCopy, { ...claimed, owner: '' })
   tx.update('volume', { ...volume, copies: [...volume.copies, shared] })
+}
+
+/** Gives the data on each node to one of the slots that use it. The others start elsewhere. */
+function separate(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): void {
+  const tasks = tx
+    .tasksOfService(id)
+    .filter(task => isDesired(task) && task.slot > 0)
+    .toSorted((a, b) => a.slot - b.slot)
+  const isOfSlot = ({ owner }: VolumeCopy): boolean => isOfService(owner, `${specName(spec)}.1`)
+  const keepsShared = hasOtherUsers(tx, volume, id)
+  let { copies } = volume
+  for (const nodeId of new Set(copies.flatMap(copy => (copy.unclaimed ? [] : copy.nodeId)))) {
+    const here = copies.filter(copy => copy.nodeId === nodeId && !copy.unclaimed)
+    const recorded = here.filter(isOfSlot).map(({ owner }) => owner)
+    const owner =
+      tasks.map(dataSlotName).find(slot => recorded.includes(slot)) ??
+      tasks
+        .filter(task => task.nodeId === nodeId)
+        .map(dataSlotName)
+        .find(slot => !copies.some(copy => copy.owner === slot)) ??
+      recorded[0]
+    if (owner === undefined) continue
+    const isReplaced = (copy: VolumeCopy): boolean =>
+      here.includes(copy) &&
+      // A move identifies its copy by the owner.
+      ![owner, volume.move?.owner].includes(copy.owner) &&
+      (isOfSlot(copy) || (isShared(copy) && !keepsShared))
+    const added = recorded.includes(owner) ? [] : [make(v1.VolumeCopy, { ...here[0], owner })]
+    copies = [...copies.filter(copy => !isReplaced(copy)), ...added]
+  }
+  if (!equal(copies, volume.copies)) tx.update('volume', { ...volume, copies })
 }
 
 export function declaresCopies({ task, endpoint }: ServiceSpec, mount: Mount): boolean {
   return Boolean(
     mount.volumeLocality === VolumeLocality.PREFERRED ||
-      mount.volumeSubpath.includes('.Task.') ||
+      isPerTask(mount) ||
       task?.placement?.maxReplicasPerNode ||
       task?.placement?.preferences.length ||
       endpoint?.ports.some(port => port.mode === PublishMode.HOST && port.published > 0),
   )
 }
 
-/** Whether the command line turns off both kinds of Redis persistence. */
-function isCache({ task }: ServiceSpec): boolean {
-  const { image = '', command = [], args = [] } = task?.container ?? {}
-  const words = [...command, ...args]
-  const valueOf = (flag: string): string | undefined =>
-    words.includes(flag) ? words[words.lastIndexOf(flag) + 1] : undefined
-  // A configuration file or a script may turn on the append-only file.
-  const hasOnlyFlags = /^(?:\S+-server )?--/.test(words.join(' ')) && !words.includes('--include')
-  const appendOnly = valueOf('--appendonly') ?? (hasOnlyFlags ? 'no' : 'yes')
-  return REDIS_IMAGE.test(image) && valueOf('--save') === '' && appendOnly === 'no'
-}
-
-function requireReplication(spec: ServiceSpec, { copies }: Volume): void {
-  if (copies.filter(copy => !copy.unclaimed).length > 1) return
-  const { image = '', command = [], args = [], env = [] } = spec.task?.container ?? {}
-  if ([image, ...command, ...args, ...env].some(text => REPLICATION.test(text))) return
+function rejectSecondServer(spec: ServiceSpec, volume: Volume): void {
+  if (volume.copies.filter(copy => !copy.unclaimed).length > 1) return
   throw objectError(
     'FailedPrecondition',
     `service ${specName(spec)}`,
-    'each new replica would be a separate, empty database under the same name; keep one replica or, if it replicates or is only a cache, set max_replicas_per_node (--replicas-max-per-node) to 1',
+    `volume ${specName(volume.spec)} holds a database, so each new replica would be a second server on its files, or a separate, empty database under the same name; keep one replica, or set x-skein.volumes.NAME.shared (volume-shared in --mount) to false if it replicates or is only a cache, or to true if the replicas can share the files`,
   )
 }
 
+const isShared = ({ owner, unclaimed }: VolumeCopy): boolean => owner === '' && !unclaimed
 const isOnePerNode = ({ task }: ServiceSpec): boolean => task?.placement?.maxReplicasPerNode === 1
 const replicasOf = (spec: ServiceSpec | null): number => (spec && maxReplicas(spec)) ?? 1

@@ -19,6 +19,8 @@ export interface VolumeConsumer {
   readonly slots: number
   /** Whether the task's service is the only service that mounts the volume. */
   readonly isAlone: boolean
+  /** Whether the service's slots share one copy, if its spec declares that. */
+  readonly shared: boolean | undefined
 }
 
 /** The location of a volume's data for a task that mounts it. */
@@ -45,29 +47,40 @@ export interface VolumeHome {
 /**
  * Locates a volume's data for a task that mounts it. In order of preference, the task uses its own
  * slot's copy, the shared copy, or another service's copy. If only one service mounts the volume,
- * each of its slots has its own copy. A global service has one copy per node.
+ * each of its slots has its own copy. A global service has one copy per node. A slot's `shared`
+ * setting takes precedence, but never separates a slot from the copy that it has.
  */
 export function homeOf(volume: Volume | undefined, mounter: VolumeConsumer): VolumeHome {
   const { owner, kind } = mounter
   if (kind === 'node') return { nodeIds: [], owner: undefined }
-  const first = kind === 'slot' && mounter.isAlone ? owner : ''
+  const declared = kind === 'slot' ? mounter.shared : undefined
+  const ownsCopy = kind === 'slot' && !(declared ?? !mounter.isAlone)
+  const first = ownsCopy ? owner : ''
   if (!volume) return { nodeIds: [], owner: first }
   if (isRemote(volume.spec?.driver ?? '', volume.spec?.options ?? {}))
     return { nodeIds: [], owner: undefined }
   const claimed = volume.copies.filter(copy => !copy.unclaimed)
+  const claimedNodes = nodesOf(claimed)
+  if (declared && claimedNodes.length === 1) return { nodeIds: claimedNodes, owner: '' }
   const own = kind === 'slot' ? claimed.filter(copy => copy.owner === owner) : []
   if (own.length > 0) return { nodeIds: nodesOf(own), owner }
+  const free = nodesOf(volume.copies.filter(copy => copy.unclaimed))
+  if (declared === false && claimed.length > 0) {
+    // Data that none of the slots has yet must be in use before any slot starts empty.
+    const taken = nodesOf(claimed.filter(copy => isOfService(copy.owner, owner)))
+    return { nodeIds: claimedNodes.filter(id => !taken.includes(id)), owner, preferred: free }
+  }
   const shared = claimed.filter(copy => copy.owner === '')
   if (shared.length > 0) return { nodeIds: nodesOf(shared), owner: '' }
+  if (declared && claimed.length > 0) return { nodeIds: claimedNodes, owner: '', isUnsettled: true }
   const isOnlyOurs = mounter.isAlone && claimed.every(copy => isOfService(copy.owner, owner))
   if (claimed.length > 0 && !(kind === 'slot' && isOnlyOurs))
-    return { nodeIds: nodesOf(claimed), owner: kind === 'slot' ? owner : undefined }
-  const free = nodesOf(volume.copies.filter(copy => copy.unclaimed))
-  const hasCopies = kind === 'slot' && mounter.isAlone && mounter.slots > 1
+    return { nodeIds: claimedNodes, owner: kind === 'slot' ? owner : undefined }
+  const hasCopies = ownsCopy && mounter.slots > 1
   if (claimed.length > 0 || (hasCopies && free.length > 1))
     return { nodeIds: [], owner, preferred: free }
   if (free.length === 0) return { nodeIds: [], owner: first }
-  return { nodeIds: free, owner: '', isUnsettled: free.length > 1 }
+  return { nodeIds: free, owner: declared === false ? owner : '', isUnsettled: free.length > 1 }
 }
 
 /**

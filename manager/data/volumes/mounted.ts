@@ -3,6 +3,7 @@ import {
   type Node,
   type ServiceSpec,
   type Task,
+  type TaskSpec,
   v1,
   VolumeLocality,
 } from '../../../proto/index.ts'
@@ -117,6 +118,16 @@ export function literalVolumes(mounts: readonly Mount[]): readonly string[] {
 /** Like literalVolumes(), for all mounts of a service. */
 export function serviceVolumes(spec: ServiceSpec | null): readonly string[] {
   return literalVolumes(spec?.task?.container?.mounts ?? [])
+}
+
+/** Returns the `shared` setting with which a task mounts a volume. */
+export function declaredSharing(
+  task: TaskSpec | null | undefined,
+  name: string,
+): boolean | undefined {
+  return task?.container?.mounts.find(
+    mount => mount.volumeShared !== undefined && volumeOfMount(mount)?.name === name,
+  )?.volumeShared
 }
 
 function isNodeVolume(mount: Mount): boolean {

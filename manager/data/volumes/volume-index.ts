@@ -4,7 +4,7 @@ import { v1, type Service, type Task, type Volume } from '../../../proto/index.t
 import { specName } from '../../../services/model/object-names.ts'
 import { maxReplicas } from '../../../services/model/service.ts'
 import { copiesAfter, type VolumeHome, homeOf, type VolumeConsumer, ownerOn } from './home.ts'
-import { literalVolumes, type MountedVolume, mountedVolumes } from './mounted.ts'
+import { declaredSharing, literalVolumes, type MountedVolume, mountedVolumes } from './mounted.ts'
 
 /**
  * A placement that the store has not confirmed yet. The next task that mounts the volume is placed
@@ -81,6 +81,11 @@ export class VolumeIndex {
     return kind === 'slot' && isAlone && (slots === 1 || this.home(task, mounted).owner === owner)
   }
 
+  hasOtherUsers(name: string, serviceId: string): boolean {
+    const ids = [...(this.#mounting.get(name.toLowerCase()) ?? [])]
+    return ids.some(id => id !== serviceId && !this.#services.get(id)?.rollout?.hookOf)
+  }
+
   /** Tracks a placement until the store confirms or rejects it. */
   plan(task: Task, nodeId: string): void {
     for (const each of mountedVolumes(task)) {
@@ -110,6 +115,7 @@ export class VolumeIndex {
       kind: task.serviceId === '' ? 'container' : task.slot === 0 ? 'node' : 'slot',
       slots: (spec && maxReplicas(spec)) ?? 1,
       isAlone: ids === undefined || (ids.size === 1 && ids.has(serviceId)),
+      shared: declaredSharing(task.spec, name),
     }
   }
 }

@@ -1,4 +1,5 @@
 import type { ServiceSpec } from '../../../proto/index.ts'
+import { discoverDatabases } from '../../data/marks/databases.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { pathsOfService } from '../../data/paths/task-paths.ts'
 import {
@@ -32,6 +33,7 @@ export async function discoverMountedData(
   await Promise.all([
     discoverVolumes(deps, added(serviceVolumes), { isForService: true }),
     discoverPaths(deps, paths),
+    discoverDatabases(deps, specs),
   ])
 }
 

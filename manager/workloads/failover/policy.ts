@@ -17,7 +17,7 @@ import { nameOf } from '../../state/store/kinds.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isDirectory } from '../../data/volumes/backup/sources.ts'
 import { homeOf } from '../../data/volumes/home.ts'
-import { serviceVolumes } from '../../data/volumes/mounted.ts'
+import { declaredSharing, serviceVolumes } from '../../data/volumes/mounted.ts'
 import { homeNodeIds, settleAdvice } from '../../data/volumes/restore/state.ts'
 import { failoverBackup } from './backups.ts'
 
@@ -91,6 +91,7 @@ function dataProblem(tx: ReadTx, volume: Volume): string {
       kind: 'slot',
       slots,
       isAlone: users.length === 1,
+      shared: declaredSharing(spec.task, name),
     } as const
     const hasOwnCopies = slots > 1 && homeOf(volume, second).owner !== ''
     if (isGlobal(spec) || hasOwnCopies)

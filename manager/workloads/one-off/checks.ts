@@ -67,6 +67,7 @@ export function requireOwnCommand(
   job: Service,
   request: CreateOneOffRequest,
 ): void {
+  if (request.force) return
   const name = nameOf(service)
   const advice = secondServerAdvice(name, service.spec?.task?.container, request)
   const [data] = [
@@ -76,7 +77,7 @@ export function requireOwnCommand(
   if (!advice || data === undefined || !tx.tasksOfService(service.id).some(mayRun)) return
   throw new StatusError(
     'FailedPrecondition',
-    `a second instance of service ${name} would write to ${data} too; stop the service first, or ${advice}`,
+    `a second instance of service ${name} would write to ${data} too; stop the service first, or ${advice}; to run it anyway, add --force`,
   )
 }
 

@@ -29,7 +29,7 @@ export function oneOffJob(
   }: { readonly id: string; readonly nowMs: number; readonly place: OneOffPlace },
 ): Service & { readonly spec: ServiceSpec } {
   const name = derivedName(service, `run-${id.slice(0, NAME_ID_LENGTH)}`)
-  const hook = make(v1.RolloutHook, {})
+  const hook = make(v1.RolloutHook, request.force ? { force: true } : {})
   // A command is no reason to evict services of the default priority.
   const priority = Math.min(0, spec.priority ?? 0)
   const job = hookJob({ ...service, spec: { ...spec, priority } }, name, hook, undefined, {

@@ -15,7 +15,7 @@ import {
 } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { COMMAND_LABEL } from '../../../services/model/databases.ts'
+import { COMMAND_LABEL, FORCE_LABEL } from '../../../services/model/commands.ts'
 import { OBJECT_NAME_MAX } from '../../../services/model/names.ts'
 import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
@@ -99,7 +99,11 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
         args: hook.command,
         // Other containers resolve a task's host name, so it would attract the service's traffic.
         hostname: '',
-        labels: { ...labelsOf(container.labels), [COMMAND_LABEL]: 'true' },
+        labels: {
+          ...labelsOf(container.labels),
+          [COMMAND_LABEL]: 'true',
+          ...(hook.force && { [FORCE_LABEL]: 'true' }),
+        },
         healthcheck: make(v1.Healthcheck, { test: ['NONE'] }),
         // A command uses a replica's copy, and needs none of its own.
         mounts: container.mounts.map(({ volumeShared, ...mount }) =>

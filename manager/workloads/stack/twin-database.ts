@@ -2,7 +2,7 @@
 import type { Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { commonDatabaseMount } from '../../../services/model/databases.ts'
+import { commonDatabaseMount, storedRecords } from '../../../services/model/databases.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hasSameRepository, isServer } from './data-checks.ts'
@@ -13,18 +13,18 @@ import { hasSameRepository, isServer } from './data-checks.ts'
  */
 export function checkTwinDatabase(tx: ReadTx, id: string, before?: Service): void {
   const service = tx.get('service', id)
-  const own = service && databaseOf(service)
-  if (!service || !own || (before && equal(databaseOf(before), own))) return
+  const own = service && databaseOf(tx, service)
+  if (!service || !own || (before && equal(databaseOf(tx, before), own))) return
   const twin = tx
     .list('service')
-    .find(it => it.id !== id && equal(databaseOf(it), own) && hasSameRepository(it, service))
+    .find(it => it.id !== id && hasSameRepository(it, service) && equal(databaseOf(tx, it), own))
   if (!twin) return
   // The caller may not be allowed to view the other service.
   const name = twin.owner === service.owner ? `service ${nameOf(twin)}` : 'another service'
   throw objectError(
     'FailedPrecondition',
     `service ${nameOf(service)}`,
-    `${name} already runs the database in ${own.source}, and a second server would corrupt it; if you renamed the service, deploy with --prune, or remove the old one first`,
+    `${name} already runs the database in ${own.source}, and a second server would corrupt it; if you renamed the service, deploy with --prune, or remove the old one first; if both can share the files, set shared: true (volume-shared in --mount)`,
   )
 }
 
@@ -34,9 +34,9 @@ interface DatabaseServer {
   readonly settings: unknown
 }
 
-function databaseOf(service: Service): DatabaseServer | undefined {
+function databaseOf(tx: ReadTx, service: Service): DatabaseServer | undefined {
   const task = service.spec?.task ?? null
-  const mount = commonDatabaseMount({ spec: task })
+  const mount = commonDatabaseMount(task, storedRecords(tx, service.id))
   if (!mount || !task?.container || !isServer(service)) return undefined
   if (mount.volumeExclusive || mount.source.includes('.Service.')) return undefined
   const { command, args, env } = task.container

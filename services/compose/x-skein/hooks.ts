@@ -5,7 +5,7 @@ import type { ComposeReader } from '../reader/reader.ts'
 import { readCommand } from '../service/container.ts'
 import type { ComposeExtension } from './extension.ts'
 
-const KEYS = keys('command timeout cpus memory')
+const KEYS = keys('command timeout cpus memory force')
 
 /** A command that has to succeed before a new revision replaces tasks. */
 export const before = hook('before')
@@ -36,13 +36,15 @@ function readHook(value: ComposeReader): RolloutHookInit {
   return {
     command: readCommand(value.get('command')),
     timeoutMs: value.get('timeout')?.durationMs() ?? 0,
+    ...(value.get('force')?.boolean() && { force: true }),
     ...((cpus ?? memory) && { limits }),
   }
 }
 
-function written({ command, timeoutMs, limits }: RolloutHook): object {
+function written({ command, timeoutMs, limits, force }: RolloutHook): object {
   return {
     command,
+    force,
     timeout: timeoutMs ? formatDuration(timeoutMs) : undefined,
     cpus: limits?.nanoCpus ? formatNanoCpus(limits.nanoCpus) : undefined,
     memory: limits?.nanoCpus ? limits.memoryBytes || undefined : limits?.memoryBytes,

@@ -31,11 +31,12 @@ export function rolloutConfigObject(config: RolloutConfig): Json {
   })
 }
 
-function hookObject({ command, timeoutMs, limits }: RolloutHook): Json {
+function hookObject({ command, timeoutMs, limits, force }: RolloutHook): Json {
   return {
     Command: command,
     ...omitEmpty({
       Timeout: nanoseconds(timeoutMs),
+      Force: force,
       Limits: limits && { NanoCPUs: limits.nanoCpus, MemoryBytes: limits.memoryBytes },
     }),
   }
@@ -102,6 +103,7 @@ function readHook(fields: JsonFieldReader): RolloutHookInit {
     })),
     command: fields.texts('Command'),
     timeoutMs: fields.milliseconds('Timeout') ?? 0,
+    ...(fields.flag('Force') && { force: true }),
   }
 }
 

@@ -16,15 +16,22 @@ import { twoNodes } from './two-nodes.ts'
 
 await ensurePackages(['restic'])
 
-const EXISTING = ['16384', 'access.log', '000003.log']
+const EXISTING = [
+  'pg/postmaster.opts',
+  'pg/16384',
+  'a.db',
+  'status.json',
+  'access.log',
+  '000003.log',
+]
 const CASES = [
-  { written: ['16384'], pauses: true },
-  { written: ['16384'], isFile: true, pauses: true },
+  { written: ['pg/16384'], pauses: true },
+  { written: ['a.db'], isFile: true, pauses: true },
   { written: ['000003.log'], pauses: true },
   { written: ['new.aof'], pauses: true },
-  { written: ['access.log', 'new.jpg'], pauses: false },
-  { written: ['16384'], settings: { autoPause: false }, pauses: false, torn: true },
-  { written: ['16384'], settings: { before: 'dump' }, pauses: false },
+  { written: ['access.log', 'status.json', 'new.jpg'], pauses: false },
+  { written: ['pg/16384'], settings: { autoPause: false }, pauses: false, torn: true },
+  { written: ['pg/16384'], settings: { before: 'dump' }, pauses: false },
 ]
 
 for (const each of CASES)
@@ -34,6 +41,7 @@ for (const each of CASES)
     mkdirSync(side.stateDir, { recursive: true })
     cheapRepository(repository)
     const { path } = await side.volumes.create({ name: 'db', labels: {}, options: {} })
+    mkdirSync(`${path}/pg`)
     for (const name of EXISTING) writeFileSync(`${path}/${name}`, '')
     side.volumes.users.add('db')
     const pausedInPass: boolean[] = []
@@ -50,7 +58,7 @@ for (const each of CASES)
     const set = { id: 's', members: [{ volume: 'db', order }] }
     const [report] = await withDirectories(
       { ...side, commands: { run } },
-      new Map(each.isFile ? [['db', `${path}/16384`]] : []),
+      new Map(each.isFile ? [['db', `${path}/a.db`]] : []),
       (deps: BackupDeps) => backupVolumes(deps, set, new AbortController().signal, () => undefined),
     )
     t.same([pausedInPass, report?.totalBytes], each.pauses ? [[false, true], 1] : [[false], 0])

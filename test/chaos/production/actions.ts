@@ -81,8 +81,11 @@ const HANDLERS: {
     const file = { web: 'records', postgres: 'PG_VERSION' }[app.program]
     const hasData = app.storage !== 'none' && app.storage !== 'image'
     const script = `echo $GREETING; ${hasData ? `wc -c < $DATA/${file}` : 'echo 1'}; exit 3`
+    const force = app.hasHealthCheck ? '--force ' : ''
     // Without APP, the oracle does not take the container for a replica.
-    const { code, stdout } = await team.skein(`run -e APP= ${serviceOf(app)} sh -c '${script}'`)
+    const { code, stdout } = await team.skein(
+      `run ${force}-e APP= ${serviceOf(app)} sh -c '${script}'`,
+    )
     if (code !== 3) return false
     const [greeting, bytes] = stdout.split('\n')
     const evidence = `skein run printed: ${stdout}`

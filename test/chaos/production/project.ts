@@ -115,6 +115,9 @@ function serviceSection(app: App, registry: string): object {
     ...unlessEmpty('x-skein', {
       ...(app.hasRoute && !app.isRouteMoved && { routes: [hostNameOf(app)] }),
       ...(app.priority && { priority: app.priority }),
+      ...(app.program === 'web' &&
+        app.storage === 'volume' &&
+        app.hasHealthCheck && { volumes: { [id]: { shared: true } } }),
       ...(app.autoscaleTo && {
         autoscale: { min: app.replicas, max: app.autoscaleTo, requests: REQUESTS_PER_REPLICA },
       }),

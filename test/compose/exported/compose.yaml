@@ -40,7 +40,7 @@ services:
       restart_policy: { condition: on-failure, max_attempts: 3 }
       update_config: { parallelism: 2, delay: 10s, order: start-first, failure_action: rollback }
       rollback_config: { monitor: 5s }
-    x-skein: { drain_wait: 5s, priority: -5, volumes: { data: { per_slot: true, exclusive: true, shared: false }, /srv/a: { locality: preferred } } }
+    x-skein: { drain_wait: 5s, priority: -5, volumes: { data: { per_slot: true, exclusive: true, shared: false }, /srv/a: { locality: preferred }, /srv/www: { shared: true } } }
     depends_on: { agent: { condition: service_healthy, restart: true } }
   api:
     image: api:1
@@ -48,7 +48,7 @@ services:
     environment: { SEALED: "ENC[AES256_GCM,data:zw==]" }
     x-skein:
       allow_ciphertext: true
-      before: { command: [migrate, --all], timeout: 2m, memory: 64M, cpus: 1 }
+      before: { command: [migrate, --all], timeout: 2m, memory: 64M, cpus: 1, force: true }
       after: warm up
       canary: { tasks: 2, bake: 1m }
       wait_limit: 30s

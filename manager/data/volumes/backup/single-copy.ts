@@ -8,7 +8,7 @@ import { maxReplicas } from '../../../../services/model/service.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { homeOf } from '../home.ts'
-import { serviceVolumes } from '../mounted.ts'
+import { declaredSharing, serviceVolumes } from '../mounted.ts'
 import { homeNodeIds } from '../restore/state.ts'
 
 /**
@@ -53,7 +53,8 @@ function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
     .list('service')
     .some(other => other.id !== service.id && serviceVolumes(other.spec).includes(nameOf(volume)))
   const owner = `${nameOf(service)}.0`
-  const home = homeOf(volume, { owner, kind: 'slot', slots, isAlone })
+  const shared = declaredSharing(service.spec?.task, nameOf(volume))
+  const home = homeOf(volume, { owner, kind: 'slot', slots, isAlone, shared })
   if (home.owner !== owner || home.nodeIds.length > 0) return false
   const eligible = tx.list('node').filter(node => nodeMatches(service, node))
   return new Set([...homeNodeIds(volume), ...eligible.map(({ id }) => id)]).size > 1

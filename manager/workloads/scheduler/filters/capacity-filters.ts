@@ -1,6 +1,6 @@
 import type { Task } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
-import { commonDatabaseMount } from '../../../../services/model/databases.ts'
+import { commonDatabaseMount, NO_RECORDS } from '../../../../services/model/databases.ts'
 import { hasExclusiveVolume } from '../../../../services/model/fencing.ts'
 import {
   addressFor,
@@ -65,7 +65,11 @@ const KINDS: readonly Kind[] = [
   { create: fixedAddress, isAlone: task => task.spec?.networks.some(hasStaticAddresses) ?? false },
   { create: volumeFilter, isAlone: task => mountedVolumes(task).length > 0 },
   { create: hostPathFilter, isAlone: hasHostPaths },
-  { create: databaseReplicaFilter, isAlone: task => commonDatabaseMount(task) !== undefined },
+  // The two rows above cover all data that has records.
+  {
+    create: databaseReplicaFilter,
+    isAlone: task => commonDatabaseMount(task.spec, NO_RECORDS) !== undefined,
+  },
   { create: missingDataFilter, isAlone: mountsData },
   { create: restoredCopyFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },

@@ -35,6 +35,7 @@ const slot = (owner: string, more: Partial<VolumeConsumer> = {}): VolumeConsumer
   kind: 'slot',
   slots: 1,
   isAlone: true,
+  shared: undefined,
   ...more,
 })
 

@@ -167,6 +167,8 @@ t.test('rejects the commands that would start a second server on a volume', asyn
   await t.rejects(shop.create({ command: ['postgres', '-c', 'fsync=on'] }), /a second instance/)
   await t.rejects(shop.create({ entrypoint: '/bin/redis-server' }), /a second instance/)
   await t.resolves(shop.create({ command: ['postgres', '--version'] }))
+  await t.rejects(shop.create({ command: ['serve'] }), /add --force/)
+  await t.resolves(shop.create({ command: ['serve'], force: true }))
   const withScript = (script: string): ServiceSpec => {
     const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
     const container = { image: 'db:1', command: ['sh', '-ec', script], mounts }

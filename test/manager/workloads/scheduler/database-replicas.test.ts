@@ -11,7 +11,9 @@ for (const [name, image, source, target, args, expected] of [
   ['Redis in another image', 'tools', 'db', '/data', ['redis-server'], 2],
   ['a database whose volume has one copy', 'redis:8', 'shared', '/data', [], 1],
   ['a volume for each slot', 'redis:8', 'db-{{.Task.Slot}}', '/data', [], 3],
-  ['a directory for each replica', 'redis:8', 'db', '/data', ['--dir', '/data/$HOSTNAME'], 3],
+  ['a variable in the directory', 'redis:8', 'db', '/data', ['--dir', '/data/$HOSTNAME'], 2],
+  ['Redis in a script', 'tools', 'db', '/data', ['sh', '-c', 'redis-server --port 1'], 2],
+  ['a client of Redis', 'tools', 'db', '/data', ['sh', '-c', 'work -h redis-server'], 3],
   ["a database's configuration", 'redis:8', 'db', '/etc/redis', [], 3],
   ['uploads', 'shop-web', 'db', '/data', [], 3],
 ] as const)

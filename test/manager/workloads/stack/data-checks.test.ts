@@ -9,12 +9,12 @@ import { aSpec, aTask, bench, caller } from '../../api/fixture.ts'
 function writer(
   name: string,
   source: string,
-  { image = 'db:1', target = '/data', replicas = 1, readOnly = false } = {},
+  { image = 'db:1', target = '/data', replicas = 1, readOnly = false, mount = {} } = {},
 ) {
   const kind = source.startsWith('/')
     ? { type: MountType.BIND }
     : { type: MountType.VOLUME, volumeLabels: { [STACK_LABEL]: 'shop' } }
-  const mounts = [{ ...kind, source, target, readOnly }]
+  const mounts = [{ ...kind, source, target, readOnly, ...mount }]
   return aSpec(name, { task: { container: { image, mounts } }, replicated: { replicas } })
 }
 
@@ -79,7 +79,7 @@ t.test('a volume that is only read is left behind by its last reader', async t =
 t.test('scaling warns about empty copies', async t => {
   const { control, deploy } = await deployed('pg')
   const member = (replicas: number) =>
-    writer('db', 'pg', { replicas, image: 'patroni:4', target: '/var/lib/postgresql' })
+    writer('db', 'pg', { replicas, image: 'patroni:4', mount: { volumeShared: false } })
   await deploy([member(1)])
   t.match((await deploy([member(2)])).warnings, [/an empty copy/])
   const spec = member(3)
@@ -122,7 +122,7 @@ t.test('a group that loses its majority causes a warning', async t => {
   t.equal(await warnings(0, 0, 0), '')
 })
 
-t.test('a SQL server that cannot replicate by itself gets no second, empty replica', async t => {
+t.test('a SQL server gets no second, empty replica, whatever its image is called', async t => {
   const { control, store, deploy } = await deployed('pg')
   await store.update(tx => tx.create('node', make(v1.Node, { id: 'h8' })))
   const db = (image: string, replicas: number) =>
@@ -135,7 +135,7 @@ t.test('a SQL server that cannot replicate by itself gets no second, empty repli
     control.updateService({ id: 'db', specVersion: 0, rollback: false, spec }, caller),
     rejection,
   )
-  await t.resolves(deploy([db('patroni:4', 2)]))
+  await t.rejects(deploy([db('patroni:4', 2)]), rejection)
 })
 
 for (const prune of [true, false])
