@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { restoreInPlace } from '../../../manager/api/volume/backup/restore-in-place.ts'
 import { make } from '../../../proto/codec.ts'
-import { NodeAvailability, TaskState, UpdateOrder, v1 } from '../../../proto/index.ts'
+import { BackupPhase, NodeAvailability, TaskState, UpdateOrder, v1 } from '../../../proto/index.ts'
 import { problemsIn } from '../../services/status/support.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
 import { spec } from '../workloads/stack/fixture.ts'
@@ -133,3 +133,23 @@ for (const isPerSlot of [true, false])
     t.match(await deploy(isPerSlot), /starts empty.*volume shop_d.*per_slot/)
     t.notMatch(await deploy(isPerSlot), /starts empty/)
   })
+
+t.test('a backup whose group loses a member during the live pass starts again later', async t => {
+  const g = await aGroup(t, FORMS['three services']('db:1'))
+  const disks = new DataWorld(g.w)
+  disks.stalled.push('/to')
+  const backup = make(v1.VolumeBackup, { repository: '/to', runId: 'a', stop: true })
+  await g.changeVolumes(({ spec }) => (spec?.annotations?.name === 'data1' ? { backup } : {}))
+  await g.run(5 * SECOND)
+  g.startAs(TaskState.STARTING)
+  for (const task of g.tasks().filter(({ serviceName }) => serviceName === 'db2'))
+    g.w.agent(task.nodeId).report(task, TaskState.FAILED)
+  disks.stalledPhase = BackupPhase.BACKUP_STILL
+  await g.run(45 * SECOND)
+  t.same([disks.backupOrders.length, g.seen.fewest], [1, 2])
+  disks.stalled.pop()
+  g.startAs(TaskState.RUNNING)
+  await g.run(20 * SECOND)
+  t.same([disks.backupOrders.length, g.seen.fewest], [2, 2])
+  t.ok(g.volumes().some(volume => volume.backup?.snapshot))
+})

@@ -49,6 +49,7 @@ export class DataWorld {
   readonly backupOrders: (readonly string[])[] = []
   /** Backups to repositories with these prefixes report progress, but never finish. */
   readonly stalled: string[] = []
+  stalledPhase: BackupPhase = BackupPhase.BACKUP_LIVE
   /** Backups to repositories with these prefixes fail. */
   readonly unreachable: string[] = []
   /** Called when a volume operation starts and again when it finishes. */
@@ -126,7 +127,7 @@ export class DataWorld {
         members[0]?.order?.backup?.repository.startsWith(prefix) === true
       const stall = (): void => {
         if (isOver) return
-        send({ volume: make(v1.VolumeReport, {}) })
+        send({ volume: make(v1.VolumeReport, { backupPhase: this.stalledPhase }) })
         this.world.clock.after(10_000, stall)
       }
       if (this.stalled.some(isTarget)) return stall()
