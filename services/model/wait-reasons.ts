@@ -73,7 +73,6 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     code: 'file-rollback',
     meaning: 'A task of an earlier revision starts once the files of that revision are back.',
     subject: 'SERVICE',
-    isRoutine: true,
     text: w => `waiting for the earlier files of ${w.subject} to be restored`,
     override: () => 'bring back the node that has the files, or deploy the stack again',
   },

@@ -14,6 +14,7 @@ import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { LASTING_MS } from '../../rollout/watch/error-rate.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isOfNewRevision } from './blame.ts'
+import { fileRollbackWait } from './wait.ts'
 
 const RECHECK_MS = 500
 /** With few requests, or errors that the working revision also has, there is never a verdict. */
@@ -33,7 +34,7 @@ export function gapKeeper(
       draft.due(draft.nowMs + RECHECK_MS)
       return isDataMissing
         ? draft.waitFor(WaitReason.WAIT_MISSING_DATA, { subject })
-        : draft.waitFor(WaitReason.WAIT_FILE_ROLLBACK)
+        : fileRollbackWait(draft)
     }
     if (cause !== 'update') return undefined
     if (draft.isPausedAt(successor)) return draft.waitFor(WaitReason.WAIT_PAUSE)

@@ -19,7 +19,7 @@ import { type TaskSlot, wanted } from '../slots.ts'
 import { excludedTasks } from './excluded.ts'
 import { awaitsSuccessor, progressOf, reachedAtMs, type SlotProgress } from './progress.ts'
 import { chooseTurns, type UpdateTurns } from './turns.ts'
-import { completionObstacle, reportWait } from './wait.ts'
+import { completionObstacle, fileRollbackWait, reportWait } from './wait.ts'
 import { type RevisionFailure, revisionFailure } from './verdict.ts'
 import { failsHealthCheck } from '../../../../services/model/group-health.ts'
 import { hasMovedPort } from '../../../../services/routes/moving.ts'
@@ -39,8 +39,10 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   if (failure) fail(draft, failure)
   if (failure || !isUpdating(draft.service)) return undefined
   if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
-  else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
-  else return chooseTurns(draft, progress)
+  else if (draft.situation.awaitsFileRollback?.()) {
+    draft.due(draft.nowMs + FILES_RECHECK_MS)
+    reportWait(draft, fileRollbackWait(draft))
+  } else return chooseTurns(draft, progress)
   return undefined
 }
 

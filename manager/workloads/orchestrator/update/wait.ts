@@ -43,6 +43,11 @@ function nodeWait(draft: PlanDraft, reason: WaitReason, { nodeId }: Task): Wait 
   return draft.waitFor(reason, { subject: node ? nodeName(node) : nodeId })
 }
 
+export function fileRollbackWait(draft: PlanDraft): Wait {
+  const progressAtMs = rolloutOf(draft.service).updateStartedAtMs
+  return draft.waitFor(WaitReason.WAIT_FILE_ROLLBACK, { progressAtMs })
+}
+
 export function daemonWait(draft: PlanDraft, task: Task): Wait {
   const subject = taskLabel(task, draft.node(task.nodeId))
   return draft.waitFor(WaitReason.WAIT_DAEMON, { subject })

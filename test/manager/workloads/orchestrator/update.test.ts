@@ -18,7 +18,10 @@ import {
   UpdateState,
   v1,
 } from '../../../../proto/index.ts'
-import type { ReconcilePlan } from '../../../../manager/workloads/orchestrator/plan.ts'
+import type {
+  ReconcileInput,
+  ReconcilePlan,
+} from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { aNode, aService, aTask, aTaskSpec, type SpecInit } from '../../world.ts'
 import { situationOf } from './deciding.ts'
@@ -32,6 +35,7 @@ function decide(
   tasks: readonly Task[],
   nowMs = NOW,
   nodes: ReadonlyMap<string, Node> = NODES,
+  more: Partial<ReconcileInput> = {},
 ): ReconcilePlan {
   return reconcile({
     service,
@@ -46,6 +50,7 @@ function decide(
     portConflict: () => undefined,
     mayStay: () => true,
     hasLostJoinedTask: () => false,
+    ...more,
   })
 }
 
@@ -428,6 +433,14 @@ t.test('a global service is updated node by node, skipping paused nodes', async 
   const around = decide(service, [on('n1'), on('n2')], NOW, paused)
   t.match(around.created, [{ nodeId: 'n2' }])
   t.equal(around.updated.filter(task => task.nodeId === 'n1').length, 0)
+})
+
+t.test('reports a lasting wait for earlier files', async t => {
+  const service = updating({ replicated: { replicas: 1 } })
+  const at = (nowMs: number): ReconcilePlan =>
+    decide(service, [old(service, 1)], nowMs, NODES, { awaitsFileRollback: () => true })
+  t.equal(at(NOW).service, undefined)
+  t.match(at(NOW + 10_000).service?.updateStatus?.message, /^waiting for the earlier files of web/)
 })
 
 t.test('does not stop a task on a full node until its replacement can be placed', async t => {
