@@ -20,6 +20,7 @@ import { isRollback } from '../../services/model/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
 import { waitForFiles } from './seed/reverts.ts'
 import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
+import { isWatchOpen } from '../../services/model/working-revision.ts'
 
 export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
@@ -63,7 +64,7 @@ export async function showDeploy(
   )
   const actionOf = (service: Service): WaitGoal['action'] => {
     // An earlier deploy's revision can still fail, but a failed hook has already been reported.
-    const isOpen = service.watch && !service.rollout?.failed
+    const isOpen = isWatchOpen(service) && !service.rollout?.failed
     if (kept.has(displayName(service)) && !isOpen) return 'keep'
     return isRollback(service) ? 'rollback' : 'update'
   }

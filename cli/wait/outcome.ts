@@ -32,7 +32,7 @@ import { type WaitHistory, SAME_FAILURES } from './memory.ts'
 import { type SlotView, failureReason } from './view.ts'
 import { hasFailedToListen } from '../../services/model/listening.ts'
 import { servingText } from '../../services/model/serving-text.ts'
-import { hasFallenBack } from '../../services/model/working-revision.ts'
+import { hasFallenBack, isWatchOpen } from '../../services/model/working-revision.ts'
 import { isSuperseded } from './superseded.ts'
 import { isExcusedFailure } from './watch.ts'
 
@@ -128,7 +128,7 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
   const isOpen = service.rollout !== null && isRolloutInProgress(service.rollout)
   if (outcome.kind !== 'done') return outcome
   if (isOpen || hasOpenRun(service)) return { kind: 'waiting' }
-  const isWatched = service.watch && slots.length > 0
+  const isWatched = isWatchOpen(service) && slots.length > 0
   return goal.awaitsWatch && isWatched ? { kind: 'waiting', isWatched: true } : outcome
 }
 

@@ -26,6 +26,7 @@ const PAST_TIMES: ReadonlySet<string> = new Set([
   'refreshedAtMs',
   'checkedAtMs',
   'excusedAtMs',
+  'postponedAtMs',
 ])
 
 /** Fields that are skipped because they are large and contain no event timestamps. */

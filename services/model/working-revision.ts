@@ -20,7 +20,13 @@ export const NO_WATCH = { workingSpec: null, watch: null } as const
 export function restartedWatch(watch: RevisionWatch, nowMs: number): RevisionWatch {
   const responses = watch.responses && { ...watch.responses, total: 0, errors: 0 }
   const evidence = { responses, doubtful: false, failedSuccessor: '' }
-  return { ...watch, ...evidence, startedAtMs: nowMs, completedAtMs: 0 }
+  const { postponedAtMs: _postponedAtMs, ended: _ended, ...kept } = watch
+  return { ...kept, ...evidence, startedAtMs: nowMs, completedAtMs: 0 }
+}
+
+/** Whether the newest revision is still being judged. */
+export function isWatchOpen({ watch }: Service): boolean {
+  return watch !== null && !watch.ended
 }
 
 /** Returns every spec that the service runs or may return to. What they refer to must be kept. */
@@ -79,7 +85,7 @@ export function hasFailedAsWhole({ watch }: Service): boolean {
   return Boolean(watch?.responses?.errors || watch?.failedSuccessor)
 }
 
-/** Whether the failing responses were its own. A frontend's errors do not make a task unhealthy. */
+/** 0.5 also stored the responses of other services, for a service without routes. */
 export function servesErrors({ spec, watch }: Service): boolean {
   return Boolean(watch?.responses?.errors && spec?.routes.length)
 }
@@ -97,7 +103,9 @@ export function slotName({ slot, nodeId }: Pick<Task, 'slot' | 'nodeId'>): strin
 /** Returns when a completed update can no longer fail, in Unix ms, or undefined if not watched. */
 export function watchEndMs(service: Service): number | undefined {
   const completedAtMs = service.watch?.completedAtMs ?? 0
-  return completedAtMs === 0 || isPaused(service) ? undefined : completedAtMs + WATCH_MS
+  return completedAtMs === 0 || isPaused(service) || !isWatchOpen(service)
+    ? undefined
+    : completedAtMs + WATCH_MS
 }
 
 /**

@@ -83,7 +83,7 @@ export function dataFinding(
   nowMs: number,
 ): Finding | undefined {
   const { watch } = service
-  if (!watch || isLastResort(service)) return undefined
+  if (!watch || watch.ended || isLastResort(service)) return undefined
   const fresh = tasks.filter(task => !runsWorking(service, task))
   const slow = fresh.find(task => isSlowToStart(task, nowMs) && dataObstacle(service, [task]))
   const blamedFromMs = Math.max(watch.startedAtMs, watch.excusedAtMs)

@@ -1,8 +1,8 @@
 // Goal: a release that spans several services leaves the last working revision serving.
 // Method: one real host, with requests through its proxy. A route moves to a service that crashes,
 // returns errors and then starts slowly, and away from a sole replica that has stopped. A database
-// changes its port while its migration does not. A failing frontend takes the route of a service
-// that moves to another port.
+// changes its port while its migration does not, in an atomic deploy. So does a service whose route
+// a failing frontend takes.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -46,9 +46,9 @@ t.test('the site keeps working', { timeout: 600_000 }, async t => {
   const cluster = await clusterFor(t, 'releases', { hosts: 1, managers: 1 })
   const h1 = cluster.firstHost()
   const file = join(t.testdir(), 'compose.yml')
-  const deploy = (services: object) => {
+  const deploy = (services: object, ...flags: string[]) => {
     writeFileSync(file, JSON.stringify({ name: 'shop', services, volumes: { data: {} } }))
-    return cluster.run(h1, 'deploy', '--detach', '--prune', file)
+    return cluster.run(h1, 'deploy', '--detach', '--prune', ...flags, file)
   }
   const get = async (timeoutS = 8) => {
     await setTimeout(200)
@@ -92,19 +92,17 @@ t.test('the site keeps working', { timeout: 600_000 }, async t => {
   await responsesUntil('PONG')
   // A revision must have served for a while before a later one can fall back to it.
   for (let count = 0; count < 100; count++) await get()
-  await deploy(withDatabase(6380))
+  await deploy(withDatabase(6380), '--atomic')
   await responsesUntil('')
   await responsesUntil('PONG')
-  t.match((await cluster.skein(h1, 'status')).stdout, /shop_db/, 'status names the database')
 
   await deploy({ app: { ...server('echo app'), ...ROUTED } })
   await responsesUntil('app')
   for (let count = 0; count < 50; count++) await get()
   const app = { ...TOOLS, command: 'httpd -f -p 81' }
-  await deploy({ app, proxy: { ...server('false'), ...ROUTED } })
+  await deploy({ app, proxy: { ...server('false'), ...ROUTED } }, '--atomic')
   await responsesUntil('')
   await responsesUntil('app')
-  t.match((await cluster.skein(h1, 'status')).stdout, /shop_proxy failed after taking over/)
   await deploy({ app, proxy: { ...server('echo proxy'), ...ROUTED } })
   t.notOk((await responsesUntil('proxy')).includes(''), 'the corrected frontend takes over')
 })

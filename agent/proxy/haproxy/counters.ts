@@ -166,6 +166,7 @@ export class RouteLedger {
       tasks: [...route.tasks].map(([taskId, counts]) => ({
         taskId,
         counters: summarize(counts, byTask.get(taskId) ?? []),
+        unavailable: counts.unavailable,
         successStreak: this.#latest.get(counts)?.successStreak ?? 0,
         ...this.#latestOf(counts, nowMs),
       })),
@@ -250,10 +251,19 @@ function hasReadyServer(backend: HaproxyBackend | undefined): boolean {
 }
 
 function noCounts(): ProxyCounts {
-  return { requests: 0, status_1xx: 0, status_2xx: 0, status_3xx: 0, status_4xx: 0, status_5xx: 0 }
+  return {
+    requests: 0,
+    status_1xx: 0,
+    status_2xx: 0,
+    status_3xx: 0,
+    status_4xx: 0,
+    status_5xx: 0,
+    unavailable: 0,
+  }
 }
 
 function summarize(counts: ProxyCounts, rows: readonly HaproxyStatRow[]): RequestCounters {
   const current = sumCounters(rows.map(row => ({ ...row, ...row.counts })))
-  return { ...current, ...counts }
+  const { unavailable: _unavailable, ...byClass } = counts
+  return { ...current, ...byClass }
 }

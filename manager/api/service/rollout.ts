@@ -38,7 +38,7 @@ export function decideRollout(
     const reason = reasonOf(RolloutCode.REVERT_REQUESTED)
     const step = request.promote ? promotion(service) : ({ kind: 'fail', reason } as const)
     saveService(tx, transition(ready, step, nowMs), author)
-    restoreFilesOf(tx, service, nowMs)
+    restoreFilesOf(tx, service)
     if (!request.promote) renewPause(tx, stackOf(service), nowMs)
   })
 }
@@ -73,7 +73,7 @@ export function pauseUpdate(
       // Incrementing the spec version causes the failures that paused the update to be disregarded.
       const spec = !isPausedManually(service)
       saveService(tx, transition(service, { kind: 'resume' }, nowMs), author, { spec })
-      restoreFilesOf(tx, service, nowMs)
+      restoreFilesOf(tx, service)
       return
     }
     if (isPaused(service)) return

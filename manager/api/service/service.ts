@@ -147,7 +147,7 @@ export async function updateService(
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (requested) checkChangedMounts(tx, service)
-    const fileWarnings = requested ? [] : restoreFilesOf(tx, service, nowMs)
+    const fileWarnings = requested ? [] : restoreFilesOf(tx, service)
     const changed = new Map([[service.id, service]])
     checkTwinDatabase(tx, service.id, service)
     if (requested) checkNewPaths(tx, changed)

@@ -47,6 +47,6 @@ export function hasNewPeer(own: Task, members: readonly GroupMember[], nowMs: nu
 }
 
 function isOnTrial(service: Service, { specVersion }: Task): boolean {
-  if (service.watch) return specVersion > service.watch.workingVersion
+  if (service.watch && !service.watch.ended) return specVersion > service.watch.workingVersion
   return isUpdating(service) && specVersion === service.meta?.specVersion
 }

@@ -277,7 +277,7 @@ export function orchestrator(
           const allocated = tasks.map(task => allocateOnCreate(tx, reservation, task, clock.now()))
           return placer.place(tx, reservation, allocated)
         }
-        return { plan, before: service, isComplete: write(tx, plan, load, complete, clock.now()) }
+        return { plan, before: service, isComplete: write(tx, plan, load, complete) }
       },
     })
   }
@@ -377,11 +377,10 @@ function write(
   plan: ReconcilePlan,
   load: TransactionSize,
   complete: (tasks: readonly Task[]) => readonly Task[],
-  nowMs: number,
 ): boolean {
   const before = plan.service && tx.get('service', plan.service.id)
   if (plan.service) saveService(tx, plan.service, 'loop:orchestrator', { spec: plan.rolledBack })
-  if (before) restoreFilesOf(tx, before, nowMs)
+  if (before) restoreFilesOf(tx, before)
   requireMembers(
     tx,
     plan.updated

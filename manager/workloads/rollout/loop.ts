@@ -165,7 +165,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
     if (ids.length > 0)
       await writer.all(ids, {
         subject: id => ({ kind: 'service', id }),
-        change: (tx, id) => restoreFilesAfter(tx, id, clock.now()),
+        change: (tx, id) => restoreFilesAfter(tx, id),
       })
     for (const id of ids) ended.delete(id)
     const baked = store.view(tx =>
@@ -224,7 +224,7 @@ function write(
 ): void {
   if (service && isJudged(before, service)) requireCanary(tx, before)
   if (service) saveService(tx, service, AUTHOR)
-  if (service) restoreFilesOf(tx, before, nowMs)
+  if (service) restoreFilesOf(tx, before)
   if (job) saveService(tx, job, AUTHOR)
   for (const task of stop) {
     if (!isTerminal(observedState(task)))

@@ -10,7 +10,7 @@ import { sampleCounters } from '../../nodes/proxy-counters.ts'
 import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import { servingNodes } from '../../nodes/routed-workloads.ts'
 import type { Store } from '../../state/store/types.ts'
-import { addInterval, NO_RESPONSES, responsesByTask, type TaskResponses } from './responses.ts'
+import { addInterval, NO_RESPONSES, responsesByTask } from './responses.ts'
 import { mayBeUnreachable } from './watch/excuses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
@@ -27,17 +27,24 @@ export function hasRoutedCanary({ rollout, previousSpec }: Service): boolean {
   return isRunning && (previousSpec?.routes.length ?? 0) > 0
 }
 
+export interface ResponseSums {
+  readonly counts: ResponseCounts
+  /** Like `counts`, but only of the tasks for which `isWarm` was true at the time. */
+  readonly warm: ResponseCounts
+}
+
+/** In `lenient`, the tasks' own 503 responses do not count as errors. */
+type SumsByKind = Readonly<Record<'all' | 'lenient', ResponseSums>>
+
 /** Accumulates the responses of one rollout's tasks from the proxies of all serving nodes. */
 export class ResponseSampler {
   readonly #deps: SamplerDeps
   readonly #service: Service
-  readonly #ids: readonly string[]
   /** The latest sample from each node, by node ID. */
-  readonly #latest = new Map<string, TaskResponses>()
+  readonly #latest = new Map<string, readonly RouteCounters[]>()
   readonly #isNew: (task: Task) => boolean | undefined
   readonly #isWarm: (task: Task) => boolean
-  #warm = NO_RESPONSES
-  #counts: ResponseCounts
+  #sums: SumsByKind
   #counters: ReadonlyMap<string, readonly RouteCounters[]> = new Map()
   #pending: Promise<void> | undefined
   #dueAtMs = 0
@@ -46,31 +53,32 @@ export class ResponseSampler {
    * Continues from the counts that a previous leader stored, if any.
    * @param isNew selects the tasks that are compared with the others. Defaults to the canary's.
    * A task for which it returns undefined is in neither group.
-   * @param ids the services whose responses are counted
    */
   constructor(
     deps: SamplerDeps,
     service: Service,
     isNew = (task: Task): boolean | undefined => isCanarySlot(service.rollout, task.slot),
     isWarm: (task: Task) => boolean = () => true,
-    ids: readonly string[] = [service.id],
   ) {
-    this.#ids = ids
     this.#isWarm = isWarm
     this.#isNew = isNew
     this.#deps = deps
     this.#service = service
-    this.#counts = service.rollout?.reason?.canary?.responses ?? NO_RESPONSES
+    const sums = {
+      counts: service.rollout?.reason?.canary?.responses ?? NO_RESPONSES,
+      warm: NO_RESPONSES,
+    }
+    this.#sums = { all: sums, lenient: sums }
   }
 
   /** Null until a response has been counted. */
   get counts(): ResponseCounts | null {
-    return this.#counts.total + this.#counts.othersTotal > 0 ? this.#counts : null
+    const { counts } = this.#sums.all
+    return counts.total + counts.othersTotal > 0 ? counts : null
   }
 
-  /** Like `counts`, but only of the tasks for which `isWarm` was true at the time. */
-  get warm(): ResponseCounts {
-    return this.#warm
+  get sums(): SumsByKind {
+    return this.#sums
   }
 
   /** The latest sample of the nodes that responded, by node ID. */
@@ -103,21 +111,31 @@ export class ResponseSampler {
     const { samples } = await sampleCounters(
       this.#deps,
       nodes.map(node => node.id),
-      this.#ids,
+      [this.#service.id],
     )
     const tasks = store.view(tx =>
-      this.#ids
-        .flatMap(id => tx.tasksOfService(id))
+      tx
+        .tasksOfService(this.#service.id)
         .filter(task => !mayBeUnreachable(task, tx.get('node', task.nodeId), clock.now())),
     )
     const isCanary = new Map(tasks.map(task => [task.id, this.#isNew(task)]))
     const warm = new Map(tasks.filter(this.#isWarm).map(task => [task.id, this.#isNew(task)]))
     this.#counters = new Map([...samples].map(([nodeId, { counters }]) => [nodeId, counters]))
     for (const [nodeId, counters] of this.#counters) {
-      const [before, after] = [this.#latest.get(nodeId), responsesByTask(counters)]
-      if (before) this.#warm = addInterval(this.#warm, [before, after], warm)
-      if (before) this.#counts = addInterval(this.#counts, [before, after], isCanary)
-      this.#latest.set(nodeId, after)
+      const before = this.#latest.get(nodeId)
+      this.#latest.set(nodeId, counters)
+      if (!before) continue
+      const add = (sums: ResponseSums, isLenient: boolean): ResponseSums => {
+        const interval = [
+          responsesByTask(before, isLenient),
+          responsesByTask(counters, isLenient),
+        ] as const
+        return {
+          counts: addInterval(sums.counts, interval, isCanary),
+          warm: addInterval(sums.warm, interval, warm),
+        }
+      }
+      this.#sums = { all: add(this.#sums.all, false), lenient: add(this.#sums.lenient, true) }
     }
   }
 }

@@ -19,13 +19,21 @@ const GROWTH = 1.2
 /** The responses that one node's proxy has received from each task, by task ID. */
 export type TaskResponses = ReadonlyMap<string, { readonly total: number; readonly errors: number }>
 
-/** Sums each task's responses over all routes. */
-export function responsesByTask(routes: readonly RouteCounters[]): TaskResponses {
+/**
+ * Sums each task's responses over all routes.
+ * @param isLenient if true, a task's own 503 responses are not errors. A 0.5 agent does not report
+ * them separately, so all of its 5xx responses remain errors
+ */
+export function responsesByTask(
+  routes: readonly RouteCounters[],
+  isLenient = false,
+): TaskResponses {
   const sums = new Map<string, { total: number; errors: number }>()
-  for (const { taskId, counters } of routes.flatMap(route => route.tasks)) {
+  for (const { taskId, counters, unavailable = 0 } of routes.flatMap(route => route.tasks)) {
     if (!counters) continue
     const { total = 0, errors = 0 } = sums.get(taskId) ?? {}
-    sums.set(taskId, { total: total + responsesOf(counters), errors: errors + counters.status_5xx })
+    const added = counters.status_5xx - (isLenient ? unavailable : 0)
+    sums.set(taskId, { total: total + responsesOf(counters), errors: errors + added })
   }
   return sums
 }

@@ -1,28 +1,22 @@
 // A revision may only work with the files that were deployed with it, so the files that deploys
-// copy into volumes follow a service that falls back, is rolled back or resumes.
-// @see docs/design/fallback.md#files
+// copy into volumes follow a service that falls back, is rolled back or resumes. They stay
+// if another service may need them.
+// @see docs/design/fallback.md#other-services
 import type { Service, ServiceSpec, StackContent, Volume } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
-import {
-  hasFallenBack,
-  retainedSpecs,
-  mayReturn,
-  isLastResort,
-} from '../../../services/model/working-revision.ts'
+import { behavesAlike } from '../../../services/model/same-tasks.ts'
+import { hasFallenBack, isLastResort } from '../../../services/model/working-revision.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { beginRevert, versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { Tx, ReadTx } from '../../state/store/types.ts'
 import { portable, revisionsOf, servicesOf, stackOf } from '../revisions/stacks.ts'
 import { isRollback } from '../../../services/model/update.ts'
-import { objectError, hasCode } from '../../../runtime/errors.ts'
+import { objectError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { saveService } from '../revisions/history.ts'
 import { isJob } from '../../../services/model/service.ts'
-import { writesData } from '../../../services/model/written-data.ts'
 import { migrationNames, isExecuting } from '../../../services/model/migrations.ts'
 import type { Finding } from '../../../services/status/problem.ts'
-import { restored } from './restore.ts'
+import { areConnected } from './watch/dependencies.ts'
 
 /** The stack revision whose files a service needs, and the newest one. */
 interface FileRevisions {
@@ -32,15 +26,9 @@ interface FileRevisions {
 
 /**
  * Call this after storing a change of the service that is not a newly submitted spec.
- * @param failed the service whose failure has caused the change, if that is another one
  * @returns warnings about the files that stay
  */
-export function restoreFilesOf(
-  tx: Tx,
-  before: Service,
-  nowMs: number,
-  failed?: Service,
-): readonly string[] {
+export function restoreFilesOf(tx: Tx, before: Service): readonly string[] {
   const service = tx.get('service', before.id)
   const [from, to] = [targetSpec(before), service && targetSpec(service)]
   if (!service || !from || !to || from === to || behavesAlike(from, to)) return []
@@ -52,18 +40,18 @@ export function restoreFilesOf(
     history.findLast(each => has(tx, each, to)) ??
     (isUndone && history.findLast(each => !has(tx, each, from)))
   const newest = history.at(-1)
-  return wanted && newest ? restoreFiles(tx, service, { wanted, newest }, nowMs, failed) : []
+  return wanted && newest ? restoreFiles(tx, service, { wanted, newest }) : []
 }
 
 /** If the service is a migration, restores the files that had to stay while it was running. */
-export function restoreFilesAfter(tx: Tx, serviceId: string, nowMs: number): void {
+export function restoreFilesAfter(tx: Tx, serviceId: string): void {
   const ended = tx.get('service', serviceId)
   if (!ended || volumesOf(tx, ended).length === 0 || !isMigration(tx, ended)) return
   for (const service of servicesOf(tx, stackName(ended)).filter(hasNoAlternative)) {
     const [to, history] = [targetSpec(service), fileHistory(tx, service)]
     const [wanted, newest] = [to && history.findLast(each => has(tx, each, to)), history.at(-1)]
     if (to && wanted && newest && wanted !== newest && specIn(newest, to))
-      restoreFiles(tx, service, { wanted, newest }, nowMs)
+      restoreFiles(tx, service, { wanted, newest })
   }
 }
 
@@ -96,7 +84,7 @@ export function newerFilesFinding(tx: ReadTx, service: Service): Finding | undef
   if (!wanted) return undefined
   const revisions = { wanted, newest }
   for (const volume of outdatedVolumes(tx, service, revisions)) {
-    const keeper = sharersOf(tx, service, volume).find(each => hasMovedOn(tx, each, revisions))
+    const keeper = keeperOf(tx, service, volume, revisions)
     if (keeper)
       return {
         code: 'update-rolled-back',
@@ -107,68 +95,58 @@ export function newerFilesFinding(tx: ReadTx, service: Service): Finding | undef
   return undefined
 }
 
-/** Services that were released with the newer files may need them, so those have to return too. */
-function restoreFiles(
-  tx: Tx,
+/** Returns a volume whose files are being deployed, and a service that would keep them. */
+export function sharedFileChange(
+  tx: ReadTx,
   service: Service,
-  revisions: FileRevisions,
-  nowMs: number,
-  failed: Service = service,
-): readonly string[] {
-  const warnings: string[] = []
-  const followers: Service[] = []
-  for (const volume of outdatedVolumes(tx, service, revisions)) {
-    const others = sharersOf(tx, service, volume).filter(each => hasMovedOn(tx, each, revisions))
-    const returned = others.map(each => withEarlierFiles(tx, each, failed, revisions.wanted, nowMs))
-    const keeper = others[returned.indexOf(undefined)]
-    if (keeper) {
-      warnings.push(
-        `the files in volume ${nameOf(volume)} were not restored, because ${nameOf(keeper)} may need them; to restore both, run: skein stack rollback ${shellQuote(stackName(service))}`,
-      )
-      continue
-    }
-    beginRevert(tx, volume, revisions.wanted.seedVersions[nameOf(volume)] ?? 0)
-    for (const each of returned)
-      if (each && !others.includes(each)) saveService(tx, each, 'loop:rollouts')
-    followers.push(...others)
+): { readonly volume: Volume; readonly sharer: Service } | undefined {
+  const deployed = fileHistory(tx, service).at(-1)?.seedVersions
+  for (const volume of volumesOf(tx, service)) {
+    if (!deployed || volume.seed?.version === deployed[nameOf(volume)]) continue
+    const sharer = sharersOf(tx, service, volume).find(each => !runsOnce(tx, each))
+    if (sharer) return { volume, sharer }
   }
-  return [...warnings, ...followers.flatMap(each => restoreFilesOf(tx, each, nowMs, failed))]
+  return undefined
 }
 
-/** Returns `other` as it can run with the files that `failed` needs, or undefined if it cannot. */
-function withEarlierFiles(
+function restoreFiles(tx: Tx, service: Service, revisions: FileRevisions): readonly string[] {
+  return outdatedVolumes(tx, service, revisions).flatMap(volume => {
+    const keeper = keeperOf(tx, service, volume, revisions)
+    if (keeper)
+      return `the files in volume ${nameOf(volume)} were not restored, because ${nameOf(keeper)} may need them; to restore both, run: skein stack rollback ${shellQuote(stackName(service))}`
+    beginRevert(tx, volume, revisions.wanted.seedVersions[nameOf(volume)] ?? 0)
+    return []
+  })
+}
+
+/**
+ * Returns another service that may need the volume's newer files. One whose spec is unchanged has
+ * worked with the earlier files, but a failure may only change it if `depends_on` connects the two.
+ */
+function keeperOf(
   tx: ReadTx,
-  other: Service,
-  failed: Service,
-  wanted: StackContent,
-  nowMs: number,
+  service: Service,
+  volume: Volume,
+  revisions: FileRevisions,
 ): Service | undefined {
-  const tasks = tx.tasksOfService(other.id)
-  if (isMigration(tx, other)) return tasks.some(isExecuting) ? undefined : other
-  const runsHook = tx
-    .list('service')
-    .some(
-      ({ id, rollout }) => rollout?.hookOf === other.id && tx.tasksOfService(id).some(isExecuting),
+  // Only an automatic rollback discards the spec that it replaces.
+  const hasFailed = hasFallenBack(service) || (isRollback(service) && !service.previousSpec)
+  return sharersOf(tx, service, volume).find(other => {
+    if (runsOnce(tx, other))
+      return hasMovedOn(tx, other, revisions) && tx.tasksOfService(other.id).some(isExecuting)
+    if (hasMovedOn(tx, other, revisions)) return true
+    const spec = targetSpec(other)
+    return (
+      hasFailed &&
+      spec !== null &&
+      has(tx, revisions.newest, spec) &&
+      !areConnected(tx, service, other)
     )
-  if (runsHook || !hasNoAlternative(failed)) return undefined
-  // A rollback would run a job again, and an added service has nothing to return to.
-  if (!other.spec || isJob(other.spec) || !specIn(wanted, other.spec)) return other
-  const spec = retainedSpecs(other).find(each => has(tx, wanted, each)) ?? other.workingSpec
-  if (!spec) return undefined
-  const isMigrated =
-    other.watch && behavesAlike(spec, other.workingSpec)
-      ? !mayReturn(other)
-      : !hasSameImage(spec.task, other.spec.task) &&
-        (tasks.some(writesData) || Boolean(other.spec.rollout?.before))
-  if (isMigrated) return undefined
-  const cause = `it shares files with ${nameOf(failed)}, whose update failed`
-  try {
-    return restored(tx, other, spec, { nowMs, message: `rollback, because ${cause}` }, cause)
-  } catch (error) {
-    // Another service has taken its ports.
-    if (!hasCode(error, 'InvalidArgument')) throw error
-    return undefined
-  }
+  })
+}
+
+function runsOnce(tx: ReadTx, service: Service): boolean {
+  return (service.spec !== null && isJob(service.spec)) || isMigration(tx, service)
 }
 
 /** Whether the service is down unless the revision that it is returning to works. */

@@ -2,12 +2,14 @@
 // plan, and only for a service whose tasks this deploy replaces.
 import { UpdateOrder, type Service, type ServiceSpec } from '../../../proto/index.ts'
 import { hasHealthcheck } from '../../../services/model/monitor.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
+import { mayFailRevision } from '../../../services/model/working-revision.ts'
+import { writesData } from '../../../services/model/written-data.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { cachedAddressTexts, lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
-import { partsOf, stackOf } from './labels.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { publishedTargets } from '../../../services/routes/address.ts'
@@ -15,7 +17,9 @@ import { portsText } from '../../../services/model/listening.ts'
 import { alikeServices, mayBeInGroup, runsSameProgram } from '../../../services/model/group.ts'
 import { groupSettings } from '../../../services/model/group-settings.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { sharedFileChange } from '../rollout/returning-files.ts'
+import { areConnected, neighborsOf } from '../rollout/watch/dependencies.ts'
+import { partsOf, stackOf } from './labels.ts'
 
 export interface ServiceReplacement {
   /** The spec as the file declares it, without defaults. */
@@ -37,6 +41,8 @@ const ADVISERS: readonly Adviser[] = [
   healthCheckAdvice,
   closedPortAdvice,
   arbiterAdvice,
+  dependsOnAdvice,
+  sharedFilesAdvice,
   startFirstAdvice,
 ]
 
@@ -59,23 +65,35 @@ function healthCheckAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly 
     .tasksOfService(after.id)
     .filter(isRunnable)
     .some(({ status }) => status?.container?.sockets?.names.length && !status.container.health)
-  return isUncheckedServer && hasNeighbour(tx, after)
+  return isUncheckedServer && neighborsOf(tx, after).length > 0
     ? [
         'a new task that runs but does not serve its clients counts as working; to detect that, add a healthcheck',
       ]
     : []
 }
 
-function hasNeighbour(tx: ReadTx, service: Service): boolean {
-  const networksOf = ({ spec }: Service): readonly string[] =>
-    spec?.task?.networks.map(({ target }) => target) ?? []
-  const own = networksOf(service)
-  return partsOf(tx, 'service', stackOf(service) ?? '').some(
-    other =>
-      other.id !== service.id &&
-      !other.rollout?.hookOf &&
-      networksOf(other).some(id => own.includes(id)),
-  )
+/** A service with data stops first, and may take longer to return than a verdict is postponed. */
+function dependsOnAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
+  const hasData = ({ id }: Service): boolean => tx.tasksOfService(id).some(writesData)
+  if (!after.watch || !mayFailRevision(after) || after.spec?.rollout?.dependsOn.length) return []
+  if (hasData(after)) return []
+  const server = neighborsOf(tx, after)
+    .filter(({ watch }) => watch?.startedAtMs === after.watch?.startedAtMs)
+    .find(each => hasData(each) && !areConnected(tx, after, each))
+  if (!server) return []
+  const name = nameOf(server).replace(`${stackOf(server)}_`, '')
+  return [
+    `${name} restarts too, and an outage of over a minute can fail this update; if this service uses it, add depends_on: [${name}]`,
+  ]
+}
+
+function sharedFilesAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
+  const isAtomic = tx.byName('stack', stackOf(after) ?? '')[0]?.atomic
+  const shared = after.watch && mayFailRevision(after) && !isAtomic && sharedFileChange(tx, after)
+  if (!shared) return []
+  return [
+    `if this update fails, the new files in volume ${nameOf(shared.volume)} may stay for ${nameOf(shared.sharer)}; to undo both, add x-skein: { atomic: true } to the file`,
+  ]
 }
 
 /** A stop-first update to a mistyped port serves nothing until the wait for that port has ended. */

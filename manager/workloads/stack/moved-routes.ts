@@ -9,6 +9,7 @@ import { effectiveService } from '../../../services/model/rollout.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import {
   hasFailedRevision,
+  isWatchOpen,
   outgoingSpec,
   WATCH_MS,
   watchEndMs,
@@ -26,6 +27,7 @@ import {
   routeMoveText,
 } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { areConnected } from '../rollout/watch/dependencies.ts'
 import { runTimeMs } from '../rollout/working.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
 import {
@@ -155,7 +157,8 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
     const handedOver = isHandedOver(tx, move, nowMs)
     if (handedOver && move.lastVersion === 0 && hasLeftPort(tx, move)) {
       stored.lastVersion = from.watch?.workingVersion ?? 0
-      if (stored.lastVersion === 0) return []
+      // The route can only return if the successor's failure may undo the other service's update.
+      if (stored.lastVersion === 0 || !areConnected(tx, from, to)) return []
     }
     if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
     const isFinal = handedOver && hasPassedWatch(tx, to.id, nowMs)
@@ -174,7 +177,7 @@ function mustReturn(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
 /** A watch that only waits for another does not count, because two services may swap routes. */
 function hasPassedWatch(tx: ReadTx, id: string, nowMs: number): boolean {
   const service = tx.get('service', id)
-  if (!service?.watch) return true
+  if (!service || !isWatchOpen(service)) return true
   return (
     awaitsSuccessorUntilMs(service) > 0 &&
     nowMs >= (watchEndMs(service) ?? Infinity) &&

@@ -18,7 +18,7 @@ export function outcomeNow(
   outcome: DeployOutcome,
   nowMs: number,
 ): DeployOutcome {
-  const services = stackServices(tx, stack, atMs)
+  const services = stackServices(tx, stack, atMs, nowMs)
   const revisions = revisionsOf(tx, stackId)
   const isNewest = revisions.at(-1)?.number === number
   // The same failure may fail earlier deploys, whose outcomes have not been stored yet.
@@ -31,7 +31,7 @@ export function outcomeNow(
 export function withVerdict(tx: ReadTx, revision: Revision, nowMs: number): Revision {
   const { outcome, stack, atMs } = revision
   if (!outcome || !isProvisional(outcome)) return revision
-  const state = { services: stackServices(tx, stack, atMs), nodes: nodesById(tx), nowMs }
+  const state = { services: stackServices(tx, stack, atMs, nowMs), nodes: nodesById(tx), nowMs }
   return {
     ...revision,
     outcome: decideOutcome({ ...state, outcome, target: undefined, isNewest: false }),
@@ -80,6 +80,7 @@ function stackServices(
   tx: ReadTx,
   stack: Revision['stack'],
   atMs: number,
+  nowMs = atMs,
 ): ReadonlyMap<string, StackService> {
   const deployed = new Map(stack?.services.map(spec => [specName(spec), spec]))
   const current = new Map(servicesOf(tx, stack?.name ?? '').map(one => [specName(one.spec), one]))
@@ -101,7 +102,7 @@ function stackServices(
         .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),
       takesOverRoute: successorIds.has(service?.id ?? ''),
-      excuses: service && excusesOf(tx, service, atMs),
+      excuses: service && excusesOf(tx, service, atMs, nowMs),
     })
   }
   return services

@@ -48,12 +48,12 @@ import { isPausedManually, isRollback } from '../../../services/model/update.ts'
 import { isReverting } from '../../../services/model/seed.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
-import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import {
   migrationDeadlineMs,
   isExecuting,
   migrationNames,
 } from '../../../services/model/migrations.ts'
+import { hasFailedRevision, isWatchOpen } from '../../../services/model/working-revision.ts'
 import { isInFirstMinute, lateCrashText } from './added-watch.ts'
 
 /**
@@ -167,7 +167,8 @@ function followWatch(
     const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
     return { ...settled, result: ServiceResult.SERVICE_FAILED, reason }
   }
-  if (!service.watch) return takesOverRoute && isInFirstMinute(tasks, nowMs) ? before : settled
+  if (!isWatchOpen(service))
+    return takesOverRoute && isInFirstMinute(tasks, nowMs) ? before : settled
   return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
 }
 
@@ -210,7 +211,7 @@ function evaluateService(
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
   if (!isDone) return as(ServiceResult.SERVICE_IN_PROGRESS)
   const isWatched =
-    service.watch !== null ||
+    isWatchOpen(service) ||
     found.takesOverRoute ||
     (atomic && target !== undefined && isAdded(service))
   return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(isWatched && { watched: true }) }

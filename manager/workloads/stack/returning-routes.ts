@@ -1,5 +1,6 @@
 // A deploy that moves a route may also move its previous service to another port. If the successor
-// fails, that service has to fall back before the route can return.
+// fails, that service has to fall back before the route can return, which requires `depends_on`
+// between the two.
 // @see docs/design/handover.md#moved-routes
 import { type Service, TaskState } from '../../../proto/index.ts'
 import { routedPorts } from '../../../services/model/listening.ts'

@@ -29,8 +29,8 @@ export const BAD_RELEASES: Scenario = {
     const programs = new Programs(world)
     const visitors = new Visitors(world, programs)
     const add = (shape: SiteConfig['shape'], onFailure: SiteConfig['onFailure']): Site => {
-      const declaredIn = world.pick(['depends_on', 'environment', 'nothing'] as const)
-      const database = { declaredIn, reaction: 'retry', delayMs: 0, program: SOUND } as const
+      const isDeclared = world.chance(0.5)
+      const database = { isDeclared, reaction: 'retry', delayMs: 0, program: SOUND } as const
       const site = new Site(world, programs, {
         name: `site${visitors.rates.size}`,
         shape,

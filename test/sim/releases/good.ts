@@ -58,7 +58,8 @@ export const GOOD_RELEASES: Scenario = {
 
 function drawSite(world: World, index: number): SiteConfig {
   const database: SiteDatabase = {
-    declaredIn: world.pick(['depends_on', 'environment', 'nothing']),
+    // Only a declared dependency excuses more than one outage, or one of over a minute.
+    isDeclared: true,
     reaction: world.pick(['exit', 'exit', 'fail health check', 'retry', 'retry']),
     delayMs: world.pick([0, 1_000, 5_000]),
     program: { startMs: world.pick([0, 8_000]), warmUpMs: world.pick([0, 4_000]), errorShare: 0 },

@@ -8,7 +8,7 @@ const TICK_MS = 250
 export interface Program {
   /** The time until its health check passes. */
   readonly startMs: number
-  /** For how long it then returns 503. */
+  /** For how long it then returns errors. */
   readonly warmUpMs: number
   /** The share of 5xx responses after that. */
   readonly errorShare: number

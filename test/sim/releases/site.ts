@@ -35,8 +35,8 @@ export interface SiteConfig {
 }
 
 export interface SiteDatabase extends Omit<DatabaseUse, 'service'> {
-  /** Where the application's spec mentions it. */
-  readonly declaredIn: 'depends_on' | 'environment' | 'nothing'
+  /** Whether the application's `depends_on` lists it. */
+  readonly isDeclared: boolean
   readonly program: Program
 }
 
@@ -127,14 +127,13 @@ export class Site {
 
   #application(release: string): ServiceSpecInit {
     const { name, shape, onFailure, order, database } = this.config
-    const env = database?.declaredIn === 'environment' ? ['DATABASE_URL=postgres://db/app'] : []
     const { FAILURE_ROLLBACK, FAILURE_PAUSE } = UpdateFailureAction
     const failureAction = onFailure === 'rollback' ? FAILURE_ROLLBACK : FAILURE_PAUSE
     const replicas = shape === 'three replicas' ? 3 : 1
     return {
-      ...this.#spec('web', [release, ...env], shape === 'volume'),
+      ...this.#spec('web', [release], shape === 'volume'),
       ...(shape === 'global' ? { global: {} } : { replicated: { replicas } }),
-      ...(database?.declaredIn === 'depends_on' && {
+      ...(database?.isDeclared && {
         rollout: { dependsOn: [{ service: `${name}_db` }] },
       }),
       routes: [routeTo(this.route)],

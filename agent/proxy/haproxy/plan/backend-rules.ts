@@ -9,6 +9,17 @@ import { pageReply } from './pages.ts'
 /** `use-server` is not allowed in a defaults section, so every backend repeats this rule. */
 export const STICKY_RULE = 'use-server %[var(txn.server)] if { var(txn.server) -m found }'
 
+/**
+ * Counts the 503 responses that a task sends itself. HAProxy counts only status classes, and failed
+ * rewrites (`wrew`) are the only counter of a server that a rule can increase without affecting the
+ * response. Adding a header always fails if its name exceeds 255 bytes. These rules must come last,
+ * because they turn off strict mode.
+ */
+const COUNT_UNAVAILABLE = `  http-response allow unless { status 503 }
+  http-response strict-mode off
+  http-response add-header ${'x'.repeat(256)} 1
+`
+
 export function backendRules(dir: string, httpsPort: number, log: AccessLogRules): string {
   const field = (index: number): string => `var(txn.route),field(${index},:)`
   const port = httpsPort === HTTPS_PORT ? '' : `:${httpsPort}`
@@ -41,5 +52,5 @@ ${log.success('is_redirect')}  ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%
   http-response lua.set_response_headers if { var(txn.has_response_headers) -m found }
   http-response set-var(res.server) srv_name if { var(txn.cookie) -m found }
   http-response add-header set-cookie "%[var(txn.cookie)]=%[srv_name]; %[var(txn.cookie_attributes)]" if { var(res.server) -m found } !{ var(txn.server),strcmp(res.server) eq 0 }
-`
+${COUNT_UNAVAILABLE}`
 }

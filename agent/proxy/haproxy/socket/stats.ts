@@ -15,6 +15,7 @@ export const COUNTS = [
   'status_3xx',
   'status_4xx',
   'status_5xx',
+  'unavailable',
 ] as const
 export type ProxyCounts = Record<(typeof COUNTS)[number], number>
 
@@ -89,6 +90,8 @@ function countsOf(value: Column): ProxyCounts {
     status_3xx: value('hrsp_3xx'),
     status_4xx: value('hrsp_4xx'),
     status_5xx: value('hrsp_5xx'),
+    // See COUNT_UNAVAILABLE in plan/backend-rules.ts. The rules of 0.5 counted gRPC errors there.
+    unavailable: Math.min(value('wrew'), value('hrsp_5xx')),
   }
 }
 

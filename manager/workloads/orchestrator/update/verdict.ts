@@ -13,6 +13,7 @@ import {
   WATCH_MS,
   watchConfig,
   mayFailRevision,
+  servesErrors,
 } from '../../../../services/model/working-revision.ts'
 import { awaitsSuccessorUntilMs, watchLimitMs } from '../../../../services/routes/moving.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
@@ -38,7 +39,7 @@ export function revisionFailure(
   if (updateConfig?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return undefined
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
-  if (!service.watch || !mayFailRevision(service)) return undefined
+  if (!service.watch || service.watch.ended || !mayFailRevision(service)) return undefined
   const { failedSuccessor } = service.watch
   if (failedSuccessor)
     return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
@@ -47,11 +48,10 @@ export function revisionFailure(
   const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
-  const source = service.spec?.routes.length ? 'the new tasks' : 'the services in front of it'
-  if (errors > 0)
+  if (servesErrors(service))
     return {
       taskId: '',
-      failure: `${errors} of ${total} responses of ${source} were 5xx errors`,
+      failure: `${errors} of ${total} responses of the new tasks were 5xx errors`,
     }
   return isWatched(draft)
     ? repeatedCrashes(
@@ -123,6 +123,7 @@ export function advanceWatch(draft: PlanDraft): void {
   const { service, nowMs } = draft
   const { watch } = service
   if (!watch || draft.isHeld || isPaused(service)) return
+  if (watch.ended) return endWatch(draft)
   let { completedAtMs } = watch
   if (completedAtMs === 0) {
     if (isUpdating(service) || draft.isReturning) return
@@ -133,8 +134,8 @@ export function advanceWatch(draft: PlanDraft): void {
     // A global update skips unavailable nodes, which is all of them after a leader change.
     if (tasks.length === 0 && desired.some(task => draft.runsWorking(task) && isRunning(task)))
       return
-    if (tasks.length === 0 || !isWatched(draft))
-      return draft.setService({ ...service, ...NO_WATCH })
+    if (tasks.length === 0) return draft.setService({ ...service, ...NO_WATCH })
+    if (!isWatched(draft)) return endWatch(draft)
     if (!tasks.some(isRunning)) return
     completedAtMs = nowMs
   }
@@ -148,7 +149,21 @@ export function advanceWatch(draft: PlanDraft): void {
   const endMs = completedAtMs + WATCH_MS
   if (nowMs < endMs) draft.due(endMs)
   // A node that returns resumes a global update, whose excused failures must stay excused.
-  else if (!isUpdating(service) && !lacksProof) draft.setService({ ...service, ...NO_WATCH })
+  else if (!isUpdating(service) && !lacksProof) endWatch(draft)
+}
+
+/**
+ * A revision that returns mostly errors, such as a maintenance page, is not undone after its watch.
+ * But it does not replace the working revision until it serves requests.
+ */
+function endWatch(draft: PlanDraft): void {
+  const { service, nowMs } = draft
+  const { watch, workingSpec, spec } = service
+  if (!watch?.doubtful || !workingSpec || !spec?.routes.length)
+    return draft.setService({ ...service, ...NO_WATCH })
+  if (watch.ended) return
+  const completedAtMs = watch.completedAtMs || nowMs
+  draft.setService({ ...service, watch: { ...watch, completedAtMs, ended: true } })
 }
 
 /**

@@ -1,19 +1,20 @@
-// The services whose outage would make a good revision fail. Many Compose files declare none.
-import { type Service, type Task, type TaskSpec, TaskState } from '../../../../proto/index.ts'
-import { memoized } from '../../../../runtime/collections.ts'
+// The services whose outage could make a good revision fail.
+// @see docs/design/fallback.md#excuses
+import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
-import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
-import { hasKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
+import { WAIT_LIMIT_MS } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
-import { writtenVolumes } from '../../../../services/model/task-shutdown.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { referencedService } from '../../../state/name-binding.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { servicesOf, stackOf } from '../../revisions/stacks.ts'
 
+/** How long one outage of a dependency or a node excuses failures. */
+export const EXCUSE_MAX_MS = WAIT_LIMIT_MS
+/** How long restarting neighbors can postpone the verdict on one revision. */
+export const POSTPONE_MAX_MS = 60_000
 /** How long a dependency needs after its start, to load its data and for clients to reconnect. */
 const WARM_UP_MS = 10_000
 /** A dependency that has been down for longer than this when the update begins excuses nothing. */
@@ -21,79 +22,107 @@ const OUTAGE_MAX_MS = 60_000
 /** The same limit, for a dependency in a crash loop. */
 const CRASHES_MAX = 5
 
-/** @param candidates the services that are examined, apart from the declared dependencies */
-export function dependenciesOf(
-  tx: ReadTx,
-  service: Service,
-  candidates = tx.list('service'),
-): readonly Service[] {
-  const { task, rollout } = service.spec ?? {}
-  const isImplied = (other: Service): boolean => {
-    const evidence = evidenceOfUse(service, other)
-    if (evidence === 0) return false
-    if (other.spec?.rollout?.dependsOn.some(each => each.service === nameOf(service))) return false
-    if (!other.watch) return true
-    // Two services that a release breaks together must not excuse each other.
-    if (hasSameImage(other.spec?.task ?? null, task)) return false
-    const { startedAtMs } = other.watch
-    const isBroken = (each: Task): boolean => hasCrashed(each) && appliedAtMs(each) >= startedAtMs
-    return evidence > evidenceOfUse(other, service) || !tx.tasksOfService(other.id).some(isBroken)
+/** Returns the services that `depends_on` or a shared namespace declares, and their own. */
+export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
+  const found = new Map([[service.id, service]])
+  for (const client of found.values()) {
+    const { task, rollout } = client.spec ?? {}
+    const names = rollout?.dependsOn.map(each => each.service) ?? []
+    for (const name of names.concat(joinedService(task?.container) ?? [])) {
+      const server = referencedService(tx, client, name)
+      if (server && !found.has(server.id)) found.set(server.id, server)
+    }
   }
-  const declared = (rollout?.dependsOn.map(each => each.service) ?? [])
-    .concat(joinedService(task?.container) ?? [])
-    .flatMap(name => referencedService(tx, service, name) ?? [])
-  return [...new Set([...declared, ...candidates.filter(isImplied)])].filter(
-    ({ id, spec }) => id !== service.id && spec !== null && !isJob(spec),
+  return [...found.values()].filter(each => each !== service && isLongRunning(each))
+}
+
+/** Whether the file declares that one of the services needs the other. */
+export function areConnected(tx: ReadTx, a: Service, b: Service): boolean {
+  const needs = (client: Service, server: Service): boolean =>
+    dependenciesOf(tx, client).some(({ id }) => id === server.id)
+  return needs(a, b) || needs(b, a)
+}
+
+/** Returns the services of its stack that the service can reach, and may need without saying so. */
+export function neighborsOf(tx: ReadTx, service: Service): readonly Service[] {
+  const stack = stackOf(service)
+  const networks = new Set(service.spec?.task?.networks.map(({ target }) => target))
+  if (stack === undefined || networks.size === 0) return []
+  return servicesOf(tx, stack).filter(
+    each =>
+      each.id !== service.id &&
+      isLongRunning(each) &&
+      each.spec?.task?.networks.some(({ target }) => networks.has(target)),
   )
 }
 
-const wordsOf = memoized(({ spec }: Service) => new Set(wordListOf(spec?.task)))
-
-/** Returns 2 if the client names the server, 1 if the server has its stack's data, or else 0. */
-function evidenceOfUse(client: Service, server: Service): number {
-  const spec = server.spec?.task ?? null
-  // A server's release may have dropped the network or the alias that its client uses.
-  const networks = [spec, server.workingSpec?.task].flatMap(each => each?.networks ?? [])
-  const shared = networks.filter(({ target }) =>
-    client.spec?.task?.networks.some(each => each.target === target),
-  )
-  if (shared.length === 0) return 0
-  const names = [nameOf(server), ...shared.flatMap(({ aliases }) => aliases)]
-  if (names.some(name => wordsOf(client).has(name))) return 2
-  const hasData = hasKeptVolumes(server) || !writtenVolumes({ spec }).every(isSystemPath)
-  return Number(hasData && server.owner === client.owner)
-}
-
-/** Returns what could be a host name in the task's environment and command. */
-export function wordListOf(task: TaskSpec | null | undefined): readonly string[] {
-  const { env = [], command = [], args = [] } = task?.container ?? {}
-  const values = env.map(each => each.slice(each.indexOf('=') + 1))
-  return [...values, ...command, ...args].join(' ').split(/[^\w-]+/)
-}
-
-/** Returns a cached troubledUntilMs() of all dependencies, which is undefined if there are none. */
+/**
+ * Returns a cached function for the time until which failures are excused, which is undefined if no
+ * other service could be their cause. During a watch, the watch loop accounts for the neighbors.
+ * @param startedAtMs when the update or the deploy began
+ */
 export function troubleFinder(
   tx: ReadTx,
   service: Service,
   startedAtMs: number,
 ): () => number | undefined {
+  const find = (): readonly number[] => {
+    const times = dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs))
+    if (neighborsOf(tx, service).length === 0) return times
+    const untilMs = service.watch ? 0 : restartingUntilMs(tx, service, startedAtMs)
+    return [...times, Math.min(untilMs, startedAtMs + POSTPONE_MAX_MS)]
+  }
   let times: readonly number[] | undefined
   return () => {
-    times ??= dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs))
+    times ??= find()
     return times.length > 0 ? Math.max(...times) : undefined
   }
 }
 
+/** Returns the time until which a neighbor of the service was restarting, in Unix ms, or 0. */
+export function restartingUntilMs(tx: ReadTx, service: Service, startedAtMs: number): number {
+  return neighborsOf(tx, service)
+    .filter(each => !isFailingRelease(tx, each))
+    .reduce(
+      (atMs, each) =>
+        Math.max(atMs, troubledUntilMs(tx, each, startedAtMs, hasOverlapped(tx, each))),
+      0,
+    )
+}
+
+/** Services that one release breaks together would only prolong each other's outage. */
+function isFailingRelease(tx: ReadTx, { id, watch }: Service): boolean {
+  const isBroken = (task: Task): boolean =>
+    hasCrashed(task) && task.specVersion > (watch?.workingVersion ?? Infinity)
+  return tx.tasksOfService(id).some(isBroken)
+}
+
+/** Whether the running tasks took over before their predecessors stopped, leaving no gap. */
+function hasOverlapped(tx: ReadTx, { id }: Service): boolean {
+  const tasks = tx.tasksOfService(id).filter(hasRun)
+  const sinceMs = tasks
+    .filter(isDesired)
+    .reduce((first, task) => Math.min(first, task.status?.runningAtMs ?? 0), Infinity)
+  return tasks
+    .filter(task => !isDesired(task) && isEngineUp(tx.get('node', task.nodeId)))
+    .some(task => observedState(task) === TaskState.RUNNING || appliedAtMs(task) > sinceMs)
+}
+
 /**
- * Returns the time until which clients of the dependency may have failed, in Unix ms. That is
- * Infinity while it is down.
+ * Returns the time until which clients of the dependency may have failed, in Unix ms. That is in
+ * the future while it is down.
  * @param startedAtMs when the client's update began
+ * @param ignoresStart whether the start of its running tasks was no outage
  */
-export function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
+function troubledUntilMs(
+  tx: ReadTx,
+  dependency: Service,
+  startedAtMs: number,
+  ignoresStart = false,
+): number {
   const tasks = tx.tasksOfService(dependency.id)
   const live = tasks.filter(isDesired)
   if (live.every(task => task.crashCount > CRASHES_MAX)) return 0
-  const isRecent = (atMs = 0): boolean => atMs > startedAtMs - OUTAGE_MAX_MS
   const running = live.filter(task => observedState(task) === TaskState.RUNNING)
   const nodes = running.map(({ nodeId }) => tx.get('node', nodeId))
   const serving = running.filter((task, at) => isEngineUp(nodes[at]) && !isUnhealthy(task))
@@ -104,11 +133,14 @@ export function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: nu
   if (serving.length === 0) {
     // A dependency that has never run, and cannot, is a mistake of the release that added it.
     const isMistake = tasks.some(({ status }) => status?.error) && !tasks.some(hasRun)
-    return !isMistake && [...changes, ...tasks.map(appliedAtMs)].some(isRecent) ? Infinity : 0
+    const changedAtMs = [...changes, ...tasks.map(appliedAtMs)].reduce((a, b) => Math.max(a, b), 0)
+    const isRecent = changedAtMs > startedAtMs - OUTAGE_MAX_MS
+    return isRecent && !isMistake ? changedAtMs + EXCUSE_MAX_MS : 0
   }
   const upSinceMs = serving.reduce((first, task) => Math.min(first, appliedAtMs(task)), Infinity)
-  return changes.reduce((a, b) => Math.max(a, b), upSinceMs) + WARM_UP_MS
+  return changes.reduce((a, b) => Math.max(a, b), ignoresStart ? 0 : upSinceMs) + WARM_UP_MS
 }
 
+const isLongRunning = ({ spec }: Service): boolean => spec !== null && !isJob(spec)
 const hasRun = ({ status }: Task): boolean => Boolean(status?.runningAtMs)
 const isUnhealthy = ({ status }: Task): boolean => status?.container?.health === 'unhealthy'

@@ -1,7 +1,7 @@
 // Decides whether a new revision returns mostly 5xx responses where the working one did not.
 import type { ResponseCounts } from '../../../../proto/index.ts'
 
-/** Many programs listen first, and return 503 until they have started. */
+/** Many programs listen first, and return errors until they have started. */
 export const LASTING_MS = 15_000
 /** The errors must still occur in this last part of that time. */
 const RECENT_MS = 4_000
@@ -66,7 +66,10 @@ export function toleratedShare({ othersTotal, othersErrors }: ResponseCounts): n
 /** Whether most of the latest responses are errors, or undefined if there were none. */
 export function hasRecentErrors(samples: readonly ResponseSample[]): boolean | undefined {
   const last = samples.at(-1)
-  const from = last && samples.find(({ atMs }) => atMs >= last.atMs - LASTING_MS)
+  // Samples may be further apart than LASTING_MS.
+  const earlier = samples.slice(0, -1)
+  const from =
+    last && (earlier.find(({ atMs }) => atMs >= last.atMs - LASTING_MS) ?? earlier.at(-1))
   if (!last || !from || last.counts.total === from.counts.total) return undefined
   return last.counts.errors - from.counts.errors > (last.counts.total - from.counts.total) / 2
 }

@@ -11,24 +11,27 @@ import {
 } from '../../../../proto/index.ts'
 import { withTimeout } from '../../../../runtime/deadline.ts'
 import { hasCode } from '../../../../runtime/errors.ts'
+import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
-import { isRolloutHeld, WAIT_LIMIT_MS } from '../../../../services/model/rollout.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { revisionsOf, stackOf } from '../../revisions/stacks.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
-import { dependenciesOf, troubleFinder } from './dependencies.ts'
 import {
-  clientsSettledAtMs,
-  frontendsOf,
-  hasLikelierCause,
-  hasOutageBehind,
-  migrationsOn,
-} from './frontends.ts'
+  dependenciesOf,
+  neighborsOf,
+  POSTPONE_MAX_MS,
+  restartingUntilMs,
+  troubleFinder,
+} from './dependencies.ts'
 import {
   WATCH_MS,
   workingService,
@@ -48,15 +51,16 @@ const REPORT_MS = 1_500
 const PROBE_TIMEOUT_MS = 3_000
 const PROBES_MAX = 16
 const SAMPLES_MAX = 60
-/** The pause between samples while an update has been waiting for more than a minute. */
+/** The pause between samples while a long wait or the end of the watch rules out a verdict. */
 const WAITING_PAUSE_MS = 15_000
 /** The baseline is stored again when the share of errors that it tolerates changes by this much. */
 const SHARE_STEP = 0.1
-/** Covers a client's wait for its dependencies and its update. A manual canary can take days. */
-const CLIENT_WAIT_MAX_MS = 2 * WAIT_LIMIT_MS
 
 export type WatchEvidence = Partial<
-  Pick<RevisionWatch, 'checkedAtMs' | 'excusedAtMs' | 'responses' | 'doubtful' | 'completedAtMs'>
+  Pick<
+    RevisionWatch,
+    'checkedAtMs' | 'excusedAtMs' | 'postponedAtMs' | 'responses' | 'doubtful' | 'completedAtMs'
+  >
 >
 
 export class RevisionObserver {
@@ -64,10 +68,11 @@ export class RevisionObserver {
   readonly #sampler: ResponseSampler
   readonly #isNew: (task: Task) => boolean
   readonly #isOld: (task: Task) => boolean
-  /** Empty if the service has routes of its own. */
-  readonly #frontends: readonly Service[]
   readonly #baseline = new ResponseBaseline()
+  /** Every 5xx response counts as an error. */
   #samples: readonly ResponseSample[] = []
+  /** The same samples, in which the tasks' own 503 responses do not count as errors. */
+  #lenientSamples: readonly ResponseSample[] = []
   /** Monotonic. */
   #sampledAtMs = -Infinity
   /** The working revision's tasks that were serving at the previous sample. */
@@ -84,35 +89,17 @@ export class RevisionObserver {
     const groupOf = (task: Task): boolean | undefined =>
       this.#isNew(task) || (isDirty(task, working) ? undefined : false)
     this.#isOld = task => groupOf(task) === false
-    this.#frontends = deps.store.view(tx => frontendsOf(tx, service))
-    const ids = this.#frontends.map(({ id }) => id)
-    // A frontend's responses do not show which task it has used.
-    const areAllWarm = (): boolean => this.#tasksOf([service]).filter(isServing).every(isWarm)
-    const plain = { ...service, rollout: null }
-    this.#sampler =
-      ids.length > 0
-        ? new ResponseSampler(deps, plain, () => true, areAllWarm, ids)
-        : new ResponseSampler(deps, plain, groupOf, isWarm)
+    this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, groupOf, isWarm)
   }
 
   /** Returns the fields of the watch that have to change. */
   async observe(service: Service, watch: RevisionWatch): Promise<WatchEvidence> {
-    const tasks = this.#tasksOf([service]).filter(this.#isNew)
+    const tasks = this.#tasksOf(service).filter(this.#isNew)
     const [failures, responses] = await Promise.all([
       this.#checkFailures(service, watch, tasks),
       this.#checkResponses(service, watch, tasks),
     ])
-    return { ...this.#outlastClients(service, watch), ...failures, ...responses }
-  }
-
-  #outlastClients(service: Service, { startedAtMs, completedAtMs }: RevisionWatch): WatchEvidence {
-    const nowMs = this.#deps.clock.now()
-    if (this.#frontends.length === 0 || nowMs - startedAtMs > CLIENT_WAIT_MAX_MS) return {}
-    if (completedAtMs === 0 || nowMs - completedAtMs <= LASTING_MS) return {}
-    const atMs = this.#deps.store.view(tx =>
-      clientsSettledAtMs(tx, service, this.#frontends, nowMs),
-    )
-    return atMs > completedAtMs ? { completedAtMs: atMs } : {}
+    return { ...failures, ...responses }
   }
 
   async #checkFailures(
@@ -121,16 +108,29 @@ export class RevisionObserver {
     tasks: readonly Task[],
   ): Promise<WatchEvidence> {
     const { store, clock } = this.#deps
-    const checkedAtMs = tasks
-      .filter(isFailure)
-      .map(appliedAtMs)
-      .filter(atMs => Math.abs(clock.now() - atMs) >= REPORT_MS)
-      .reduce((a, b) => Math.max(a, b), 0)
-    if (checkedAtMs <= watch.checkedAtMs) return {}
-    if (store.view(tx => dependenciesOf(tx, service)).length === 0) return {}
-    const responds = await this.#probeDependencies(service)
-    const excusedAtMs = Math.min(checkedAtMs, responds ? this.#troubledUntilMs(service) : Infinity)
-    return { checkedAtMs, excusedAtMs: Math.max(watch.excusedAtMs, excusedAtMs) }
+    const failed = tasks.filter(isFailure).filter(task => appliedAtMs(task) > watch.checkedAtMs)
+    const times = failed.map(appliedAtMs).filter(atMs => Math.abs(clock.now() - atMs) >= REPORT_MS)
+    if (times.length === 0 || this.#troubledUntilMs(service) === undefined) return {}
+    const checkedAtMs = times.reduce((a, b) => Math.max(a, b))
+    const excusing = (untilMs: number): WatchEvidence => ({
+      checkedAtMs,
+      excusedAtMs: Math.max(watch.excusedAtMs, Math.min(checkedAtMs, untilMs)),
+    })
+    const responds = await this.#probeNodes(store.view(tx => dependenciesOf(tx, service)))
+    const troubledUntilMs = responds ? (this.#troubledUntilMs(service) ?? 0) : Infinity
+    const firstAtMs = times
+      .filter(atMs => atMs > troubledUntilMs)
+      .reduce((a, b) => Math.min(a, b), Infinity)
+    if (firstAtMs === Infinity) return excusing(troubledUntilMs)
+    const untilMs = await this.#restartingUntilMs(
+      service,
+      watch,
+      failed.map(({ nodeId }) => nodeId),
+    )
+    if (untilMs < firstAtMs) return excusing(troubledUntilMs)
+    // The failures stay unchecked until the neighbor is back, and count if that takes too long.
+    const postponed = this.#postpone(watch, firstAtMs)
+    return clock.now() <= untilMs ? postponed : { ...postponed, ...excusing(untilMs) }
   }
 
   async #checkResponses(
@@ -139,13 +139,16 @@ export class RevisionObserver {
     tasks: readonly Task[],
   ): Promise<WatchEvidence> {
     const { clock } = this.#deps
-    const hasResponses = service.spec?.routes.length || this.#frontends.length > 0
-    if (!hasResponses || watch.responses?.errors) return {}
+    if (!service.spec?.routes.length || watch.responses?.errors) return {}
     const isJudged = !isRolloutHeld(service) && isInWindow(service, tasks, clock.now())
-    const isWaiting = !isJudged && clock.now() - watch.startedAtMs > WATCH_MS
+    const isWaiting = watch.ended || (!isJudged && clock.now() - watch.startedAtMs > WATCH_MS)
     if (isWaiting && clock.monotonic() - this.#sampledAtMs < WAITING_PAUSE_MS) return {}
     await this.#sampler.sample()
     this.#sampledAtMs = clock.monotonic()
+    if (watch.ended) {
+      this.#recordSample()
+      return this.#doubt(watch)
+    }
     const baseline = this.#updateBaseline(service, watch, tasks)
     return {
       ...(isWorthStoring(baseline, watch.responses) && { responses: baseline }),
@@ -156,22 +159,23 @@ export class RevisionObserver {
   #updateBaseline(service: Service, watch: RevisionWatch, tasks: readonly Task[]): ResponseCounts {
     const { clock } = this.#deps
     const stored = watch.responses
-    const old = this.#tasksOf([service]).filter(this.#isOld)
+    const old = this.#tasksOf(service).filter(this.#isOld)
     const serving = old.filter(isServing)
     const hasBegun =
       serving.length === 0 ||
       tasks.some(({ status }) => (status?.runningAtMs ?? 0) >= watch.startedAtMs)
     // The update itself may break old tasks that were serving well until it began.
-    if (hasBegun && stored && (isFlawless(stored) || this.#frontends.length > 0)) return stored
-    const own = stored || serving.length > 0 ? [...serving, ...this.#served] : old
-    const witnesses = [...own, ...this.#tasksOf(this.#frontends).filter(isServing)]
+    if (hasBegun && stored && isFlawless(stored)) return stored
+    const witnesses = stored || serving.length > 0 ? [...serving, ...this.#served] : old
     this.#served = serving
     this.#baseline.record(
       this.#sampler.counters,
       new Set(witnesses.map(({ id }) => id)),
       clock.now(),
     )
-    return this.#baseline.latest(() => this.#troubledUntilMs(service)) ?? stored ?? NO_RESPONSES
+    return (
+      this.#baseline.latest(() => this.#troubledUntilMs(service) ?? 0) ?? stored ?? NO_RESPONSES
+    )
   }
 
   async #judge(
@@ -179,84 +183,91 @@ export class RevisionObserver {
     watch: RevisionWatch,
     baseline: ResponseCounts,
   ): Promise<WatchEvidence> {
-    const { clock } = this.#deps
-    const counts = this.#sampler.counts ?? NO_RESPONSES
-    const sample = { atMs: clock.monotonic(), counts, warm: this.#sampler.warm }
-    const hasErrors = counts.errors > (this.#samples.at(-1)?.counts.errors ?? 0)
-    this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), sample]
-    if (hasErrors && (this.#hasOtherCause(service) || (await this.#isBeingMigrated(service))))
+    const { clock, store } = this.#deps
+    const errorsBefore = this.#samples.at(-1)?.counts.errors ?? 0
+    const hasErrors = this.#recordSample().counts.errors > errorsBefore
+    if (hasErrors && clock.now() <= (this.#troubledUntilMs(service) ?? 0))
       return this.#excuse(watch)
-    const responses = failingResponses(this.#samples, baseline)
-    const doubtful = hasRecentErrors(this.#samples) ?? watch.doubtful
-    if (!responses) return doubtful === watch.doubtful ? {} : { doubtful }
-    const probes = [service, ...this.#frontends].map(each => this.#probeDependencies(each))
-    return (await Promise.all(probes)).every(Boolean) ? { responses } : this.#excuse(watch)
+    const isAtomic = store.view(tx => isInAtomicDeploy(tx, service))
+    const responses = failingResponses(isAtomic ? this.#samples : this.#lenientSamples, baseline)
+    if (!responses) return this.#doubt(watch)
+    if (!(await this.#probeNodes(store.view(tx => dependenciesOf(tx, service)))))
+      return this.#excuse(watch)
+    const untilMs = await this.#restartingUntilMs(service, watch, [
+      ...this.#sampler.counters.keys(),
+    ])
+    return clock.now() <= untilMs ? this.#postpone(watch, clock.now()) : { responses }
   }
 
-  #hasOtherCause(service: Service): boolean {
+  #recordSample(): ResponseSample {
+    const atMs = this.#deps.clock.monotonic()
+    const { all, lenient } = this.#sampler.sums
+    const sample = { atMs, ...all }
+    this.#samples = [...this.#samples.slice(1 - SAMPLES_MAX), sample]
+    this.#lenientSamples = [...this.#lenientSamples.slice(1 - SAMPLES_MAX), { atMs, ...lenient }]
+    return sample
+  }
+
+  #doubt(watch: RevisionWatch): WatchEvidence {
+    const doubtful = hasRecentErrors(this.#samples) ?? watch.doubtful
+    return doubtful === watch.doubtful ? {} : { doubtful }
+  }
+
+  #tasksOf({ id }: Service): readonly Task[] {
+    return this.#deps.store.view(tx => tx.tasksOfService(id))
+  }
+
+  /** Discards the errors so far. */
+  #excuse(watch: RevisionWatch): WatchEvidence {
+    const isHidden = hasRecentErrors(this.#samples)
+    this.#samples = this.#samples.slice(-1)
+    this.#lenientSamples = this.#lenientSamples.slice(-1)
+    return isHidden ? this.#prolong(watch) : {}
+  }
+
+  #postpone(watch: RevisionWatch, atMs: number): WatchEvidence {
+    return { ...this.#prolong(watch), ...(!watch.postponedAtMs && { postponedAtMs: atMs }) }
+  }
+
+  /** The watch must not run out while an outage hides the revision. */
+  #prolong({ completedAtMs }: RevisionWatch): WatchEvidence {
     const nowMs = this.#deps.clock.now()
-    if (nowMs <= this.#troubledUntilMs(service)) return true
-    const isJudged = (other: Service): boolean =>
-      !isRolloutHeld(other) &&
-      toleratedShare(other.watch?.responses ?? NO_RESPONSES) < 1 &&
-      isInWindow(
-        other,
-        this.#tasksOf([other]).filter(task => !isDirty(task, other)),
-        nowMs,
-      )
-    return this.#deps.store.view(
-      tx =>
-        this.#frontends.some(each => hasOutageBehind(tx, each, service, nowMs)) ||
-        hasLikelierCause(tx, service, isJudged),
-    )
+    return completedAtMs > 0 && nowMs - completedAtMs > LASTING_MS ? { completedAtMs: nowMs } : {}
+  }
+
+  #troubledUntilMs(service: Service): number | undefined {
+    const startedAtMs = service.watch?.startedAtMs ?? 0
+    return this.#deps.store.view(tx => troubleFinder(tx, service, startedAtMs)())
   }
 
   /**
-   * A migration's locks make clients fail, and a fallback would interrupt it. Only one that has a
-   * connection counts, because a migration that cannot reach a bad revision may retry for ever.
+   * Returns until when a neighbor was restarting, or 0 once neighbors have used up their minute.
+   * @param respondingIds the nodes that are known to be up
    */
-  async #isBeingMigrated(service: Service): Promise<boolean> {
-    if (this.#frontends.length === 0) return false
+  async #restartingUntilMs(
+    service: Service,
+    { startedAtMs, postponedAtMs = Infinity }: RevisionWatch,
+    respondingIds: readonly string[],
+  ): Promise<number> {
     const { store, clock } = this.#deps
-    const tasks = store.view(tx => migrationsOn(tx, service, clock.now())).slice(0, PROBES_MAX)
-    const results = await Promise.allSettled(tasks.map(task => this.#probe(task.nodeId, [task.id])))
-    return results.some(
-      each => each.status === 'rejected' || each.value.usages.some(({ open }) => open > 0),
-    )
+    if (clock.now() >= postponedAtMs + POSTPONE_MAX_MS) return 0
+    const untilMs = store.view(tx => restartingUntilMs(tx, service, startedAtMs))
+    if (clock.now() <= untilMs) return untilMs
+    const neighbors = store.view(tx => neighborsOf(tx, service))
+    return (await this.#probeNodes(neighbors, respondingIds)) ? untilMs : Infinity
   }
 
-  #probe(nodeId: string, taskIds: readonly string[] = []): Promise<UsageAnswer> {
-    const usage = make(v1.UsageQuestion, { taskIds })
-    const response = queryNode(this.#deps, nodeId, { kind: 'usage', usage })
-    return withTimeout(this.#deps.clock, PROBE_TIMEOUT_MS, "the node's response", response)
-  }
-
-  #tasksOf(services: readonly Service[]): readonly Task[] {
-    return this.#deps.store.view(tx => services.flatMap(({ id }) => tx.tasksOfService(id)))
-  }
-
-  /** Discards the errors so far. The watch must not run out while an outage hides the revision. */
-  #excuse({ completedAtMs }: RevisionWatch): WatchEvidence {
-    const nowMs = this.#deps.clock.now()
-    const isHidden = hasRecentErrors(this.#samples)
-    this.#samples = this.#samples.slice(-1)
-    const isRunningOut = completedAtMs > 0 && nowMs - completedAtMs > LASTING_MS
-    return isHidden && isRunningOut ? { completedAtMs: nowMs } : {}
-  }
-
-  #troubledUntilMs(service: Service): number {
-    const startedAtMs = service.watch?.startedAtMs ?? 0
-    return this.#deps.store.view(tx => troubleFinder(tx, service, startedAtMs)()) ?? 0
-  }
-
-  /** Whether the nodes of all dependencies respond. A lost node is not DOWN for several seconds. */
-  async #probeDependencies(service: Service): Promise<boolean> {
+  /** Whether the nodes of all the services respond. A lost node is not DOWN for several seconds. */
+  async #probeNodes(
+    services: readonly Service[],
+    skippedIds: readonly string[] = [],
+  ): Promise<boolean> {
     const nodeIds = this.#deps.store.view(tx =>
-      dependenciesOf(tx, service)
+      services
         .map(({ id }) => tx.tasksOfService(id).filter(isServing))
         .sort((a, b) => a.length - b.length)
         .flatMap(tasks => tasks.map(({ nodeId }) => nodeId))
-        .filter(id => isEngineUp(tx.get('node', id))),
+        .filter(id => isEngineUp(tx.get('node', id)) && !skippedIds.includes(id)),
     )
     const results = await Promise.allSettled(
       [...new Set(nodeIds)].slice(0, PROBES_MAX).map(id => this.#probe(id)),
@@ -266,6 +277,24 @@ export class RevisionObserver {
       each => each.status === 'rejected' && !hasCode(each.reason, 'ResourceExhausted'),
     )
   }
+
+  #probe(nodeId: string): Promise<UsageAnswer> {
+    const response = queryNode(this.#deps, nodeId, {
+      kind: 'usage',
+      usage: make(v1.UsageQuestion, {}),
+    })
+    return withTimeout(this.#deps.clock, PROBE_TIMEOUT_MS, "the node's response", response)
+  }
+}
+
+/** Whether the stack's latest deploy is atomic, and its outcome still depends on the service. */
+function isInAtomicDeploy(tx: ReadTx, service: Service): boolean {
+  const [stack] = tx.byName('stack', stackOf(service) ?? '')
+  const outcome = stack && revisionsOf(tx, stack.id).at(-1)?.outcome
+  if (!outcome?.atomic) return false
+  return outcome.services.some(
+    each => each.name === nameOf(service) && (isUnfinished(each) || each.watched),
+  )
 }
 
 function isWorthStoring(baseline: ResponseCounts, stored: ResponseCounts | null): boolean {

@@ -154,65 +154,9 @@ t.test('the watch of a release that crashes outlasts an outage of the database',
   t.same(images('web'), ['web:1'])
 })
 
-for (const [web, pause, db, expected] of [
-  ['web:1', 0, 'db:bad', 'web:1 db:1'],
-  ['web:2', 15, 'db:bad', 'web:2 db:1'],
-  ['web:bad', 0, 'db:2', 'web:1 db:2'],
-] as const)
-  t.test(`a service without routes is judged by its clients: ${web}, then ${db}`, async t => {
-    const { deploy, serve, release, images } = await aShop(t)
-    if (pause > 0) await release(web).then(() => serve(pause))
-    await deploy('db', db, null, inStack('db'))
-    await release(web)
-    await serve(100)
-    t.equal([...images('web'), ...images('db')].join(' '), expected)
-  })
-
-t.test('a service without routes is not blamed for errors that began earlier', async t => {
-  const { deploy, serve, images } = await aShop(t)
-  await serve(30, 10)
-  await deploy('db', 'db:2', null, inStack('db'))
-  await serve(80, 10)
-  t.same(images('db'), ['db:2'])
+t.test('a service without routes is not judged by the responses of its client', async t => {
+  const { deploy, serve, images, service } = await aShop(t)
+  await deploy('db', 'db:bad', null, inStack('db'))
+  await serve(100)
+  t.same([images('db'), service('db').watch], [['db:bad'], null])
 })
-
-for (const isPrepared of [false, true])
-  t.test(`an outside outage stops one backend at a time (prepared: ${isPrepared})`, async t => {
-    const { w, service, deploy, serve, stall } = await aShop(t)
-    const spec = { ...inStack('db'), replicated: { replicas: 3 } }
-    await deploy('db', 'db:1', null, spec)
-    await serve(10)
-    await deploy('db', 'db:2', null, spec)
-    await serve(25)
-    stall('db:1', TaskState.STARTING)
-    w.agent('n1').hangs = !isPrepared
-    await serve(60, 10)
-    t.match(service('db').updateStatus?.message, /responses of the services in front of it were/)
-    const kept = w.running(service('db').id).filter(task => task.desiredState === TaskState.RUNNING)
-    t.equal(kept.length, isPrepared ? 2 : 3)
-  })
-
-for (const client of ['web', 'app'])
-  t.test(`a server that leaves the network of ${client} is undone, not its client`, async t => {
-    const { w, service, deploy, serve, images } = await aShop(t)
-    for (const id of ['front', 'back']) {
-      const spec = { ...inStack(id), driver: 'overlay' }
-      await w.store.update(tx => tx.create('network', make(v1.Network, { id, spec })))
-    }
-    const attach = (name: string, tag: number, targets: readonly string[], host = '') => {
-      const container = { image: `${name}:${tag}`, env: [`HOST=${host}`] }
-      const task = { container, networks: targets.map(target => ({ target })) }
-      return deploy(name, '', null, { ...(name === 'web' ? SPEC : inStack(name)), task })
-    }
-    const isAttached = (): boolean =>
-      w.running(service('db').id).some(({ spec }) => spec?.networks.length)
-    await attach('db', 1, ['back'])
-    await attach('web', 1, ['front'], 'app')
-    await attach(client, 1, ['front', 'back'], 'db')
-    await serve(80)
-    await attach(client, 2, ['front', 'back'], 'db')
-    await serve(15)
-    await attach('db', 1, [])
-    for (let second = 0; second < 90; second++) await serve(1, isAttached() ? 0 : 10)
-    t.same([images(client), isAttached()], [[`${client}:2`], true])
-  })

@@ -22,13 +22,26 @@ async function aRoutedService(t: Test, spec: object = ROUTED) {
   })
   await deploy('web', 'web:1', null, spec)
   const counted = new Map<string, { status_2xx: number; status_5xx: number }>()
-  const proxies = { silent: new Set<string>(), queries: 0, restart: () => counted.clear() }
+  const proxies = {
+    silent: new Set<string>(),
+    queries: 0,
+    is503: false,
+    restart: () => counted.clear(),
+  }
   await runProxies(w, nodeId => {
     proxies.queries++
     if (proxies.silent.has(nodeId)) return undefined
     // Proxies still report the tasks that have left.
     const tasks = w.tasks(service('web').id).filter(({ status }) => status?.runningAtMs)
-    return [{ tasks: tasks.map(({ id }) => ({ taskId: id, counters: counted.get(id) ?? {} })) }]
+    return [
+      {
+        tasks: tasks.map(({ id }) => ({
+          taskId: id,
+          counters: counted.get(id) ?? {},
+          unavailable: proxies.is503 ? (counted.get(id)?.status_5xx ?? 0) : 0,
+        })),
+      },
+    ]
   })
   const serve = async (ms: number, fails: (image: string, second: number) => boolean) => {
     for (let second = 0; second < ms / SECOND; second++) {
@@ -44,6 +57,14 @@ async function aRoutedService(t: Test, spec: object = ROUTED) {
   const release = (image: string) => deploy('web', image, null, spec)
   return { w, release, proxies, serve, update, images, rollout: () => service('web').rollout }
 }
+
+t.test("a canary's own 503 responses count as errors", async t => {
+  const { proxies, serve, update, rollout } = await aRoutedService(t)
+  proxies.is503 = true
+  await update()
+  await serve(15 * SECOND, isNew)
+  t.equal(rollout()?.reason?.code, RolloutCode.CANARY_SERVER_ERRORS)
+})
 
 t.test('a canary that returns 500 is reverted long before its bake time ends', async t => {
   const { w, proxies, serve, update, images, rollout } = await aRoutedService(t)

@@ -1,4 +1,5 @@
-// Goal: a release that changes a database and its clients runs in order, and falls back as a whole.
+// Goal: a release that changes a database and its clients runs in order, and the database is
+// judged only by its own tasks.
 // Method: run the leader's loops in virtual time. Clients fail unless they use the database's port.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
@@ -23,7 +24,7 @@ const MIGRATED = { service: 'migrate', condition: DependencyCondition.DEPENDENCY
 const restart = { condition: RestartCondition.ON_FAILURE, delayMs: 5 * SECOND }
 const portOf = (task?: Task): string | undefined => task?.spec?.container?.args[0]
 
-async function aShop(t: Test, { hasWorker = false, startsFirst = false } = {}) {
+async function aShop(t: Test, { startsFirst = false } = {}) {
   const s = await aStack(t)
   const { w } = s
   const agent = w.agent('n1')
@@ -40,29 +41,21 @@ async function aShop(t: Test, { hasWorker = false, startsFirst = false } = {}) {
   agent.outcome = task => {
     const name = task.serviceName
     const usual = name === 'migrate' ? COMPLETE : RUNNING
-    const fails = ['migrate', 'worker'].includes(name) && portOf(task) !== port('db')
+    const fails = name === 'migrate' && portOf(task) !== port('db')
     return states.get(`${name} ${portOf(task)}`) ?? (fails ? FAILED : usual)
   }
   const counts = new Map<string, { status_2xx: number; status_5xx: number }>()
   await runProxies(w, () => [
     { tasks: [...counts].map(([taskId, counters]) => ({ taskId, counters })) },
   ])
-  /** The tasks that have an open TCP connection. */
-  const connected = new Set<string>()
   const { onStream } = agent
   agent.onStream = request => {
     if (request.kind !== 'usage') return onStream(request)
-    const usages = request.usage.taskIds.map(id => ({
-      taskId: id,
-      open: Number(connected.has(id)),
-    }))
-    const frame = make(v1.StreamFrame, { streamId: request.id, usage: { usages }, end: true })
+    const frame = make(v1.StreamFrame, { streamId: request.id, usage: {}, end: true })
     w.dispatcher.attachStream({ nodeId: 'n1' }, frame, duplexPair<StreamFrame, StreamFrame>()[0])
   }
   const serve = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
-      connected.clear()
-      for (const task of up('migrate')) if (portOf(task) === port('db')) connected.add(task.id)
       for (const task of up('web')) {
         const counters = counts.get(task.id) ?? { status_2xx: 0, status_5xx: 0 }
         counters[portOf(task) === port('db') ? 'status_2xx' : 'status_5xx'] += 5
@@ -83,11 +76,10 @@ async function aShop(t: Test, { hasWorker = false, startsFirst = false } = {}) {
         rollout: { dependsOn: [DB] },
       }),
       spec('web', 'web', {
-        task: task(web, 'db', 'worker'),
+        task: task(web, 'db'),
         routes: [{ host: 'shop.example.com', path: '/', port: 80 }],
         rollout: { dependsOn: [MIGRATED] },
       }),
-      ...(hasWorker ? [spec('worker', 'worker', { task: task('6379', 'db') })] : []),
     ])
   const report = (name: string, state: TaskState): void => {
     for (const each of up(name)) agent.report(each, state)
@@ -97,25 +89,16 @@ async function aShop(t: Test, { hasWorker = false, startsFirst = false } = {}) {
   return { ...s, states, serve, release, report, ports: () => [port('db'), port('web')] }
 }
 
-for (const [what, state] of [
-  ['fails', FAILED],
-  ['hangs', RUNNING],
-  ['never becomes ready', STARTING],
-] as const)
-  t.test(`the database falls back if the migration cannot connect and ${what}`, async t => {
-    const s = await aShop(t)
-    s.states.set('migrate 6381', state)
-    await s.release('6380', '6381')
-    await s.serve(40)
-    t.same(s.ports(), ['6379', '6379'])
-    const problems = await problemsIn(s.w)
-    t.match(JSON.stringify(problems.filter(({ name }) => name === 'db')), /5xx/)
-    s.report('migrate', COMPLETE)
-    await s.serve(10)
-    t.same(s.ports(), ['6379', '6379'], 'web still waits for the new database')
-  })
+t.test('the database keeps its update if the migration cannot connect', async t => {
+  const s = await aShop(t)
+  await s.release('6380', '6381')
+  await s.serve(90)
+  t.same(s.ports(), ['6380', '6379'])
+  const names = (await problemsIn(s.w)).map(({ name }) => name)
+  t.same([names.includes('migrate'), names.includes('db')], [true, false])
+})
 
-t.test('the database stays under a slow migration that is connected', async t => {
+t.test('the database stays under a slow migration', async t => {
   const s = await aShop(t)
   s.states.set('migrate 6380', RUNNING)
   await s.release('6380')
@@ -124,47 +107,6 @@ t.test('the database stays under a slow migration that is connected', async t =>
   s.report('migrate', COMPLETE)
   await s.serve(85)
   t.same([s.ports(), s.service('db').watch], [['6380', '6380'], null])
-})
-
-t.test('a connected migration holds the database for ten minutes', async t => {
-  const s = await aShop(t)
-  s.states.set('migrate 6380', RUNNING)
-  await s.release('6380')
-  await s.serve(590)
-  t.same(s.ports(), ['6380', '6379'])
-  await s.serve(50)
-  t.same(s.ports(), ['6379', '6379'])
-})
-
-t.test('the database falls back if requests arrive only after a late failure', async t => {
-  const s = await aShop(t)
-  s.states.set('migrate 6380', RUNNING)
-  await s.release('6380')
-  await s.run(120 * SECOND)
-  s.states.set('migrate 6380', FAILED)
-  s.report('migrate', FAILED)
-  await s.serve(40)
-  t.same(s.ports(), ['6379', '6379'])
-})
-
-t.test('the database follows a client that falls back late', async t => {
-  const s = await aShop(t)
-  await s.release('6380')
-  await s.serve(48)
-  t.same(s.ports(), ['6380', '6380'])
-  s.states.set('web 6380', FAILED)
-  s.report('web', FAILED)
-  await s.serve(70)
-  t.same(s.ports(), ['6379', '6379'])
-})
-
-t.test('a client that the database makes crash does not excuse it', async t => {
-  const s = await aShop(t, { hasWorker: true })
-  await s.release('6380', '6380', '6379')
-  await s.serve(5)
-  s.report('worker', FAILED)
-  await s.serve(60)
-  t.same(s.ports(), ['6379', '6379'])
 })
 
 t.test('a good release stays, and its watch ends', async t => {

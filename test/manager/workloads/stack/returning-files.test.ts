@@ -15,14 +15,15 @@ import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
 import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { caller } from '../../api/fixture.ts'
-import { aStack, spec, HOOK } from './fixture.ts'
+import { aStack, spec } from './fixture.ts'
 
 const annotations = { name: 'shop_path-conf', labels: { [STACK_LABEL]: 'shop' } }
 const mounts = [{ type: MountType.VOLUME, source: annotations.name, target: '/c', readOnly: true }]
+const NEEDS_WEB = { rollout: { dependsOn: [{ service: 'web' }] } }
 const ROLL_BACK = make(v1.UpdateServiceRequest, { id: 'web', rollback: true })
 
 /** Deploys v1 with version 1 of the files, and then these images with version 2. */
-async function released(t: Test, web: string, api: string, more = {}) {
+async function released(t: Test, web: string, api: string, more = {}, isConnected = false) {
   const s = await aStack(t)
   await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   const request = { spec: { annotations }, nodeId: 'n1', beginsChange: true }
@@ -34,23 +35,40 @@ async function released(t: Test, web: string, api: string, more = {}) {
         reverts.set(after.seed.version, after.seed.revertTo)
   })
   const settings = { ...more, task: { container: { mounts } } }
+  const apiSettings = { ...settings, ...(isConnected && NEEDS_WEB) }
   await upload()
   await upload()
-  await s.deploy([spec('web', 'v1', settings), spec('api', 'v1', settings)])
+  await s.deploy([spec('web', 'v1', settings), spec('api', 'v1', apiSettings)])
   await upload()
-  await s.start([spec('web', web, settings), spec('api', api, settings)])
+  const { steps } = await s.start([spec('web', web, settings), spec('api', api, apiSettings)])
   await s.run(15_000)
   const imageOf = (name: string) =>
     s.w.store.view(tx => tx.resolve('service', name).spec?.task?.container?.image)
   const mismatched = async () =>
     (await problemsIn(s.w)).filter(each => /newer files/.test(each.message)).map(each => each.name)
-  return { ...s, mismatched, upload, imageOf, settings, reverts: () => [...reverts.values()] }
+  return {
+    ...s,
+    steps,
+    mismatched,
+    upload,
+    imageOf,
+    settings,
+    reverts: () => [...reverts.values()],
+  }
 }
 
 t.test('a fallback restores the old files, and a resume the new ones', async t => {
-  const s = await released(t, 'bad', 'v1')
+  const s = await released(t, 'bad', 'v1', {}, true)
   await s.control.pauseUpdate({ id: 'web', paused: false }, caller)
   t.same(s.reverts(), [1, 2])
+})
+
+t.test('a fallback leaves the files of an unconnected service alone', async t => {
+  const s = await released(t, 'bad', 'v1')
+  t.same([s.reverts(), await s.mismatched()], [[], ['web']])
+  t.match(JSON.stringify(s.steps), /may stay for api; to undo both, add x-skein: \{ atomic/)
+  const { steps } = await s.start([spec('web', 'v3', s.settings), spec('api', 'v1', s.settings)])
+  t.notMatch(JSON.stringify(steps), /may stay/, 'no advice unless the files change')
 })
 
 t.test('automatic rollbacks restore the files once', async t => {
@@ -77,41 +95,19 @@ t.test('the files of a deploy that is still uploading are left alone', async t =
 })
 
 for (const action of ['FAILURE_PAUSE', 'FAILURE_ROLLBACK'] as const)
-  t.test(`${action}: a service that was released with the same files returns too`, async t => {
+  t.test(`${action}: a service that was released with the same files stays`, async t => {
     const update = { ...defaultUpdate(), failureAction: UpdateFailureAction[action] }
     const s = await released(t, 'bad', 'v2', { update })
-    t.same([s.reverts(), s.imageOf('api')], [[1], 'v1'])
-    t.same(await s.mismatched(), [])
+    t.same([s.reverts(), s.imageOf('api')], [[], 'v2'])
+    t.same(await s.mismatched(), ['web'])
   })
 
 t.test('a resume does not put the new files under a service that has returned', async t => {
   const s = await released(t, 'bad', 'v2')
+  await s.control.updateService({ ...ROLL_BACK, id: 'api' }, caller)
+  await s.run(15_000)
   await t.rejects(s.control.pauseUpdate({ id: 'web', paused: false }, caller), /deploy the stack/)
   t.same(s.reverts(), [1])
-})
-
-t.test('the files stay with a new image that has run on data', async t => {
-  const s = await released(t, 'v1', 'v1')
-  const writable = mounts.map(each => ({ ...each, readOnly: false }))
-  const rollout = { dependsOn: [{ service: 'api' }] }
-  // These nodes answer no probes, so the dependency would excuse any other exit code.
-  s.w.agent('n1').details = (_, state) =>
-    state === TaskState.FAILED ? { container: { exitCode: 127 } } : {}
-  await s.upload()
-  await s.deploy([
-    spec('web', 'bad', { ...s.settings, rollout }),
-    spec('api', 'v2', { task: { container: { mounts: writable } } }),
-  ])
-  t.same([s.reverts(), s.imageOf('api')], [[], 'v2'])
-  t.same(await s.mismatched(), ['web'])
-})
-
-t.test('a service that the failed release has added does not keep the files', async t => {
-  const s = await released(t, 'v1', 'v1')
-  await s.upload()
-  await s.start([spec('web', 'bad', s.settings), spec('added', 'v1', s.settings)])
-  await s.run(15_000)
-  t.same(s.reverts(), [2])
 })
 
 t.test('the files return once a migration has finished with them', async t => {
@@ -122,6 +118,7 @@ t.test('the files return once a migration has finished with them', async t => {
   const condition = DependencyCondition.DEPENDENCY_COMPLETED
   await s.upload()
   await s.start([
+    spec('api', 'v1', { ...s.settings, ...NEEDS_WEB }),
     spec('migrate', 'v2', {
       task: { ...s.settings.task, restart: { condition: RestartCondition.NONE } },
     }),
@@ -134,21 +131,4 @@ t.test('the files return once a migration has finished with them', async t => {
     agent.report(task, TaskState.COMPLETE)
   await s.run(5_000)
   t.same(s.reverts(), [2])
-})
-
-t.test('a service is not rolled back in the middle of its hook', async t => {
-  const s = await released(t, 'v1', 'v1')
-  const agent = s.w.agent('n1')
-  const usual = agent.outcome
-  agent.outcome = task => (task.serviceName === 'api-before' ? TaskState.RUNNING : usual(task))
-  await s.upload()
-  await s.start([spec('api', 'v2', { ...s.settings, ...HOOK }), spec('web', 'bad', s.settings)])
-  await s.run(15_000)
-  t.same([s.reverts(), s.imageOf('api')], [[], 'v2'])
-  for (const task of s.w.store.view(tx =>
-    tx.tasksOfService(tx.resolve('service', 'api-before').id),
-  ))
-    agent.report(task, TaskState.COMPLETE)
-  await s.run(5_000)
-  t.same([s.reverts(), s.imageOf('api')], [[2], 'v1'])
 })

@@ -30,15 +30,18 @@ const ROLLS_BACK = {
 }
 
 const on = (port: number, host = 'a.test') => ({ routes: [{ host, port }] })
+const NEEDS_API = { rollout: { dependsOn: [{ service: 'api' }] } }
 const imageOf = (task: Task): string => task.spec?.container?.image ?? ''
 
 interface Variant {
   readonly api?: ServiceSpecInit
   /** If set, the successor exists before the move. */
   readonly front?: ServiceSpecInit
+  /** Whether no `depends_on` connects the two services. */
+  readonly isUnconnected?: boolean
 }
 
-async function afterMove(t: Test, { api, front }: Variant = {}) {
+async function afterMove(t: Test, { api, front, isUnconnected }: Variant = {}) {
   const site = await aSite(t)
   const { agent, deploy, served, w, service, run } = site
   let crashing = ''
@@ -49,7 +52,12 @@ async function afterMove(t: Test, { api, front }: Variant = {}) {
     return listens ? TaskState.RUNNING : TaskState.STARTING
   }
   const release = async (image: string) => {
-    await deploy(spec('api', 'v2', api), spec('front', image, { ...front, ...on(90) }))
+    // A successor with `depends_on` waits for the update, which must not wait for the old port.
+    const update = { ...STOPS_FIRST.update, ...api?.update, order: UpdateOrder.STOP_FIRST }
+    await deploy(
+      spec('api', 'v2', isUnconnected ? api : { ...api, update }),
+      spec('front', image, { ...front, ...on(90), ...(!isUnconnected && NEEDS_API) }),
+    )
     await run(15 * SECOND)
   }
   const volume = make(v1.CreateVolumeRequest, { spec: { annotations: { name: 'data' } } })
@@ -76,7 +84,6 @@ async function afterMove(t: Test, { api, front }: Variant = {}) {
 
 const VARIANTS: Record<string, Variant> = {
   'default settings': {},
-  'stop-first updates': { api: STOPS_FIRST },
   'another route on the new port': { api: { ...on(81, 'b.test'), replicated: { replicas: 3 } } },
   'a previous service that rolls back': { api: ROLLS_BACK },
   'a previous service with a short monitor': { api: { update: { monitorMs: 2 * SECOND } } },
@@ -96,6 +103,13 @@ for (const [name, variant] of Object.entries(VARIANTS))
     for (const { watch, movingRoutes } of w.store.view(tx => tx.list('service')))
       t.same([watch, movingRoutes], [null, []])
   })
+
+t.test("without depends_on, a successor's failure leaves the previous service alone", async t => {
+  const { crash, run, images, service } = await afterMove(t, { isUnconnected: true })
+  t.same(await crash(), [])
+  await run(60 * SECOND)
+  t.same([new Set(images('api')), service('api').watch], [new Set(['v2']), null])
+})
 
 for (const step of [0, 16, 24, 48])
   t.test(`the route returns despite an election ${1 + step / 4} s after the crash`, async t => {
@@ -248,14 +262,16 @@ t.test('services that swap routes and ports do not wait for each other', async t
     t.same([watch, movingRoutes], [null, []])
 })
 
-t.test('both swapped routes return if one service fails', async t => {
-  const { crash, served } = await afterSwap(t, STOPS_FIRST)
+t.test('a failure after a swap undoes only the failed service', async t => {
+  const { crash, images } = await afterSwap(t, STOPS_FIRST)
   await crash()
-  t.same(served(), { 'a.test': 'f1:90', 'b.test': 'v2:81' })
+  t.same([images('front'), images('api')], [['f1'], ['v1']])
 })
 
 t.test('a swap takes no route from tasks that still serve', async t => {
-  const { served } = await afterSwap(t, {})
+  const { served } = await afterSwap(t, {
+    update: { monitorMs: MONITOR_MS, order: UpdateOrder.START_FIRST },
+  })
   t.same(served(), { 'a.test': 'f1:90', 'b.test': 'v2:81' })
 })
 
