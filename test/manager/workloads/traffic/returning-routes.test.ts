@@ -284,6 +284,10 @@ t.test('status names the successor, even if the deploy was repeated', async t =>
 
 t.test('a successor that has lost its route is not said to serve', async t => {
   const { crash, run, served, w, agent, service } = await afterMove(t)
+  // These nodes answer no probes, so the dependency would excuse any other exit code.
+  const { details } = agent
+  agent.details = (task, state) =>
+    state === TaskState.FAILED ? { container: { exitCode: 127 } } : details(task, state)
   await crash()
   agent.outcome = () => TaskState.RUNNING
   await run(140 * SECOND)
