@@ -10,6 +10,7 @@ import { groupBy } from '../../../runtime/collections.ts'
 import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
 import { localNetworks } from '../../allocator/tasks.ts'
 import { statusIn } from '../../state/task-status.ts'
+import { NO_FACTS } from '../orchestrator/facts.ts'
 import type { ReconcileInput } from '../orchestrator/plan.ts'
 import { reconcile } from '../orchestrator/reconcile.ts'
 import { hasOwnRequirements } from '../scheduler/filters/capacity-filters.ts'
@@ -122,23 +123,30 @@ function reconcileInput(
   nodes: ReadonlyMap<string, Node>,
 ): ReconcileInput {
   let [ids, order] = [0, Math.max(0, ...tasks.map(task => task.createdOrder))]
+  const hasLostJoin = ({ id, joinedTaskId }: Task): boolean => {
+    if (joinedTaskId === '' || followers.has(id)) return false
+    const joined = tx.get('task', joinedTaskId)
+    return !joined || !isRunnable(joined) || followers.has(joinedTaskId)
+  }
   return {
+    ...NO_FACTS,
     service,
     tasks,
     nodes,
     nowMs,
+    ledForMs: Infinity,
+    mayAwaitPorts: false,
+    sidecars: [],
+    unfitIds: new Set(),
+    lostJoinIds: new Set(tasks.filter(hasLostJoin).map(({ id }) => id)),
+    dataHomeIds: new Set(tasks.map(({ id }) => id)),
     newId: () => `planned-${service.id}-${ids++}`,
     nextOrder: () => ++order,
     defaultLogDriver: tx.cluster().spec?.defaultLogDriver ?? null,
     isServed: () => true,
     roomFor: () => 'soon',
     portConflict: () => undefined,
-    mayStay: () => true,
-    hasLostJoinedTask: ({ id, joinedTaskId }) => {
-      if (joinedTaskId === '' || followers.has(id)) return false
-      const joined = tx.get('task', joinedTaskId)
-      return !joined || !isRunnable(joined) || followers.has(joinedTaskId)
-    },
+    groupObstacle: () => undefined,
   }
 }
 

@@ -239,7 +239,7 @@ export class PlanDraft {
     }
     this.#precedent ??= { task: precedentOf(input.tasks) }
     let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
-    if (portWait && input.sidecars?.length)
+    if (portWait && input.sidecars.length)
       portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
     this.#sockets ??= new SocketHistory(input.tasks)
     if (input.mayAwaitPorts)

@@ -24,9 +24,9 @@ export function awaitGroup(
 ): Wait | undefined {
   if (!isWorkingMember(task, draft.node(task.nodeId))) return undefined
   // A task whose successor serves matters only to the members that join its namespaces.
-  if (options.overlaps && !draft.situation.sidecars?.length) return undefined
+  if (options.overlaps && !draft.situation.sidecars.length) return undefined
   const latest = (each: Task): Task => draft.latest(each)
-  const wait = draft.situation.groupObstacle?.(task, { ...options, latest })
+  const wait = draft.situation.groupObstacle(task, { ...options, latest })
   if (!wait) return options.overlaps ? undefined : awaitDependents(draft, task)
   draft.due(draft.nowMs + RECHECK_MS)
   // Otherwise the pending successor would be reported as the reason why the drain is waiting.
@@ -34,7 +34,7 @@ export function awaitGroup(
 }
 
 function awaitDependents(draft: CheckedDraft, task: Task): Wait | undefined {
-  const wait = draft.situation.dependentWait?.(task)
+  const wait = draft.situation.dependentWaits.get(task.id)
   if (!wait) return undefined
   draft.due(draft.nowMs + RECHECK_MS)
   return wait

@@ -57,11 +57,11 @@ function interruption(draft: PlanDraft, task: Task): string | undefined {
     return `node ${host} ${node ? 'is down' : 'was removed'}${mayHaveStarted ? ', so the result of the command is unknown' : ''}`
   }
   if (onDrainedNode(draft, task)) return `node ${host} is drained`
-  if (!draft.situation.mayStay(task))
+  if (draft.situation.unfitIds.has(task.id))
     return 'the command was stopped: assigned node no longer meets constraints'
   if (onUnableNode(draft, task) || (isEngineDown(node) && task.status?.reason === 'engine-down'))
     return `node ${host} cannot run containers: ${node?.status?.message}`
-  if (draft.situation.hasLostJoinedTask(task))
+  if (draft.situation.lostJoinIds.has(task.id))
     return 'the container whose namespaces the command joins has stopped'
   if (isDesired(task) && !isStopped(task)) return undefined
   const cause = task.leaving?.stopFirst || task.status?.error
@@ -80,7 +80,7 @@ function exceededLimit(draft: PlanDraft, task: Task, { timeoutMs }: OneOff): str
       ? `the command was stopped after ${formatDuration(timeoutMs)} (--timeout)`
       : undefined
   // A new leader first needs the nodes to connect.
-  const sinceMs = Math.max(createdAtMs(task), draft.nowMs - (draft.situation.ledForMs ?? Infinity))
+  const sinceMs = Math.max(createdAtMs(task), draft.nowMs - draft.situation.ledForMs)
   const reason = task.explanation?.summary || error || message
   if (observedState(task) < TaskState.ASSIGNED)
     return isPast(sinceMs + PLACEMENT_LIMIT_MS) ? `the command cannot start: ${reason}` : undefined

@@ -7,14 +7,12 @@ import { allocateOnCreate } from '../../allocator/tasks.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { duration, incrementCounter } from '../../metrics/instruments.ts'
-import { nodesById } from '../../state/nodes-by-id.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { Placer } from '../scheduler/inline-placer.ts'
 import { type CapacityOutlook, capacityOutlook } from '../scheduler/room.ts'
 import { BATCH_CHANGES, type TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
 import {
-  type LogDriver,
   type Node,
   NodeState,
   type Service,
@@ -23,14 +21,13 @@ import {
   UpdateState,
 } from '../../../proto/index.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import type { ReconcilePlan, ReconcileInput } from './plan.ts'
+import { type ClusterFacts, clusterFacts, serviceFacts, taskFacts } from './facts.ts'
+import type { PlanChecks, ReconcilePlan } from './plan.ts'
 import { createdOrder } from '../../state/task-order.ts'
 import { UnfitTasks } from './unfit.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
 import { reconcile } from './reconcile.ts'
-import { isDataHome } from './slot/local-data.ts'
 import { NO_CHANGES, isSettled } from './settled.ts'
-import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
@@ -38,26 +35,12 @@ import { LONG } from '../../../runtime/instruments.ts'
 import { saveService } from '../revisions/history.ts'
 import { countVerdict } from '../rollout/loop.ts'
 import { JoiningServices } from './joining-services.ts'
-import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import { findRollbackConflict } from '../../nodes/routes/changes.ts'
-import { isHeldForRollback } from '../../data/volumes/home.ts'
-import { missingDataNotes } from '../../data/marks/notes.ts'
-import { literalVolumes } from '../../data/volumes/mounted.ts'
-import { supports } from '../../../proto/log-format.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
-import { troubleFinder } from '../rollout/watch/dependencies.ts'
-import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
-import { failedPeer } from '../rollout/peers.ts'
-import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
-import { awaitsPredecessor } from '../../gate/predecessors.ts'
-import { generatesFiles } from '../../data/generated-files.ts'
-import { isUnfencedWriter } from '../../data/unfenced.ts'
+import { groupObstacle, requireMembers } from '../../gate/group.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
 import { restoreFilesOf } from '../rollout/returning-files.ts'
-import { hasOlderImage } from '../rollout/working.ts'
-import { migrationNames } from '../../../services/model/migrations.ts'
-import { dependentWait } from '../../gate/dependents.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -188,23 +171,15 @@ export function orchestrator(
    * yet.
    */
   const work = (): WriteWork<string, Planned | undefined> => {
-    let nodes: ReadonlyMap<string, Node> = new Map()
-    let defaultLogDriver: LogDriver | null = null
+    let cluster: ClusterFacts
     // Capacity lookups are cached by task ID, because each lookup scans the whole cluster.
     let rooms = new Map<string, CapacityOutlook>()
-    let unfit: ReadonlySet<string> = new Set()
-    let findStaleSender: ((task: Task) => Node | undefined) | undefined
     let made = 0
-    let storesListeners = false
     return addresses.locked({
       subject: id => ({ kind: 'service', id }),
       begin: tx => {
-        nodes = nodesById(tx)
-        defaultLogDriver = tx.list('cluster')[0]?.spec?.defaultLogDriver ?? null
-        storesListeners = supports(tx.list('cluster')[0], 'listeners')
+        cluster = clusterFacts(tx, unfitTasks.idsIn(tx))
         rooms = new Map()
-        unfit = unfitTasks.idsIn(tx)
-        findStaleSender = staleSenderFinder(tx)
         made = 0
         placer.begin()
       },
@@ -212,69 +187,32 @@ export function orchestrator(
         recordIgnoredReports(tx, id)
         const service = tx.get('service', id)
         if (!service || awaitsAllocator(service, tx)) return undefined
-        const grouped: Record<string, boolean> = {}
-        const input: ReconcileInput = {
-          service,
-          tasks: tx.tasksOfService(id),
-          nodes,
-          nowMs: clock.now(),
-          ledForMs: clock.monotonic() - ledSinceMs,
-          newId: () => newId(random),
-          nextOrder: () => createdOrder(tx, made++),
-          defaultLogDriver,
-          awaitsPredecessor: awaitsPredecessor(tx, service),
-          mayAwaitPorts: storesListeners,
-          sidecars: [...joining.of(nameOf(service))].flatMap(each => tx.tasksOfService(each)),
-          isServed: task => tables.isServed(task),
-          roomFor: (task, predecessors) => {
-            const key = [task, ...predecessors].map(each => each.id).join()
-            const known = rooms.get(key) ?? capacityOutlook(task, predecessors, tx)
-            rooms.set(key, known)
-            return known
-          },
-          awaitsFileRollback: () =>
-            literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
-              isHeldForRollback(tx.byName('volume', name)[0]),
-            ),
-          dependentsStopMs: () => dependentsStopMs(tx, service),
-          hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
-          troubledUntilMs: troubleFinder(tx, service, service.updateStatus?.startedAtMs ?? 0),
-          isWrittenByOthers: source =>
-            tx
-              .list('service')
-              .some(
-                ({ spec, rollout }) =>
-                  !rollout?.hookOf && writtenVolumes({ spec: spec?.task ?? null }).includes(source),
-              ),
-          failedPeer: () => failedPeer(tx, service),
-          isInGroup: each =>
-            (grouped[each] ??= groupsOfTasks(tx, tx.tasksOfService(each).slice(0, 1)).length > 0),
-          groupObstacle: (task, options) => groupObstacle(tx, [task], options),
-          isMigration: () =>
-            migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? [])).has(
-              nameOf(service),
-            ),
-          hasOlderImage: () => hasOlderImage(tx, service),
-          dependentWait: task => dependentWait(tx, [task], clock.now()),
-          isDataMissing: task => missingDataNotes(tx, task).length > 0,
-          generatesFiles: () => generatesFiles(tx, service),
-          isDataHome: task => isDataHome(tx, task),
-          isUnfencedWriter: task => isUnfencedWriter(tx, task),
-          hasStaleSender: task => findStaleSender?.(task) !== undefined,
-          portConflict: spec =>
-            findPortConflict(tx, spec, id) ?? findRollbackConflict(tx, service, spec),
-          mayStay: task => !unfit.has(task.id),
-          hasLostJoinedTask: ({ joinedTaskId }) => {
-            const joined = joinedTaskId === '' ? undefined : tx.get('task', joinedTaskId)
-            return joinedTaskId !== '' && (joined === undefined || !isRunnable(joined))
-          },
+        const tasks = tx.tasksOfService(id)
+        const decide = (): ReconcilePlan => {
+          const sidecars = [...joining.of(nameOf(service))].flatMap(each => tx.tasksOfService(each))
+          const nowMs = clock.now()
+          return reconcile({
+            ...cluster,
+            ...serviceFacts(tx, service, sidecars, cluster),
+            ...taskFacts(tx, tasks, cluster, nowMs),
+            ...planChecks(tx, service, tables, rooms),
+            service,
+            tasks,
+            sidecars,
+            nowMs,
+            ledForMs: clock.monotonic() - ledSinceMs,
+            newId: () => newId(random),
+            nextOrder: () => createdOrder(tx, made++),
+          })
         }
-        const plan = isSettled(input) ? NO_CHANGES : reconcile(input)
+        const plan = isSettled({ ...cluster, service, tasks }) ? NO_CHANGES : decide()
         // Record this before the commit, because nodes may acknowledge their endpoint tables while
         // the commit is in progress.
         if (plan.awaitsTables) awaiting.add(id)
-        const complete = (tasks: readonly Task[]): readonly Task[] => {
-          const allocated = tasks.map(task => allocateOnCreate(tx, reservation, task, clock.now()))
+        const complete = (created: readonly Task[]): readonly Task[] => {
+          const allocated = created.map(task =>
+            allocateOnCreate(tx, reservation, task, clock.now()),
+          )
           return placer.place(tx, reservation, allocated)
         }
         return { plan, before: service, isComplete: write(tx, plan, load, complete) }
@@ -353,6 +291,26 @@ interface Planned {
   /** The service as it was before the plan was applied. */
   readonly before: Service
   readonly isComplete: boolean
+}
+
+function planChecks(
+  tx: Tx,
+  service: Service,
+  tables: EndpointTableAcks,
+  rooms: Map<string, CapacityOutlook>,
+): PlanChecks {
+  return {
+    isServed: task => tables.isServed(task),
+    roomFor: (task, predecessors) => {
+      const key = [task, ...predecessors].map(each => each.id).join()
+      const known = rooms.get(key) ?? capacityOutlook(task, predecessors, tx)
+      rooms.set(key, known)
+      return known
+    },
+    portConflict: spec =>
+      findPortConflict(tx, spec, service.id) ?? findRollbackConflict(tx, service, spec),
+    groupObstacle: (task, options) => groupObstacle(tx, [task], options),
+  }
 }
 
 function isReady(node: Node | undefined): boolean {

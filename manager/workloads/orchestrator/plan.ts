@@ -1,77 +1,42 @@
 // The input and the result of one reconciliation.
 import type { LogDriver, Node, Service, ServiceSpec, Task, Wait } from '../../../proto/index.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
+import type { ServiceFacts, TaskFacts } from './facts.ts'
 import type { GroupCheckOptions } from '../../gate/group.ts'
 
-/** The input to one reconciliation: a service, its tasks, the nodes and the current time. */
-export interface ReconcileInput {
+/** The input to one reconciliation. Every field is required, because most turn on a safety check. */
+export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
   readonly service: Service
   /** All tasks of the service, including stopped and removed tasks. */
   readonly tasks: readonly Task[]
   readonly nodes: ReadonlyMap<string, Node>
   /** The leader's wall-clock time, in Unix milliseconds. */
   readonly nowMs: number
-  /** How long this manager has been the leader. Defaults to a duration longer than any timeout. */
-  readonly ledForMs?: number
+  /** How long this manager has been the leader. */
+  readonly ledForMs: number
+  /** The cluster's default log driver, for tasks whose service does not specify one. */
+  readonly defaultLogDriver: LogDriver | null
+  /** Whether new tasks may stay STARTING until they listen. */
+  readonly mayAwaitPorts: boolean
+  /** The tasks of the services that join this one. */
+  readonly sidecars: readonly Task[]
+  /** The tasks whose node no longer satisfies their constraints or reservations. See unfit.ts. */
+  readonly unfitIds: ReadonlySet<string>
   newId(): string
   /** Returns the next value of the cluster-wide task creation sequence. */
   nextOrder(): number
-  /**
-   * Whether every node on the task's networks has applied an endpoint table that lists the task as
-   * ready.
-   */
+}
+
+/** Checks whose argument is part of the plan, so that their result cannot be read in advance. */
+export interface PlanChecks {
+  /** Whether every node on the task's networks has an endpoint table that lists it as ready. */
   isServed(task: Task): boolean
-  /**
-   * Whether a pending task fits on a node, and whether its predecessors must stop first to make
-   * room.
-   */
+  /** Whether a pending task fits on a node, and whether its predecessors must stop first. */
   roomFor(task: Task, predecessors: readonly Task[]): CapacityOutlook
-  /**
-   * Returns the reason why the service cannot return to the ports and routes of an earlier spec, or
-   * undefined if it can.
-   */
+  /** Returns why the service cannot return to the ports and routes of an earlier spec. */
   portConflict(spec: ServiceSpec): string | undefined
-  /** Whether the task's node still satisfies its constraints and reservations. See unfit.ts. */
-  mayStay(task: Task): boolean
-  /** Whether the task joins the namespaces of another task that has stopped or is being stopped. */
-  hasLostJoinedTask(task: Task): boolean
-  /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
-  awaitsFileRollback?(): boolean
-  /** Whether the task mounts data that is missing on its node. */
-  isDataMissing?(task: Task): boolean
-  /** Whether the task's node is recorded as the home of its slot's data. Defaults to true. */
-  isDataHome?(task: Task): boolean
-  /** Whether the task is on a DOWN node, and may still be writing to network storage. */
-  isUnfencedWriter?(task: Task): boolean
-  /** Whether a host without a running daemon may send requests to the task. */
-  hasStaleSender?(task: Task): boolean
-  /** How long a stopped service's dependents may take to stop, or undefined once they have. */
-  dependentsStopMs?(): number | undefined
-  /** Returns why a drain must not interrupt the task yet. */
-  dependentWait?(task: Task): Wait | undefined
-  /** Whether another service waits for this one to complete. */
-  isMigration?(): boolean
-  /** Whether the service's image is older than that of its working revision. */
-  hasOlderImage?(): boolean
-  hasUnmetDependencies?(): boolean
-  generatesFiles?(): boolean
-  /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */
-  troubledUntilMs?(): number | undefined
-  /** Whether another service mounts the volume or host path for writing. */
-  isWrittenByOthers?(source: string): boolean
-  /** Returns the name of another service of the group on which the same release has failed. */
-  failedPeer?(): string | undefined
-  isInGroup?(serviceId: string): boolean
   /** Returns why the task's group cannot spare it, or undefined if it can. */
-  groupObstacle?(task: Task, options: GroupCheckOptions): Wait | undefined
-  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
-  readonly awaitsPredecessor?: boolean
-  /** Whether new tasks may stay STARTING until they listen. */
-  readonly mayAwaitPorts?: boolean
-  /** The tasks of the services that join this one. */
-  readonly sidecars?: readonly Task[]
-  /** The cluster's default log driver, for tasks whose service does not specify one. */
-  readonly defaultLogDriver: LogDriver | null
+  groupObstacle(task: Task, options: GroupCheckOptions): Wait | undefined
 }
 
 /**

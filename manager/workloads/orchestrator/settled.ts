@@ -24,7 +24,9 @@ export const NO_CHANGES: ReconcilePlan = {
  * attention, so that `reconcile` would return an empty plan. Most reconciliations are triggered by
  * a task starting and can return after this check, which is much cheaper than planning.
  */
-export function isSettled(input: ReconcileInput): boolean {
+export function isSettled(
+  input: Pick<ReconcileInput, 'service' | 'tasks' | 'nodes' | 'unfitIds'>,
+): boolean {
   const { service, tasks, nodes } = input
   const { spec, meta } = service
   if (service.stopped || service.watch) return false
@@ -37,7 +39,7 @@ export function isSettled(input: ReconcileInput): boolean {
       continue
     }
     if (filled.has(task.slot) || task.specVersion !== meta?.specVersion) return false
-    if (!isUndisturbed(task, nodes.get(task.nodeId)) || !input.mayStay(task)) return false
+    if (!isUndisturbed(task, nodes.get(task.nodeId)) || input.unfitIds.has(task.id)) return false
     if (service.keptVolumes && !task.storage?.keepsVolumes) return false
     if (hasMovedPort(task, service)) return false
     filled.add(task.slot)

@@ -26,7 +26,7 @@ export function stopSlots(draft: PlanDraft): void {
     tasks.some(isRunnable),
   )
   if (slots.length === 0) return
-  const stopMs = draft.situation.dependentsStopMs?.()
+  const stopMs = draft.situation.dependentsStopMs
   const isEarly = slots.some(slot => awaitsVolumeReport(draft, slot)) || stopMs !== undefined
   if (isEarly && waitsForTurn(draft, stopMs)) return
   for (const slot of slots) {
@@ -44,7 +44,7 @@ export function awaitsStart(draft: PlanDraft): boolean {
   if (!slots.some(slot => newest(slot)?.leaving?.suspended)) return false
   // Tasks that started now would run the revision that is about to be replaced.
   const isOutdated = rolloutOf(service).stage < RolloutStage.STAGE_CANARY
-  return (isOutdated || draft.situation.hasUnmetDependencies?.() === true) && waitsForTurn(draft)
+  return (isOutdated || draft.situation.hasUnmetDependencies) && waitsForTurn(draft)
 }
 
 /** Schedules another check and returns true, unless the service has waited long enough. */

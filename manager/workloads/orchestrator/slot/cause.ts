@@ -19,7 +19,7 @@ export function causeOf(
   task: Task,
 ): ReplacementCause | undefined {
   if (isStopped(task)) return 'exit'
-  if (draft.situation.hasLostJoinedTask(task)) return 'joined'
+  if (draft.situation.lostJoinIds.has(task.id)) return 'joined'
   // A global task cannot run elsewhere, so it waits for its node.
   if (slot.nodeId === '' && (onLostNode(draft, task) || isStuck(draft, slot, task))) return 'lost'
   if (isMoving(task) && task.move?.volumeMove) return 'move'
@@ -30,7 +30,7 @@ export function causeOf(
 
 function moveCauseOf(draft: PlanDraft, task: Task): ReplacementCause | undefined {
   if (onDrainedNode(draft, task)) return 'drain'
-  if (violatesConstraints(draft, task) || !draft.situation.mayStay(task)) return 'unfit'
+  if (violatesConstraints(draft, task) || draft.situation.unfitIds.has(task.id)) return 'unfit'
   return isMoving(task) || missedSlotData(draft, task) ? 'move' : undefined
 }
 

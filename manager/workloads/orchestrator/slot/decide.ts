@@ -73,7 +73,7 @@ function decideSlot(state: SlotState): Wait | undefined {
 }
 
 function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext {
-  const { sidecars = [] } = draft.situation
+  const { sidecars } = draft.situation
   return {
     spec: draft.service.spec,
     updateConfig: draft.updateConfig,

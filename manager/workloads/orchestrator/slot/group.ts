@@ -12,8 +12,8 @@ import { type TaskSlot, wanted } from '../slots.ts'
 export function isBrokenMember(draft: PlanDraft, slot: TaskSlot): boolean {
   const isBroken = (serviceId: string, tasks: readonly Task[]): boolean =>
     !tasks.some(task => isWorkingMember(task, draft.node(task.nodeId))) &&
-    draft.situation.isInGroup?.(serviceId) === true
+    draft.situation.groupedServiceIds.has(serviceId)
   if (isBroken(draft.service.id, wanted(slot))) return true
-  const joining = draft.situation.sidecars?.filter(task => task.slot === slot.slot) ?? []
+  const joining = draft.situation.sidecars.filter(task => task.slot === slot.slot)
   return [...groupBy(joining, task => task.serviceId)].some(([id, tasks]) => isBroken(id, tasks))
 }

@@ -21,9 +21,7 @@ export function hasTakenData({ situation }: PlanDraft, task: Task, next: Task): 
   if (observedState(next) < TaskState.ASSIGNED || ['', task.nodeId].includes(next.nodeId))
     return false
   const own = localDataOf(task)
-  return (
-    localDataOf(next).some(each => own.includes(each)) && (situation.isDataHome?.(next) ?? true)
-  )
+  return localDataOf(next).some(each => own.includes(each)) && situation.dataHomeIds.has(next.id)
 }
 
 /** Whether the store records the task's node as the home of data that belongs to its slot. */

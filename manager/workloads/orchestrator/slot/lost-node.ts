@@ -55,7 +55,7 @@ export function awaitsReturn(draft: PlanDraft, slot: TaskSlot, task: Task): bool
 /** Whether another task of the slot may still be writing to network storage from a DOWN node. */
 export function awaitsUnfencedWriter(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   const isWriter = (other: Task) =>
-    other.id !== task.id && draft.situation.isUnfencedWriter?.(other)
+    other.id !== task.id && draft.situation.unfencedWriterIds.has(other.id)
   return hasWritableMount(task) && [...slot.tasks, ...slot.leaving].some(isWriter)
 }
 

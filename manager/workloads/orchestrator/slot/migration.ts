@@ -6,5 +6,5 @@ import { onLostNode, type PlanDraft } from '../draft.ts'
 export function isRunningMigration(draft: PlanDraft, task: Task): boolean {
   const runsOnce = draft.isJob || task.spec?.restart?.condition
   if (!runsOnce || draft.service.spec?.schedule) return false
-  return isExecuting(task) && !onLostNode(draft, task) && draft.situation.isMigration?.() === true
+  return isExecuting(task) && !onLostNode(draft, task) && draft.situation.isMigration
 }

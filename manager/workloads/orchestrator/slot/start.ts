@@ -55,7 +55,7 @@ function awaitsStop({ draft, gate, slot }: SlotState, task: Task, overlaps: bool
   if (overlaps || awaited.length === 0) return false
   if (isFromFuture(draft, task)) return true
   // A new leader restarts the timeout, because its clock may be ahead of the previous leader's.
-  const ledSinceMs = draft.nowMs - (draft.situation.ledForMs ?? Infinity)
+  const ledSinceMs = draft.nowMs - draft.situation.ledForMs
   // The timeout belongs to the stopping task, unless that has no record of when it began to stop.
   const sinceMs = awaited.every(({ leaving }) => leaving) ? 0 : createdAtMs(task)
   const times = [sinceMs, ledSinceMs, ...awaited.map(stopDeadlineMs)]

@@ -18,7 +18,7 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
   const blame = blameFor(task, {
     watch,
     node: draft.node(task.nodeId),
-    troubledUntilMs: () => draft.situation.troubledUntilMs?.(),
+    troubledUntilMs: () => draft.situation.troubledUntilMs,
   })
   if (blame === 'revision') return false
   if (watch) return true

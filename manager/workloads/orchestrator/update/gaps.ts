@@ -29,8 +29,8 @@ export function gapKeeper(
   let permitted: Task | undefined
   return ({ cause, predecessor, successor }) => {
     const subject = taskLabel(successor, draft.node(successor.nodeId))
-    const isDataMissing = draft.situation.isDataMissing?.(successor)
-    if (isDataMissing || draft.situation.awaitsFileRollback?.()) {
+    const isDataMissing = draft.situation.missingDataIds.has(successor.id)
+    if (isDataMissing || draft.situation.awaitsFileRollback) {
       draft.due(draft.nowMs + RECHECK_MS)
       return isDataMissing
         ? draft.waitFor(WaitReason.WAIT_MISSING_DATA, { subject })

@@ -24,7 +24,7 @@ export function withMigrations(input: ReconcileInput): Service {
   const { watch, workingSpec, rollout } = service
   if (!watch || !workingSpec) return service
   // The working revision has already worked on what an older image writes.
-  const older = isRollback(service) && input.hasOlderImage?.() ? service.spec : null
+  const older = isRollback(service) && input.hasOlderImage ? service.spec : null
   const isChanged = (task: Task): boolean =>
     task.specVersion > watch.workingVersion &&
     !hasSameImage(task.spec, workingSpec.task) &&
@@ -35,7 +35,7 @@ export function withMigrations(input: ReconcileInput): Service {
     .filter(task => isChanged(task) && !isCanarySlot(rollout, task.slot) && mayHaveRun(task))
     .filter(task => writesData(task) || (watch.hookRan && !held.has(slotName(task))))
   // A migration that was rolled back must not run again, even if the earlier one fails.
-  const undone = isRollback(service) && input.isMigration?.() ? tasks : []
+  const undone = isRollback(service) && input.isMigration ? tasks : []
   const migrated = [...changed, ...undone, ...tasksWithoutData(input, service)]
   const migratedSlots = [...new Set([...watch.migratedSlots, ...migrated.map(slotName)])]
   if (migratedSlots.length === watch.migratedSlots.length) return service
@@ -46,7 +46,7 @@ export function withMigrations(input: ReconcileInput): Service {
 function tasksWithoutData(input: ReconcileInput, { spec, workingSpec }: Service): readonly Task[] {
   const kept = writtenVolumes({ spec: spec?.task ?? null })
   const moved = writtenVolumes({ spec: workingSpec?.task ?? null }).find(
-    source => !kept.includes(source) && !isSystemPath(source) && input.isWrittenByOthers?.(source),
+    source => !kept.includes(source) && !isSystemPath(source) && input.sourcesTakenOver.has(source),
   )
   if (moved === undefined) return []
   return input.tasks.filter(

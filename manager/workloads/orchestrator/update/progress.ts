@@ -89,7 +89,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   // An update restarts slots that have stopped permanently, but a rollback only regenerates files.
   const ended =
     live.length === 0 &&
-    (!isRollback(draft.service) || draft.situation.generatesFiles?.() === true) &&
+    (!isRollback(draft.service) || draft.situation.generatesFiles) &&
     last !== undefined &&
     !mayRestart(last, slot.tasks)
   const dirty = live.length > 0 ? !current : ended && last !== undefined && draft.isDirty(last)
@@ -202,6 +202,6 @@ function isFinishedOneOff(
   if (condition !== RestartCondition.ON_FAILURE) return condition === RestartCondition.NONE
   const before = slot.tasks[slot.tasks.indexOf(task) - 1]
   if (!before?.status?.runningAtMs || observedState(before) !== TaskState.SHUTDOWN) return true
-  if (draft.situation.isMigration?.()) return true
+  if (draft.situation.isMigration) return true
   return appliedAtMs(before) - before.status.runningAtMs <= monitorMs
 }

@@ -39,7 +39,7 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   if (failure) fail(draft, failure)
   if (failure || !isUpdating(draft.service)) return undefined
   if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
-  else if (draft.situation.awaitsFileRollback?.()) {
+  else if (draft.situation.awaitsFileRollback) {
     draft.due(draft.nowMs + FILES_RECHECK_MS)
     reportWait(draft, fileRollbackWait(draft))
   } else return chooseTurns(draft, progress)

@@ -45,7 +45,7 @@ export function revisionFailure(
     return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
   const endMs = watchLimitMs(service) ?? Infinity
   if (nowMs >= endMs && !isUnproven(draft)) return undefined
-  const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
+  const name = keepsOldMember(draft) ? draft.situation.failedPeer : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
   if (servesErrors(service))

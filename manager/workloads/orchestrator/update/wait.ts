@@ -90,7 +90,7 @@ export function awaitsDaemon(draft: PlanDraft, task: Task): boolean {
   const { service, situation } = draft
   if (!isUpdating(service) || isLastResort(service) || onLostNode(draft, task)) return false
   if (isRollback(service) && task.specVersion > (service.watch?.workingVersion ?? 0)) return false
-  return situation.hasStaleSender?.(task) === true && draft.isDirty(task)
+  return situation.staleSenderIds.has(task.id) && draft.isDirty(task)
 }
 
 /** A task that started before its service kept anonymous volumes has to report them first. */

@@ -52,7 +52,8 @@ t.test('a task that runs once is not repeated because it had to leave its node',
   const tasks = [aTask(once, { nodeId: 'n4', status: ended(COMPLETE) }), aTask(once, PREPARED)]
   t.ok(apply(tasks, decide(once, tasks, NODES)).every(task => task.desiredState >= SHUTDOWN))
   const never = db(1, 'v1', RestartCondition.NONE)
-  const plan = reconcile({ ...situationOf(never, [aTask(never)], NODES), mayStay: () => false })
+  const task = aTask(never)
+  const plan = reconcile({ ...situationOf(never, [task], NODES), unfitIds: new Set([task.id]) })
   t.same([plan.created.length, plan.updated.length], [0, 1])
 })
 

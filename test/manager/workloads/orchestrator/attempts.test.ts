@@ -9,6 +9,7 @@ import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import { aNode, aService, aTaskSpec } from '../../world.ts'
+import { UNDISTURBED } from './deciding.ts'
 
 const NODES = new Map([['n1', aNode('n1')]])
 
@@ -33,12 +34,7 @@ class Slot {
         nowMs: this.nowMs,
         newId: () => `task-${++this.#made}`,
         nextOrder: () => ++this.#made,
-        defaultLogDriver: null,
-        isServed: () => true,
-        roomFor: () => 'none',
-        portConflict: () => undefined,
-        mayStay: () => true,
-        hasLostJoinedTask: () => false,
+        ...UNDISTURBED,
       })
       const updated = new Map(plan.updated.map(task => [task.id, task]))
       const created = plan.created.map(task => ({

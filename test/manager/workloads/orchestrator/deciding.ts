@@ -12,12 +12,27 @@ import type {
   ReconcilePlan,
   ReconcileInput,
 } from '../../../../manager/workloads/orchestrator/plan.ts'
+import { NO_FACTS } from '../../../../manager/workloads/orchestrator/facts.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
 import { aNode } from '../../world.ts'
 
 export const NOW = 10_000_000
 let made = 0
+
+/** The input for a service that has no data, group, dependencies or sidecars. */
+export const UNDISTURBED = {
+  ...NO_FACTS,
+  ledForMs: Infinity,
+  defaultLogDriver: null,
+  mayAwaitPorts: false,
+  sidecars: [],
+  unfitIds: new Set<string>(),
+  isServed: () => true,
+  roomFor: () => 'none',
+  portConflict: () => undefined,
+  groupObstacle: () => undefined,
+} satisfies Partial<ReconcileInput>
 
 /**
  * Returns the orchestrator's plan for a service.
@@ -43,18 +58,14 @@ export function situationOf(
   nodes: readonly Node[],
 ): ReconcileInput {
   return {
+    ...UNDISTURBED,
     service,
     tasks,
     nodes: new Map(nodes.map(node => [node.id, node])),
+    dataHomeIds: new Set(tasks.map(({ id }) => id)),
     nowMs: NOW,
     newId: () => `new-${made++}`,
     nextOrder: () => 1_000_000 + made++,
-    defaultLogDriver: null,
-    isServed: () => true,
-    roomFor: () => 'none',
-    portConflict: () => undefined,
-    mayStay: () => true,
-    hasLostJoinedTask: () => false,
   }
 }
 

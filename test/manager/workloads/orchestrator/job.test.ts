@@ -18,6 +18,7 @@ import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { aNode, aService, aTaskSpec, type SpecInit } from '../../world.ts'
+import { UNDISTURBED } from './deciding.ts'
 
 const HOUR = 3_600_000
 
@@ -55,12 +56,7 @@ class Stage {
         nowMs: this.nowMs,
         newId: () => `task-${++this.#made}`,
         nextOrder: () => ++this.#made,
-        defaultLogDriver: null,
-        isServed: () => true,
-        roomFor: () => 'none',
-        portConflict: () => undefined,
-        mayStay: () => true,
-        hasLostJoinedTask: () => false,
+        ...UNDISTURBED,
       })
       if (plan.created.length + plan.updated.length === 0) return plan
       if (rounds > 20) throw new Error('the plan does not converge')

@@ -152,7 +152,7 @@ t.test(
       const service = aService('web')
       const [old, successor] = [aTask(service), aTask(service, { nodeId: 'n2' })]
       const situation = situationOf(service, [old, successor], given)
-      const held = reconcile({ ...situation, mayStay: task => task.id !== successor.id })
+      const held = reconcile({ ...situation, unfitIds: new Set([successor.id]) })
       t.same([...held.replacedBy], [[successor.id, old.id]])
       const plan = reconcile(situation)
       t.same(

@@ -24,7 +24,7 @@ import type {
 } from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { aNode, aService, aTask, aTaskSpec, type SpecInit } from '../../world.ts'
-import { situationOf } from './deciding.ts'
+import { situationOf, UNDISTURBED } from './deciding.ts'
 
 const NOW = 10_000_000
 const NODES = new Map(['n1', 'n2'].map(id => [id, aNode(id)]))
@@ -44,12 +44,7 @@ function decide(
     nowMs,
     newId: () => `new-${made++}`,
     nextOrder: () => 1_000_000 + made++,
-    defaultLogDriver: null,
-    isServed: () => true,
-    roomFor: () => 'none',
-    portConflict: () => undefined,
-    mayStay: () => true,
-    hasLostJoinedTask: () => false,
+    ...UNDISTURBED,
     ...more,
   })
 }
@@ -438,7 +433,7 @@ t.test('a global service is updated node by node, skipping paused nodes', async 
 t.test('reports a lasting wait for earlier files', async t => {
   const service = updating({ replicated: { replicas: 1 } })
   const at = (nowMs: number): ReconcilePlan =>
-    decide(service, [old(service, 1)], nowMs, NODES, { awaitsFileRollback: () => true })
+    decide(service, [old(service, 1)], nowMs, NODES, { awaitsFileRollback: true })
   t.equal(at(NOW).service, undefined)
   t.match(at(NOW + 10_000).service?.updateStatus?.message, /^waiting for the earlier files of web/)
 })

@@ -1,0 +1,192 @@
+// Reads what the rest of the cluster means for one service, so that reconcile() needs no store.
+import type { LogDriver, Node, Service, Task, Wait } from '../../../proto/index.ts'
+import { supports } from '../../../proto/log-format.ts'
+import { migrationNames } from '../../../services/model/migrations.ts'
+import { isLostNode } from '../../../services/model/node.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { isFailure } from '../../../services/model/restart.ts'
+import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
+import { isDesired, isRunnable } from '../../../services/model/task.ts'
+import { isRollback } from '../../../services/model/update.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { generatesFiles } from '../../data/generated-files.ts'
+import { missingDataNotes } from '../../data/marks/notes.ts'
+import { isUnfencedWriter } from '../../data/unfenced.ts'
+import { isHeldForRollback } from '../../data/volumes/home.ts'
+import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { dependentWait } from '../../gate/dependents.ts'
+import { groupsOfTasks } from '../../gate/group.ts'
+import { awaitsPredecessor } from '../../gate/predecessors.ts'
+import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
+import { nodesById } from '../../state/nodes-by-id.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { failedPeer } from '../rollout/peers.ts'
+import { troubleFinder } from '../rollout/watch/dependencies.ts'
+import { hasOlderImage } from '../rollout/working.ts'
+import { isDataHome } from './slot/local-data.ts'
+import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
+
+/** Read once for all the services of a transaction. */
+export interface ClusterFacts {
+  readonly nodes: ReadonlyMap<string, Node>
+  readonly defaultLogDriver: LogDriver | null
+  readonly mayAwaitPorts: boolean
+  readonly unfitIds: ReadonlySet<string>
+  readonly findStaleSender: (task: Task) => Node | undefined
+  /** Returns the names of the services whose completion another service waits for. */
+  readonly migrations: () => ReadonlySet<string>
+}
+
+export interface ServiceFacts {
+  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
+  readonly awaitsPredecessor: boolean
+  /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
+  readonly awaitsFileRollback: boolean
+  /** Whether another service waits for this one to complete. */
+  readonly isMigration: boolean
+  /** Whether a rollback has restored an image that is older than the working revision's. */
+  readonly hasOlderImage: boolean
+  readonly generatesFiles: boolean
+  /** Whether a service whose stack was started again must wait for a dependency. */
+  readonly hasUnmetDependencies: boolean
+  /** How long a stopped service's dependents may take to stop, or undefined once they have. */
+  readonly dependentsStopMs: number | undefined
+  /** Until when a dependency may explain a failed task. See rollout/watch/. */
+  readonly troubledUntilMs: number | undefined
+  /** The name of another service of the group on which the same release has failed. */
+  readonly failedPeer: string | undefined
+  /** The volumes and host paths of earlier revisions that only other services write to now. */
+  readonly sourcesTakenOver: ReadonlySet<string>
+  /** Which of the service and its sidecars belong to a group. */
+  readonly groupedServiceIds: ReadonlySet<string>
+}
+
+/** Each field selects some of the service's tasks, by ID. */
+export interface TaskFacts {
+  /** They join the namespaces of a task that has stopped or is being stopped. */
+  readonly lostJoinIds: ReadonlySet<string>
+  /** They mount data that is missing on their node. */
+  readonly missingDataIds: ReadonlySet<string>
+  /** Their node is recorded as the home of their slot's data. */
+  readonly dataHomeIds: ReadonlySet<string>
+  /** They are on a DOWN node, and may still be writing to network storage. */
+  readonly unfencedWriterIds: ReadonlySet<string>
+  /** A host without a running daemon may send requests to them. */
+  readonly staleSenderIds: ReadonlySet<string>
+  /** Why a drain must not interrupt them yet. */
+  readonly dependentWaits: ReadonlyMap<string, Wait>
+}
+
+const NONE: ReadonlySet<string> = new Set()
+
+/** For a preview, which predicts where tasks end up and skips the waits on the way there. */
+export const NO_FACTS: ServiceFacts & TaskFacts = {
+  awaitsPredecessor: false,
+  awaitsFileRollback: false,
+  isMigration: false,
+  hasOlderImage: false,
+  generatesFiles: false,
+  hasUnmetDependencies: false,
+  dependentsStopMs: undefined,
+  troubledUntilMs: undefined,
+  failedPeer: undefined,
+  sourcesTakenOver: NONE,
+  groupedServiceIds: NONE,
+  lostJoinIds: NONE,
+  missingDataIds: NONE,
+  dataHomeIds: NONE,
+  unfencedWriterIds: NONE,
+  staleSenderIds: NONE,
+  dependentWaits: new Map(),
+}
+
+export function clusterFacts(tx: ReadTx, unfitIds: ReadonlySet<string>): ClusterFacts {
+  const [cluster] = tx.list('cluster')
+  let migrations: ReadonlySet<string> | undefined
+  return {
+    nodes: nodesById(tx),
+    defaultLogDriver: cluster?.spec?.defaultLogDriver ?? null,
+    mayAwaitPorts: supports(cluster, 'listeners'),
+    unfitIds,
+    findStaleSender: staleSenderFinder(tx),
+    migrations: () =>
+      (migrations ??= migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? []))),
+  }
+}
+
+export function serviceFacts(
+  tx: ReadTx,
+  service: Service,
+  sidecars: readonly Task[],
+  { nodes, migrations }: ClusterFacts,
+): ServiceFacts {
+  const tasks = tx.tasksOfService(service.id)
+  const wasStopped = tasks.some(task => task.leaving?.suspended)
+  const oneOfEach = new Map([...tasks.slice(0, 1), ...sidecars].map(task => [task.serviceId, task]))
+  const grouped = groupsOfTasks(tx, [...oneOfEach.values()]).flatMap(([, members]) => members)
+  return {
+    awaitsPredecessor: awaitsPredecessor(tx, service),
+    awaitsFileRollback: literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
+      isHeldForRollback(tx.byName('volume', name)[0]),
+    ),
+    isMigration: migrations().has(nameOf(service)),
+    hasOlderImage: isRollback(service) && hasOlderImage(tx, service),
+    generatesFiles: isRollback(service) && generatesFiles(tx, service),
+    hasUnmetDependencies: wasStopped && hasUnmetDependencies(tx, service, nodes),
+    dependentsStopMs: service.stopped ? dependentsStopMs(tx, service) : undefined,
+    troubledUntilMs: tasks.some(isFailure)
+      ? troubleFinder(tx, service, service.updateStatus?.startedAtMs ?? 0)()
+      : undefined,
+    failedPeer: failedPeer(tx, service),
+    sourcesTakenOver: sourcesTakenOver(tx, service),
+    groupedServiceIds: new Set(grouped.map(task => task.serviceId)),
+  }
+}
+
+export function taskFacts(
+  tx: ReadTx,
+  tasks: readonly Task[],
+  { nodes, findStaleSender }: ClusterFacts,
+  nowMs: number,
+): TaskFacts {
+  const idsOf = (some: readonly Task[], has: (task: Task) => unknown): ReadonlySet<string> =>
+    new Set(some.filter(has).map(({ id }) => id))
+  // A service may have thousands of tasks, and the checks of their data are the costly ones.
+  const mounting = tasks.filter(
+    ({ spec, storage, status }) =>
+      spec?.container?.mounts.length || storage || status?.anonymousVolumes,
+  )
+  const hasLostJoin = ({ joinedTaskId }: Task): boolean => {
+    const joined = joinedTaskId === '' ? undefined : tx.get('task', joinedTaskId)
+    return joinedTaskId !== '' && (joined === undefined || !isRunnable(joined))
+  }
+  const waits = tasks.filter(isDesired).flatMap(task => {
+    const wait = dependentWait(tx, [task], nowMs)
+    return wait ? [[task.id, wait] as const] : []
+  })
+  return {
+    lostJoinIds: idsOf(tasks, hasLostJoin),
+    missingDataIds: idsOf(mounting, task => isDesired(task) && missingDataNotes(tx, task).length),
+    dataHomeIds: idsOf(mounting, task => isDataHome(tx, task)),
+    unfencedWriterIds: idsOf(
+      mounting,
+      task => isLostNode(nodes.get(task.nodeId)) && isUnfencedWriter(tx, task),
+    ),
+    staleSenderIds: idsOf(tasks, findStaleSender),
+    dependentWaits: new Map(waits),
+  }
+}
+
+function sourcesTakenOver(tx: ReadTx, service: Service): ReadonlySet<string> {
+  const written = (spec: Service['spec']): readonly string[] =>
+    writtenVolumes({ spec: spec?.task ?? null })
+  const kept = written(service.spec)
+  const left = retainedSpecs(service)
+    .flatMap(written)
+    .filter(source => !kept.includes(source))
+  const isTaken = (source: string): boolean =>
+    tx
+      .list('service')
+      .some(({ spec, rollout }) => !rollout?.hookOf && written(spec).includes(source))
+  return new Set(left.filter(isTaken))
+}
