@@ -20,7 +20,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
     'services/model/databases.ts#commonDatabaseMount',
   ],
   'only lengthens a drain wait, up to its limit': ['services/model/idle-drain.ts#isDiscoverable'],
-  'only chooses the lines that a message quotes': ['services/logs/crash-output.ts#errorExcerpt'],
+  'only chooses the lines that a message quotes': ['services/logs/crash-output.ts#errorIndex'],
   'expands the templates that the user wrote': ['services/template/expand.ts#expandContainer'],
   'compares two commands, to find services that are alike': ['services/model/group.ts#programOf'],
   'lists directories for temporary files': ['services/model/kept-volumes.ts#SCRATCH'],

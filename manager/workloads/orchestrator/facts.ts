@@ -1,5 +1,5 @@
 // Reads what the rest of the cluster means for one service, so that reconcile() needs no store.
-import type { LogDriver, Node, Service, Task, Wait } from '../../../proto/index.ts'
+import type { LogDriver, Node, Service, Task } from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { isLostNode } from '../../../services/model/node.ts'
@@ -23,6 +23,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { failedPeer } from '../rollout/peers.ts'
 import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { hasOlderImage } from '../rollout/working.ts'
+import type { ServiceFacts, TaskFacts } from './plan.ts'
 import { isDataHome } from './slot/local-data.ts'
 import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
 
@@ -35,46 +36,6 @@ export interface ClusterFacts {
   readonly findStaleSender: (task: Task) => Node | undefined
   /** Returns the names of the services whose completion another service waits for. */
   readonly migrations: () => ReadonlySet<string>
-}
-
-export interface ServiceFacts {
-  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
-  readonly awaitsPredecessor: boolean
-  /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
-  readonly awaitsFileRollback: boolean
-  /** Whether another service waits for this one to complete. */
-  readonly isMigration: boolean
-  /** Whether a rollback has restored an image that is older than the working revision's. */
-  readonly hasOlderImage: boolean
-  readonly generatesFiles: boolean
-  /** Whether a service whose stack was started again must wait for a dependency. */
-  readonly hasUnmetDependencies: boolean
-  /** How long a stopped service's dependents may take to stop, or undefined once they have. */
-  readonly dependentsStopMs: number | undefined
-  /** Until when a dependency may explain a failed task. See rollout/watch/. */
-  readonly troubledUntilMs: number | undefined
-  /** The name of another service of the group on which the same release has failed. */
-  readonly failedPeer: string | undefined
-  /** The volumes and host paths of earlier revisions that only other services write to now. */
-  readonly sourcesTakenOver: ReadonlySet<string>
-  /** Which of the service and its sidecars belong to a group. */
-  readonly groupedServiceIds: ReadonlySet<string>
-}
-
-/** Each field selects some of the service's tasks, by ID. */
-export interface TaskFacts {
-  /** They join the namespaces of a task that has stopped or is being stopped. */
-  readonly lostJoinIds: ReadonlySet<string>
-  /** They mount data that is missing on their node. */
-  readonly missingDataIds: ReadonlySet<string>
-  /** Their node is recorded as the home of their slot's data. */
-  readonly dataHomeIds: ReadonlySet<string>
-  /** They are on a DOWN node, and may still be writing to network storage. */
-  readonly unfencedWriterIds: ReadonlySet<string>
-  /** A host without a running daemon may send requests to them. */
-  readonly staleSenderIds: ReadonlySet<string>
-  /** Why a drain must not interrupt them yet. */
-  readonly dependentWaits: ReadonlyMap<string, Wait>
 }
 
 const NONE: ReadonlySet<string> = new Set()

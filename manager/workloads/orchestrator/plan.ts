@@ -1,7 +1,6 @@
 // The input and the result of one reconciliation.
 import type { LogDriver, Node, Service, ServiceSpec, Task, Wait } from '../../../proto/index.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
-import type { ServiceFacts, TaskFacts } from './facts.ts'
 import type { GroupCheckOptions } from '../../gate/group.ts'
 
 /** The input to one reconciliation. Every field is required, because most turn on a safety check. */
@@ -25,6 +24,47 @@ export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
   newId(): string
   /** Returns the next value of the cluster-wide task creation sequence. */
   nextOrder(): number
+}
+
+/** What other objects mean for the service. See facts.ts. */
+export interface ServiceFacts {
+  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
+  readonly awaitsPredecessor: boolean
+  /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
+  readonly awaitsFileRollback: boolean
+  /** Whether another service waits for this one to complete. */
+  readonly isMigration: boolean
+  /** Whether a rollback has restored an image that is older than the working revision's. */
+  readonly hasOlderImage: boolean
+  readonly generatesFiles: boolean
+  /** Whether a service whose stack was started again must wait for a dependency. */
+  readonly hasUnmetDependencies: boolean
+  /** How long a stopped service's dependents may take to stop, or undefined once they have. */
+  readonly dependentsStopMs: number | undefined
+  /** Until when a dependency may explain a failed task. See rollout/watch/. */
+  readonly troubledUntilMs: number | undefined
+  /** The name of another service of the group on which the same release has failed. */
+  readonly failedPeer: string | undefined
+  /** The volumes and host paths of earlier revisions that only other services write to now. */
+  readonly sourcesTakenOver: ReadonlySet<string>
+  /** Which of the service and its sidecars belong to a group. */
+  readonly groupedServiceIds: ReadonlySet<string>
+}
+
+/** Each field selects some of the service's tasks, by ID. */
+export interface TaskFacts {
+  /** They join the namespaces of a task that has stopped or is being stopped. */
+  readonly lostJoinIds: ReadonlySet<string>
+  /** They mount data that is missing on their node. */
+  readonly missingDataIds: ReadonlySet<string>
+  /** Their node is recorded as the home of their slot's data. */
+  readonly dataHomeIds: ReadonlySet<string>
+  /** They are on a DOWN node, and may still be writing to network storage. */
+  readonly unfencedWriterIds: ReadonlySet<string>
+  /** A host without a running daemon may send requests to them. */
+  readonly staleSenderIds: ReadonlySet<string>
+  /** Why a drain must not interrupt them yet. */
+  readonly dependentWaits: ReadonlyMap<string, Wait>
 }
 
 /** Checks whose argument is part of the plan, so that their result cannot be read in advance. */
