@@ -89,6 +89,8 @@ export interface ConsoleServiceRow extends Omit<Service, 'previousSpec'> {
   readonly fingerprint: string
   /** Time of the job's next scheduled run, or 0 if there is none. */
   readonly nextRunAtMs: number
+  /** What holds up the rollout, or ''. The manager formats it, to keep the first page small. */
+  readonly waitsFor: string
 }
 
 /**

@@ -16,9 +16,6 @@ import type { ProblemCode } from '../../services/status/problem.ts'
 import { countReplicaRows, isUnreachable, type NodesById } from '../../services/status/replicas.ts'
 import { isWanted, displayStateOf, type DisplayState } from './display-state.ts'
 import { problemLook } from './problems.ts'
-import { waitText } from '../../services/model/wait.ts'
-import { phaseWait } from '../../services/status/waits.ts'
-import { updateWait } from '../../services/model/stored-waits.ts'
 
 export interface ServiceView {
   readonly service: ConsoleServiceRow
@@ -119,22 +116,20 @@ function summarizeService(
   looks: readonly DisplayState[],
 ): StatusSummary {
   const { service, tasks, running, wanted } = view
-  const { rollout, runs } = service
+  const { rollout, runs, waitsFor } = service
   const of = (look: DisplayState): number => looks.filter(each => each === look).length
-  const wait = phaseWait(service) ?? updateWait(service)
-  const detail = wait && waitText(wait)
   if (rollout && isRolloutHeld(service))
     return statusSummary(
       'starting',
       HELD[rollout.phase] ?? 'new revision',
-      detail ?? rollout.message,
+      waitsFor || rollout.message,
     )
   if (isUpdating(service)) {
     const fresh = tasks.filter(
       (task, at) => looks[at] === 'running' && task.fingerprint === service.fingerprint,
     )
     const verb = isRollback(service) ? 'rolling back' : 'updating'
-    return statusSummary('starting', `${verb}, ${fresh.length} of ${wanted} done`, detail)
+    return statusSummary('starting', `${verb}, ${fresh.length} of ${wanted} done`, waitsFor)
   }
   if (of('waiting') > 0) return statusSummary('starting', `${of('waiting')} pending`)
   if (of('failed') > 0) return statusSummary('starting', `${of('failed')} restarting`)

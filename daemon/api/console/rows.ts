@@ -16,7 +16,8 @@ import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import { containerFields } from './container-row.ts'
 import { fingerprint } from './fingerprint.ts'
 import { waitText } from '../../../services/model/wait.ts'
-import { stopWait } from '../../../services/model/stored-waits.ts'
+import { stopWait, updateWait } from '../../../services/model/stored-waits.ts'
+import { phaseWait } from '../../../services/status/waits.ts'
 
 const NO_BYTES = new Uint8Array()
 
@@ -84,12 +85,14 @@ function noteOf(task: Task): string {
 }
 
 function serviceRow(service: Service): ConsoleServiceRow {
+  const wait = phaseWait(service) ?? updateWait(service)
   return {
     ...service,
     previousSpec: null,
     hasPrevious: service.previousSpec !== null,
     fingerprint: fingerprintOf(service.spec?.task ?? null),
     nextRunAtMs: nextRunMs(service) ?? 0,
+    waitsFor: wait ? sanitize(waitText(wait)) : '',
   }
 }
 
