@@ -62,6 +62,8 @@ export const REASONS = [
   'needs-force',
   'needs-work',
   'awaiting-peers',
+  'awaiting-secrets',
+  'awaiting-writer',
   'no-leader',
   'not-down',
   'not-locked',

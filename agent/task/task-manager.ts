@@ -169,7 +169,7 @@ export class TaskManager {
       const mayStart = next.do === 'start' || next.do === 'reinstate'
       const first = mayStart ? (this.#deps.waitsFor?.() ?? '') : ''
       if (first !== '') {
-        this.#note(`waiting until ${first}`)
+        this.#note(`waiting until ${first}`, 'awaiting-writer')
         this.#loop.triggerIn(RETRY_MS)
         return
       }
@@ -195,7 +195,7 @@ export class TaskManager {
     const missing = this.#missing().join(', ')
     if (this.seen.dataError) this.#note(this.seen.dataError, 'data-missing')
     else if (missing === '') this.#note(this.#observer.problem, this.seen.portWait)
-    else this.#note(`waiting for ${missing} from the managers`)
+    else this.#note(`waiting for ${missing} from the managers`, 'awaiting-secrets')
     if (missing !== '' || this.seen.needsHealthPolling === true) this.#loop.triggerIn(RETRY_MS)
   }
 

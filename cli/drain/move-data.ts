@@ -72,7 +72,8 @@ export async function waitForVolumes(
     })
   const isDrained = await wait(nodeName(node), async () => {
     const { drain, spec } = (await api.control.getNode({ id: node.id })).node ?? {}
-    if (drain?.failed === false) return { note: 'waiting for the drain to start' }
+    if (drain?.failed === false)
+      return { wait: waitOf(WaitReason.WAIT_DRAIN_START, { subject: nodeReference(node, nodes) }) }
     return { result: spec?.availability === NodeAvailability.DRAIN }
   })
   if (!isDrained) throw new Failure(`the drain of ${nodeName(node)} was cancelled`)

@@ -65,10 +65,7 @@ export async function waitUntilDrained(
         exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
         why: left
           .slice(0, 5)
-          .map(
-            ({ task, reason }) =>
-              `${taskName(task)}: ${reason || (isDesired(task) ? 'still moving' : 'still stopping')}`,
-          ),
+          .map(({ task, reason }) => `${taskName(task)}: ${reason || delayText(task)}`),
         next,
       },
     )
@@ -133,6 +130,11 @@ function progressOf(name: string, left: readonly Remaining[], total: number) {
       mark: reason === '' ? ('busy' as const) : ('bad' as const),
     })),
   }
+}
+
+function delayText(task: Task): string {
+  if (isDesired(task)) return 'still moving'
+  return ['still stopping', shutdownDelayText(task)].filter(Boolean).join('; ')
 }
 
 function transitionText(task: Task): string {

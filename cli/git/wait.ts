@@ -58,8 +58,11 @@ export async function waitForAttempt(
   let announced: number | undefined
   const attempt = await poll(context, polling, async () => {
     const { link, migrating, wait } = (await read()) ?? {}
-    if (migrating)
-      waits.announce(waitOf(WaitReason.WAIT_GIT_MIGRATION, { subject: migrating, service: name }))
+    const facts = { subject: migrating ?? '', service: name }
+    // A manager of 0.5 returns only the name.
+    if (migrating) waits.announce(wait ?? waitOf(WaitReason.WAIT_GIT_MIGRATION, facts))
+    else if (!wait && link?.attempt?.watched && flags.waitWatch)
+      waits.observe(waitOf(WaitReason.WAIT_WATCH, { subject: name }))
     else waits.observe(wait)
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined

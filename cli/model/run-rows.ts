@@ -5,6 +5,7 @@ import {
   type Service,
   type Task,
   TaskState,
+  WaitReason,
 } from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
 import { displayName } from '../../services/model/object-names.ts'
@@ -15,6 +16,7 @@ import { ago, elapsedText } from '../output/ago.ts'
 import type { ListField } from '../output/list.ts'
 import { NodeNameLookup } from './lookup.ts'
 import { errorLine } from '../../services/logs/crash-output.ts'
+import { waitCause, waitOf } from '../../services/model/wait.ts'
 
 export interface RunRow {
   readonly run: JobRun
@@ -118,7 +120,7 @@ export function runFields(noTrunc: boolean): readonly ListField<RunRow>[] {
  * complete; exited with code 1`.
  */
 export function resultText(run: JobRun): string {
-  if (run.startedAtMs === 0) return 'waiting for the current run to finish'
+  if (run.startedAtMs === 0) return waitCause(waitOf(WaitReason.WAIT_EARLIER_RUN, { subject: '' }))
   const counted = run.tasks > 1 ? `: ${run.completed} of ${run.tasks} tasks complete` : ''
   const why = run.error === '' ? '' : `${counted === '' ? ':' : ';'} ${run.error}`
   return `${RESULTS[run.result]}${counted}${why}${skippedText(run)}`

@@ -21,7 +21,7 @@ import { type SlotView, slotsOf } from '../wait/view.ts'
 import { NodeNameLookup } from './lookup.ts'
 import { scalingObject } from '../../services/docker/swarm/scaling.ts'
 import { describeWait, waitText } from '../../services/model/wait.ts'
-import { serviceWaits } from '../../services/status/waits.ts'
+import { backgroundWaits, serviceWaits } from '../../services/status/waits.ts'
 
 /** Maximum number of slots to explain. The leader evaluates every node for each of them. */
 const SLOTS_MAX = 100
@@ -105,7 +105,12 @@ export async function whyServiceReport(
       UpdateMessage: pauseText(service) || (service.updateStatus?.message ?? ''),
       Rollout: rolloutText(service, nowMs) || (service.rollout?.message ?? ''),
       BlockedBy: service.blockedBy,
-      Waits: serviceWaits(service, tasks, byId(nodes), nowMs).slice(0, SLOTS_MAX).map(waitReport),
+      Waits: [
+        ...serviceWaits(service, tasks, byId(nodes), nowMs),
+        ...backgroundWaits(service, nowMs),
+      ]
+        .slice(0, SLOTS_MAX)
+        .map(waitReport),
       ...(serving !== '' && {
         FailedUpdate: {
           Cause: service.rollout?.pause?.failure ?? '',

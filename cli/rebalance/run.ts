@@ -1,5 +1,10 @@
 // Rebalances the cluster until no additional move would improve the task distribution.
-import type { PlannedMove, RebalanceRequest, StayingTask } from '../../proto/index.ts'
+import {
+  type PlannedMove,
+  type RebalanceRequest,
+  type StayingTask,
+  WaitReason,
+} from '../../proto/index.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
@@ -8,6 +13,9 @@ import type { NodeNameLookup } from '../model/lookup.ts'
 import type { Display } from '../output/progress.ts'
 import { DEFAULT_TIMEOUT_MS, poll, type Polling } from '../wait/poll.ts'
 import { moveText, planLines } from './plan.ts'
+import { waitOf } from '../../services/model/wait.ts'
+import { reporterFor } from '../wait/reporter.ts'
+import { namesText } from '../../services/format/counted.ts'
 
 const POLL_MS = 500
 
@@ -25,10 +33,12 @@ export async function moveAll(
   options: { readonly isDetached: boolean; readonly timeoutMs: number | undefined },
 ): Promise<void> {
   const next = ['skein rebalance --dry-run']
+  const waits = reporterFor(context, display)
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
     continues: 'moves in progress will finish, but no new moves will start',
+    why: () => waits.lines(),
     next,
     tolerates: error => isTransient(error) || hasCode(error, 'Aborted'),
   }
@@ -45,6 +55,10 @@ export async function moveAll(
       for (const line of planLines(response, names)) display.print(line)
     isFirst = false
     staying = response.staying
+    const moving = [...response.underWay, ...response.moves].map(({ name }) => name).toSorted()
+    const [subject] = moving
+    const detail = namesText(moving)
+    waits.observe(subject ? waitOf(WaitReason.WAIT_REBALANCE, { subject, detail }) : undefined)
     const isDone = response.begun === 0 && response.underWay.length === 0
     return isDone || options.isDetached ? true : undefined
   })

@@ -1,11 +1,14 @@
 // Waits for a node to become ready after a join or an upgrade. A node is ready when it can start
 // tasks and accepts traffic on published service ports.
-import { type Node, NodeState } from '../../proto/index.ts'
+import { type Node, NodeState, WaitReason } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { expiryExit, poll, type Polling } from '../wait/poll.ts'
+import { waitOf } from '../../services/model/wait.ts'
+import { WaitReporter } from '../wait/reporter.ts'
+import { nodeName } from '../../services/model/object-names.ts'
 
 const POLL_MS = 500
 
@@ -33,18 +36,22 @@ export function untilReady(
   api: Api,
   { matches, notReadyReason, limitMs, timeoutMs, failure }: ReadinessOptions,
 ): Promise<Node> {
-  let reason = ''
+  let [subject, reason] = ['the node', '']
+  const waits = new WaitReporter(context)
   const next = ['skein node ls', 'skein network doctor']
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: timeoutMs ?? limitMs,
     timedOut: () => new Failure(failure, { why: [reason], exit: expiryExit(timeoutMs), next }),
     continues: 'the node is still starting',
+    why: () => waits.lines(),
     next,
+    check: () => waits.observe(waitOf(WaitReason.WAIT_NODE_READY, { subject, detail: reason })),
   }
   return poll(context, polling, async () => {
     try {
       const node = (await api.control.listNodes({})).nodes.find(matches)
+      if (node) subject = nodeName(node)
       // The additional check comes first, because it may show that the daemon has not restarted
       // yet, in which case the node's state describes the previous daemon.
       reason = (node && (await notReadyReason?.(node))) || (await stateOf(api, node))

@@ -15,6 +15,7 @@ import { compareSeed } from './seed/compare.ts'
 import { directoryWarnings, seedWarnings, withSeeded } from './seed/report.ts'
 import { seedVolumes } from './seed/seed-volumes.ts'
 import { seedsOf, syncedPaths } from './seed/seeds.ts'
+import { WaitReporter } from '../wait/reporter.ts'
 
 export interface LocalFlags extends BuildFlags {
   readonly sync?: readonly string[]
@@ -60,7 +61,8 @@ export function localProject(
         withCredentials: async spec =>
           flags.withRegistryAuth ? withStoredAuth(context, spec) : spec,
         withDigest: spec => pinnedImage(context, spec),
-        upload: bundle => uploadBundle(context, api, located.stack.name, bundle),
+        upload: bundle =>
+          uploadBundle(context, api, located.stack.name, bundle, new WaitReporter(context)),
         async seed(paths, dryRun) {
           const changed: string[] = []
           const seeded = await seedVolumes(context, api, seeds, {

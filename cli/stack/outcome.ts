@@ -1,14 +1,21 @@
 // Reports the outcome of an atomic deploy. The leader decides the outcome and performs any
 // rollback, even if no client is connected.
-import { type DeployOutcome, DeployState, ServiceResult } from '../../proto/index.ts'
+import { type DeployOutcome, DeployState, ServiceResult, WaitReason } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
-import { isFailure, isProvisional, outcomeLines } from '../../services/model/deploy-outcome.ts'
+import {
+  isFailure,
+  isProvisional,
+  outcomeLines,
+  rollbackWait,
+} from '../../services/model/deploy-outcome.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure, isTransient } from '../failure.ts'
 import { DEFAULT_TIMEOUT_MS } from '../wait/poll.ts'
 import { RevisionWaitFailure } from '../wait/revision-failure.ts'
+import { waitOf } from '../../services/model/wait.ts'
+import { WaitReporter } from '../wait/reporter.ts'
 
 const POLL_MS = 500
 /** How long to wait for the leader to record a failure that the client has already seen. */
@@ -38,7 +45,8 @@ export async function atomicFailures(
   const awaitsWatch =
     flags.waitWatch === true ||
     all.some(each => each instanceof RevisionWaitFailure && each.exit === Exit.PAUSED)
-  const awaited = { name, number: revision, awaitsWatch }
+  const waits = new WaitReporter(context, flags.quiet)
+  const awaited = { name, number: revision, awaitsWatch, waits }
   let outcome = await outcomeWithin(context, api, awaited, waitMs)
   if (outcome?.awaitedMigration && !all.some(({ exit }) => exit === Exit.TIMEOUT))
     outcome = (await outcomeWithin(context, api, awaited, limitMs - waitMs)) ?? outcome
@@ -53,7 +61,7 @@ export async function atomicFailures(
   if (!outcome) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : (all.at(-1)?.exit ?? Exit.TIMEOUT)
     const message = `${name} is still being deployed, and will be rolled back if a service fails`
-    return [...all, new Failure(message, { exit, next })]
+    return [...all, new Failure(message, { exit, why: all.length > 0 ? [] : waits.lines(), next })]
   }
   const failed = outcome.services.filter(isFailure)
   // A service that this client considered failed may have recovered in the meantime.
@@ -66,7 +74,7 @@ export async function atomicFailures(
   const message = `deploy of ${name} ${summary}`
   if (outcome.state !== DeployState.DEPLOY_ROLLED_BACK)
     return [...all, new Failure(message, { why, next })]
-  const rollback = await outcomeWithin(context, api, { name, number: revision + 1 }, limitMs)
+  const rollback = await outcomeWithin(context, api, { name, number: revision + 1, waits }, limitMs)
   why.push(`rollback ${rollback ? outcomeLines(rollback).join('\n') : 'is still in progress'}`)
   const isBroken = rollback?.state === DeployState.DEPLOY_FAILED
   const exit = isBroken ? Exit.ROLLBACK_FAILED : Exit.ROLLED_BACK
@@ -84,13 +92,14 @@ interface AwaitedRevision {
   readonly name: string
   readonly number: number
   readonly awaitsWatch?: boolean
+  readonly waits: WaitReporter
 }
 
 /** Polls for the outcome. On timeout or Ctrl-C, returns it only if its rollback is waiting. */
 async function outcomeWithin(
   { clock, interrupt, scope }: CommandContext,
   api: Api,
-  { name, number, awaitsWatch }: AwaitedRevision,
+  { name, number, awaitsWatch, waits }: AwaitedRevision,
   limitMs: number,
 ): Promise<DeployOutcome | undefined> {
   const endMs = clock.monotonic() + limitMs
@@ -102,6 +111,9 @@ async function outcomeWithin(
       const isWatched = awaitsWatch && isProvisional(outcome)
       if (outcome?.state !== DeployState.DEPLOY_IN_PROGRESS && !isWatched) return outcome
       waiting = outcome?.awaitedMigration ? outcome : undefined
+      const reason = isWatched ? WaitReason.WAIT_WATCH : WaitReason.WAIT_STACK_OUTCOME
+      const facts = { subject: name, detail: `revision ${number}` }
+      waits.observe((outcome && rollbackWait(outcome, name)) ?? waitOf(reason, facts))
     } catch (error) {
       if (!interrupt.aborted && !isTransient(error)) throw error
     }

@@ -17,6 +17,9 @@ import {
   releaseOf,
   type UpgradeClusterState,
 } from './plan.ts'
+import { WaitReason } from '../../proto/index.ts'
+import { waitOf } from '../../services/model/wait.ts'
+import { WaitReporter } from '../wait/reporter.ts'
 
 /**
  * How long to wait for an upgraded node. A busy host can be slow to load about 100 MB of program
@@ -66,9 +69,12 @@ export async function upgradeNodes(
 
 /** @returns the current nodes */
 async function untilManagersHealthy(
-  { clock, interrupt }: CommandContext,
+  context: CommandContext,
   api: Api,
 ): Promise<UpgradeClusterState['nodes']> {
+  const { clock, interrupt } = context
+  const waits = new WaitReporter(context)
+  const facts = { subject: 'the managers', deadlineMs: clock.now() + QUORUM_LIMIT_MS }
   const endMs = clock.monotonic() + QUORUM_LIMIT_MS
   for (;;) {
     let faults: readonly string[]
@@ -87,6 +93,7 @@ async function untilManagersHealthy(
           next: ['skein manager status', 'when all managers are healthy, run the upgrade again'],
         },
       )
+    waits.observe(waitOf(WaitReason.WAIT_QUORUM, { ...facts, detail: faults.join('; ') }))
     await sleep(clock, POLL_MS, interrupt)
   }
 }

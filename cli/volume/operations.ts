@@ -109,11 +109,10 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
       const volume = requireVolume(volumes, initial)
       const same = backupsOf(volume).find(each => each.repository === requested?.repository)
       const backup = withRun(volume) ?? same ?? null
-      const state = backupState(`volume ${name}`, requested, backup, runId)
+      const state = backupState(name, requested, backup, runId)
       if (!('result' in state)) {
         if (volume.move) return { wait: waitOf(WaitReason.WAIT_BACKUP_MOVE, { subject: name }) }
-        if (backup?.runId !== runId)
-          return { wait: waitOf(WaitReason.WAIT_EARLIER_BACKUP, { subject: name }) }
+        if ('wait' in state) return state
         const wait = users.find(({ volumeId }) => volumeId === volume.id)?.backupWait
         return wait ? { wait } : state
       }

@@ -11,6 +11,8 @@ import { poll, type Polling, waitLimitMs } from './poll.ts'
 import { waitText } from '../../services/model/wait.ts'
 import { oldTaskWait } from '../../services/status/waits.ts'
 import { byId } from '../../runtime/collections.ts'
+import { reporterFor } from './reporter.ts'
+import { stopOrderWait } from '../../services/model/stack-order.ts'
 
 const POLL_MS = 300
 const WAITS_MAX = 5
@@ -41,9 +43,10 @@ export async function waitUntilGone(
     periodMs: POLL_MS,
     timeoutMs: waitLimitMs(context, timeoutMs),
     continues: `service ${name} was ${service.stopped ? 'stopped' : 'removed'}, but its tasks are still stopping`,
-    why: () => waits.map(wait => waitText(wait)),
+    why: () => waits.map(wait => waitText(wait, context.clock.now())),
     next: ['skein ps'],
   }
+  const reporter = reporterFor(context, display)
   let total = 0
   await poll(context, polling, async () => {
     const [left, { nodes }] = await Promise.all([
@@ -54,7 +57,9 @@ export async function waitUntilGone(
     if (there.length === 0) return true
     total = Math.max(total, there.length)
     const known = byId(nodes)
-    waits = there.slice(0, WAITS_MAX).map(task => oldTaskWait(task, known))
+    const order = stopOrderWait(service, there)
+    waits = order ? [order] : there.slice(0, WAITS_MAX).map(task => oldTaskWait(task, known))
+    reporter.observe(waits[0])
     const names = new NodeNameLookup(nodes)
     const lines = there.map(task => ({
       name: names.ofTask(task),

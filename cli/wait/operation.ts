@@ -3,8 +3,8 @@
 import type { CommandContext } from '../context.ts'
 import type { Display } from '../output/progress.ts'
 import { poll } from './poll.ts'
-import type { Wait } from '../../proto/index.ts'
-import { waitText } from '../../services/model/wait.ts'
+import { type Wait, WaitReason } from '../../proto/index.ts'
+import { waitOf, waitText } from '../../services/model/wait.ts'
 import { WaitReporter } from './reporter.ts'
 
 const POLL_MS = 250
@@ -47,14 +47,15 @@ export async function waitForOperation<Result>(
   const { name, continues, next = [] } = operation
   const polling = { periodMs: POLL_MS, outageMs: UNAVAILABLE_MS, timeoutMs, continues, next }
   const waits = new WaitReporter(context, display !== undefined)
-  let activity: readonly string[] = []
-  const why = (): readonly string[] => [...activity, ...waits.lines()]
+  const working = waitOf(WaitReason.WAIT_OPERATION, { subject: name, detail: continues })
+  let activity: readonly string[] | undefined
+  const why = (): readonly string[] => activity ?? waits.lines()
   const { result } = await poll(context, { ...polling, why }, async () => {
     const state = await operation.poll()
     if ('result' in state) return state
-    waits.observe('wait' in state ? state.wait : undefined)
+    waits.observe('wait' in state ? state.wait : working)
     const note = 'wait' in state ? waitText(state.wait) : state.note
-    activity = 'note' in state && note !== '' ? [note] : []
+    activity = 'wait' in state ? undefined : [note].filter(Boolean)
     const { percent = 0 } = state
     display?.show(name, { name, running: percent, wanted: 100, note, lines: [] })
     return undefined

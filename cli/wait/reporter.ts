@@ -5,6 +5,7 @@ import { capitalize } from '../../services/model/enum-names.ts'
 import { waitText } from '../../services/model/wait.ts'
 import type { Sink } from '../context.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import type { Display } from '../output/progress.ts'
 
 /** Most waits end before a user could read their reason. */
 const QUIET_MS = 10_000
@@ -53,6 +54,14 @@ export class WaitReporter {
   #text(wait: Wait): string {
     return sanitizeLine(waitText(wait, this.#context.clock.now()))
   }
+}
+
+/** Returns a reporter that prints through a progress display, which would overwrite other text. */
+export function reporterFor(
+  { clock }: Pick<ReporterDeps, 'clock'>,
+  display: Display,
+): WaitReporter {
+  return new WaitReporter({ clock, stderr: { write: text => display.print(text.trimEnd()) } })
 }
 
 function isSameWait(a: Wait, b: Wait | undefined): boolean {

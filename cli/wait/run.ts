@@ -27,8 +27,9 @@ import { RevisionWaitFailure } from './revision-failure.ts'
 import { failureReason, type ServiceSnapshot } from './view.ts'
 import { errorExcerpt } from '../../services/logs/crash-output.ts'
 import { waitText } from '../../services/model/wait.ts'
-import { serviceWaits } from '../../services/status/waits.ts'
+import { serviceWaits, watchWait } from '../../services/status/waits.ts'
 import { byId } from '../../runtime/collections.ts'
+import { startOrderWait } from '../../services/model/stack-order.ts'
 
 /**
  * Maximum delay between convergence checks. Some outcomes, such as a timeout or the end of the
@@ -93,7 +94,9 @@ export async function waitForService(
         const { service: now } = snapshot
         const waits =
           now === undefined ? '' : rolloutText(now, isAttended ? clock.now() : undefined)
-        last = waits === '' ? seen.progress : { ...seen.progress, note: waits }
+        const order = now && startOrderWait(now, snapshot.tasks, clock.now())
+        const note = waits || (order ? waitText(order) : '')
+        last = note === '' ? seen.progress : { ...seen.progress, note }
         display.show(service.id, last)
         if (last.outcome.kind === 'done') {
           const tookMs = clock.monotonic() - startMs
@@ -184,7 +187,8 @@ function blockedByDependencies(name: string, waits: string, exit: Exit): Failure
 /** Describes the first of the service's waits. The others usually have the same cause. */
 function waitLines(snapshot: ServiceSnapshot | undefined, nowMs: number): readonly string[] {
   if (!snapshot?.service) return []
-  const [wait] = serviceWaits(snapshot.service, snapshot.tasks, byId(snapshot.nodes), nowMs)
+  const { service, tasks, nodes } = snapshot
+  const wait = serviceWaits(service, tasks, byId(nodes), nowMs)[0] ?? watchWait(service, nowMs)
   return wait ? [waitText(wait, nowMs)] : []
 }
 

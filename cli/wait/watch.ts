@@ -1,9 +1,10 @@
 // What commands report about the watch of a new revision. @see docs/design/fallback.md
-import type { Service, Task } from '../../proto/index.ts'
+import { type Service, type Task, WaitReason } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { appliedAtMs } from '../../services/model/task.ts'
 import { WATCH_MS } from '../../services/model/working-revision.ts'
 import { watchLimitMs } from '../../services/routes/moving.ts'
+import { waitCause, waitOf } from '../../services/model/wait.ts'
 
 /** Returns the notice that the watch continues, or '' if none of the services is watched. */
 export function watchNotice(services: readonly Service[], nowMs: number): string {
@@ -17,7 +18,7 @@ export function watchNotice(services: readonly Service[], nowMs: number): string
 
 export function watchText(names: string, leftMs = WATCH_MS): string {
   const seconds = Math.max(1, Math.ceil(leftMs / 1_000))
-  return `the managers keep watching ${names} for crashes and 5xx responses for up to ${seconds}s`
+  return `${waitCause(waitOf(WaitReason.WAIT_WATCH, { subject: names }))} for up to ${seconds}s`
 }
 
 /** Whether the managers attribute the task's failure to a dependency, or are likely to. */

@@ -1,5 +1,5 @@
 // Finds the work of a rollout that a Git deploy must not interrupt.
-import { DeployState, type GitLink, TaskState } from '../../proto/index.ts'
+import { DeployState, type GitLink, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isJobTask, isRunnable, observedState } from '../../services/model/task.ts'
@@ -10,6 +10,7 @@ import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
 import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
 import { isDeployDue } from './decide.ts'
+import { waitCause, waitOf } from '../../services/model/wait.ts'
 
 /**
  * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is
@@ -17,24 +18,33 @@ import { isDeployDue } from './decide.ts'
  * A hook counts until its own timeout, and any other task for ten minutes.
  */
 export function migratingService(tx: ReadTx, name: string, nowMs: number): string {
+  return runningMigration(tx, name, nowMs)?.subject ?? ''
+}
+
+/** Returns the wait for migratingService(). */
+export function runningMigration(tx: ReadTx, name: string, nowMs: number): Wait | undefined {
   const [stack] = tx.byName('stack', name)
   const [latest, before] = stack ? revisionsOf(tx, stack.id).toReversed() : []
-  if (latest?.outcome?.state !== DeployState.DEPLOY_IN_PROGRESS) return ''
+  if (latest?.outcome?.state !== DeployState.DEPLOY_IN_PROGRESS) return undefined
   // An automatic rollback only returns to code that has already run.
-  if (before?.outcome?.state === DeployState.DEPLOY_ROLLED_BACK) return ''
+  if (before?.outcome?.state === DeployState.DEPLOY_ROLLED_BACK) return undefined
   const names = migrationNames(latest.stack?.services ?? [])
-  const service = partsOf(tx, 'service', name)
-    .filter(({ spec, oneOff }) => !spec?.schedule && !oneOff)
-    .find(({ id, rollout }) =>
-      tx.tasksOfService(id).some(task => {
-        if (!isRunnable(task) || (task.meta?.createdAtMs ?? 0) < latest.atMs) return false
-        if (!rollout?.hookOf && nowMs >= migrationDeadlineMs(task)) return false
-        const state = observedState(task)
-        const runsOnce = isJobTask(task) || names.has(task.serviceName)
-        return state === TaskState.STARTING || (state === TaskState.RUNNING && runsOnce)
-      }),
-    )
-  return service ? nameOf(service) : ''
+  for (const service of partsOf(tx, 'service', name)) {
+    const { id, spec, oneOff, rollout } = service
+    if (spec?.schedule || oneOff) continue
+    const migrating = tx.tasksOfService(id).filter(task => {
+      if (!isRunnable(task) || (task.meta?.createdAtMs ?? 0) < latest.atMs) return false
+      if (!rollout?.hookOf && nowMs >= migrationDeadlineMs(task)) return false
+      const state = observedState(task)
+      const runsOnce = isJobTask(task) || names.has(task.serviceName)
+      return state === TaskState.STARTING || (state === TaskState.RUNNING && runsOnce)
+    })
+    if (migrating.length === 0) continue
+    const deadlineMs = rollout?.hookOf ? 0 : Math.max(...migrating.map(migrationDeadlineMs))
+    const facts = { subject: nameOf(service), service: name, deadlineMs }
+    return waitOf(WaitReason.WAIT_GIT_MIGRATION, facts)
+  }
+  return undefined
 }
 
 /**
@@ -42,9 +52,8 @@ export function migratingService(tx: ReadTx, name: string, nowMs: number): strin
  * @throws StatusError Aborted
  */
 export function requireNoMigration(tx: ReadTx, stack: string, nowMs: number): void {
-  const service = migratingService(tx, stack, nowMs)
-  if (service !== '')
-    throw new StatusError('Aborted', `waiting for ${service}, which may be migrating data`)
+  const wait = runningMigration(tx, stack, nowMs)
+  if (wait) throw new StatusError('Aborted', waitCause(wait))
 }
 
 /** Reports a deploy that is due but must wait. */

@@ -165,7 +165,7 @@ export class AttemptRun {
   /** Repeats the command while it waits for an image, a migration or an unavailable cluster. */
   async #deploy(checkout: GitCheckout): Promise<void> {
     const { clock, store, missingImages } = this.#deps
-    let startedMs = clock.monotonic()
+    let [startedMs, startedAtMs] = [clock.monotonic(), clock.now()]
     for (;;) {
       missingImages.delete(this.#credential.id)
       // A repeated command prints only what is new.
@@ -183,14 +183,15 @@ export class AttemptRun {
         await this.#change(() => ({ builds, awaitedContent, message: error }))
         return this.#failFetch(new StatusError('Unavailable', error))
       }
-      if (store.view(tx => migratingService(tx, nameOf(this.#link), clock.now())))
-        startedMs = clock.monotonic()
+      const migrating = store.view(tx => migratingService(tx, nameOf(this.#link), clock.now()))
+      if (migrating) [startedMs, startedAtMs] = [clock.monotonic(), clock.now()]
       const missing = missingImages.get(this.#credential.id)
       const limitMs = missing ? IMAGE_WAIT_MS : isTransient ? OUTAGE_WAIT_MS : 0
       const waits = clock.monotonic() - startedMs < limitMs
       const waiting = missing ? GitState.GIT_AWAITING_IMAGE : GitState.GIT_DEPLOYING
       const message = missing ?? (error || 'the deploy command ended without deploying')
-      const failure = { state: waits ? waiting : GitState.GIT_REJECTED, message }
+      const retriesUntilMs = waits && !migrating ? startedAtMs + limitMs : 0
+      const failure = { state: waits ? waiting : GitState.GIT_REJECTED, message, retriesUntilMs }
       await this.#change(attempt => ({
         builds,
         unsetVariables,

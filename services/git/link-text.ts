@@ -4,8 +4,11 @@ import {
   type GitLinkStatus,
   GitState,
   type LinkGitResponse,
+  WaitReason,
 } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
+import { waitCause, waitOf, waitText } from '../model/wait.ts'
+import { queueWait } from './waits.ts'
 
 export const GIT_STATES = {
   [GitState.GIT_DEPLOYING]: 'deploying',
@@ -88,15 +91,12 @@ function skipReason(status: GitLinkStatus): string {
 }
 
 function syncAdvice(status: GitLinkStatus): string {
-  const { attempt, head = '', skippedCommit } = status.link ?? {}
+  const { attempt, head = '' } = status.link ?? {}
   const sync = `run: skein git sync ${linkedStack(status)}`
   if (status.migrating)
-    return `the next deploy is waiting for ${status.migrating}, which may be migrating data`
-  const isQueued = !['', attempt?.commit, skippedCommit].includes(head)
-  if (attempt?.state === GitState.GIT_DEPLOYING && isQueued)
-    return `commit ${shortCommit(head)} is waiting for the previous build; to deploy it now, ${sync}`
-  if (attempt?.state === GitState.GIT_ROLLING_OUT && isQueued)
-    return `commit ${shortCommit(head)} is waiting for the previous rollout; to deploy it now, ${sync}`
+    return `the next deploy is ${waitCause(waitOf(WaitReason.WAIT_GIT_MIGRATION, { subject: status.migrating }))}`
+  const queued = status.link && queueWait(status.link)
+  if (queued) return `commit ${shortCommit(head)} is ${waitText(queued)}`
   if (attempt?.state === GitState.GIT_SUCCEEDED && ![attempt.commit, ''].includes(status.commit))
     return `rolled back to commit ${shortCommit(status.commit)}; to deploy the newest commit again, ${sync}`
   return ''

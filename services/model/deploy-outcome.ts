@@ -6,8 +6,11 @@ import {
   RollbackObstacle,
   type ServiceOutcome,
   ServiceResult,
+  type Wait,
+  WaitReason,
 } from '../../proto/index.ts'
 import { reasonText } from './rollout-text.ts'
+import { waitCause, waitOf } from './wait.ts'
 
 export const DEPLOY_STATES: Readonly<Record<DeployState, string>> = {
   [DeployState.DEPLOY_IN_PROGRESS]: 'in progress',
@@ -90,9 +93,8 @@ export function outcomeLines(outcome: DeployOutcome): readonly string[] {
   // when the deploy's state changes. They are also omitted after a successful deploy, because every
   // service has the same result.
   const isPlain = state === DeployState.DEPLOY_IN_PROGRESS || state === DeployState.DEPLOY_SUCCEEDED
-  const wait = outcome.awaitedMigration
-    ? `: the rollback is waiting for ${outcome.awaitedMigration}, which may be migrating data`
-    : ''
+  const migration = rollbackWait(outcome, '')
+  const wait = migration ? `: the rollback is ${waitCause(migration)}` : ''
   return [
     isPlain ? title + wait : `${title}: ${results.join('; ')}`,
     ...failures.map(({ name, reason }) => `${name}: ${reasonText(reason)}`),
@@ -103,4 +105,10 @@ export function outcomeLines(outcome: DeployOutcome): readonly string[] {
 /** Formats the result of a service or stack revision. The first line is a summary. */
 export function resultText({ outcome, result }: Revision): string {
   return outcome ? outcomeLines(outcome).join('\n') : result
+}
+
+/** Returns why a failed atomic deploy has not been rolled back yet. */
+export function rollbackWait({ awaitedMigration }: DeployOutcome, stack: string): Wait | undefined {
+  if (!awaitedMigration) return undefined
+  return waitOf(WaitReason.WAIT_STACK_MIGRATION, { subject: awaitedMigration, service: stack })
 }

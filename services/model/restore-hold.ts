@@ -1,7 +1,8 @@
 // A node that outlived its managers may serve work that is newer than their backup, or depend on
 // such work elsewhere. The restored managers would stop it, so they wait for the user's consent.
-import type { Node } from '../../proto/index.ts'
+import { type Node, type Wait, WaitReason } from '../../proto/index.ts'
 import { nodeName } from './object-names.ts'
+import { waitCause, waitOf } from './wait.ts'
 
 /** The leader adds this label to a node that it holds. The user removes it to release the node. */
 export const RESTORE_HOLD_LABEL = 'skein.restore-hold'
@@ -42,11 +43,14 @@ const MAX_LISTED_PEERS = 3
 export function survivorWaitMessage(missing: readonly Node[]): string {
   const names = missing.map(nodeName).sort().slice(0, MAX_LISTED_PEERS).join(', ')
   const more = missing.length > MAX_LISTED_PEERS ? ' and others' : ''
-  return `is waiting for ${names}${more} to rejoin the restored cluster`
+  return `is ${waitCause(survivorWait(names + more))}`
 }
 
-export const SURVIVOR_REMEDY =
-  'surviving nodes that share a network keep serving, and connect together once each has rejoined, runs its daemon and is not held'
+export const SURVIVOR_REMEDY = survivorWait('').override
+
+function survivorWait(subject: string): Wait {
+  return waitOf(WaitReason.WAIT_SURVIVORS, { subject })
+}
 
 export function restoreHoldRejection({ id }: Node): string {
   return `the cluster was restored from a backup, and holds this node because it may run or use newer containers; ${restoreHoldRemedy(id)}; if this is a rejoin, repeat it afterwards`

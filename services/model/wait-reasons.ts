@@ -18,7 +18,7 @@ export interface WaitDescription {
   /** The manual's description of what waits, and for what. */
   readonly meaning: string
   /** The manual's placeholder for the subject. */
-  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'VOLUME' | 'STACK'
+  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'VOLUME' | 'STACK' | 'NETWORK'
   /** The manual's description of the deadline. Unset if the wait never expires. */
   readonly limit?: string
   /** Set if every change waits like this, so that the wait is no problem in itself. */
@@ -33,6 +33,18 @@ const revert = ({ service }: OverrideArguments): string =>
   `to abort the revision, run: skein service revert ${service}`
 const raiseLimit = ({ service, count }: OverrideArguments): string =>
   `skein service update --label-add ${GROUP_LIMIT_LABEL}=${count} ${service}`
+const removeSooner = ({ service }: OverrideArguments): string =>
+  `to remove it sooner, run: skein service rm ${service}`
+const abortMigration = ({ service }: OverrideArguments): string =>
+  `if it hangs, run: skein stack rollback ${service}`
+
+const agentText = (w: Wait): string => `waiting for node ${w.subject} to start ${w.detail}`
+const oldTaskText = (w: Wait): string =>
+  `waiting for the old task on ${w.subject} to stop ${w.detail}`
+const migrationText = (w: Wait): string => `waiting for ${w.subject}, which may be migrating data`
+
+/** Begins the text of every wait of a pruned service. `Retirement.waits_for` has the rest. */
+export const KEEPS_SERVING = 'keeps serving until '
 
 export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   [WaitReason.WAIT_START]: {
@@ -111,11 +123,11 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   [WaitReason.WAIT_DAEMON]: {
     code: 'daemon',
     meaning: 'An old task keeps running for a host that serves traffic without its daemon.',
-    subject: 'TASK',
-    text: () =>
-      'waiting for a node whose daemon is not running: its host would keep sending requests to the old task',
-    override: () =>
-      'start the daemon or, to continue without that node, run: skein node update --availability pause NODE',
+    subject: 'NODE',
+    text: w =>
+      `waiting for a node whose daemon is not running: the host of ${w.subject} would keep sending requests to the old task`,
+    override: a =>
+      `start the daemon or, to continue without that node, run: skein node update --availability pause ${a.subject}`,
   },
   [WaitReason.WAIT_DISK]: {
     code: 'disk',
@@ -220,7 +232,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     code: 'agent',
     meaning: 'A node cannot prepare or start a task, and keeps trying.',
     subject: 'NODE',
-    text: w => `waiting for node ${w.subject} to start ${w.detail}`,
+    text: agentText,
     override: () => 'remove the cause, or change the service',
   },
   [WaitReason.WAIT_RESTART_DELAY]: {
@@ -237,7 +249,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     subject: 'NODE',
     limit: 'the drain wait and the stop grace period, if the node responds',
     isRoutine: true,
-    text: w => `waiting for the old task on ${w.subject} to stop ${w.detail}`,
+    text: oldTaskText,
     override: () => 'to end it sooner, kill its container on that node',
   },
   [WaitReason.WAIT_VOLUME_MOVE]: {
@@ -296,12 +308,13 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     code: 'retirement',
     meaning: 'A pruned service keeps serving until its successor has taken over.',
     subject: 'SERVICE',
-    text: w => `keeps serving until ${w.detail}`,
-    override: a => `to remove it sooner, run: skein service rm ${a.service}`,
+    text: w => `${KEEPS_SERVING}${w.subject} can take over`,
+    override: removeSooner,
   },
   [WaitReason.WAIT_EARLIER_BACKUP]: {
     code: 'earlier-backup',
-    meaning: "A requested backup starts once the volume's running backup has finished.",
+    meaning:
+      'A requested backup of a volume or the cluster starts once the running one has finished.',
     subject: 'VOLUME',
     isRoutine: true,
     text: () => 'waiting for the current backup to finish',
@@ -344,8 +357,249 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     meaning: "A commit is deployed once the stack's running migration has ended.",
     limit: "10 minutes from the start of the task, or a hook's timeout",
     subject: 'SERVICE',
-    text: w => `waiting for ${w.subject}, which may be migrating data`,
-    override: a => `if it hangs, run: skein stack rollback ${a.service}`,
+    text: migrationText,
+    override: abortMigration,
+  },
+  [WaitReason.WAIT_RETIREMENT_START]: {
+    code: 'retirement-start',
+    meaning: 'A pruned service keeps serving until its successor can start with its data.',
+    subject: 'SERVICE',
+    text: w =>
+      `${KEEPS_SERVING}${w.subject} can start in its place, which requires the image and a node with room`,
+    override: removeSooner,
+  },
+  [WaitReason.WAIT_RETIREMENT_CLIENT]: {
+    code: 'retirement-client',
+    meaning: 'A pruned service keeps serving while a revision of another service may use it.',
+    subject: 'SERVICE',
+    limit: '10 minutes, but none with `depends_on`',
+    text: w =>
+      `${KEEPS_SERVING}${w.subject} no longer runs, or may fall back to, a revision that may use it${w.detail && ` (${w.detail})`}`,
+    override: removeSooner,
+  },
+  [WaitReason.WAIT_RETIREMENT_GROUP]: {
+    code: 'retirement-group',
+    meaning: 'A pruned service keeps serving until its group can spare it.',
+    subject: 'TASK',
+    text: w => `${KEEPS_SERVING}its group can spare it (${w.detail})`,
+    override: removeSooner,
+  },
+  [WaitReason.WAIT_PORTS]: {
+    code: 'ports',
+    meaning: 'A new task gets traffic once it listens on its ports.',
+    subject: 'TASK',
+    text: w => `waiting for ${w.subject} to listen on its ports: ${w.detail}`,
+    override: a => `for its output, run: skein logs ${a.subject}`,
+  },
+  [WaitReason.WAIT_SECRETS]: {
+    code: 'secrets',
+    meaning: 'A task starts once its node has received its secrets and configs.',
+    subject: 'NODE',
+    text: agentText,
+    override: () => 'to check that the node is connected, run: skein node ls',
+  },
+  [WaitReason.WAIT_WRITER]: {
+    code: 'writer',
+    meaning: 'A task starts once its node is sure that nothing else writes to its data.',
+    subject: 'NODE',
+    text: agentText,
+    override: a => `to list what runs there, run: skein node ps ${a.subject}`,
+  },
+  [WaitReason.WAIT_FENCE]: {
+    code: 'fence',
+    meaning: "An exclusive volume is used again once its lost node's lease has expired.",
+    subject: 'NODE',
+    limit: 'about a minute, unless the host keeps running without its daemon',
+    text: w => `waiting for node ${w.subject} to be fenced: ${w.detail}`,
+    override: a => `bring back ${a.subject}`,
+  },
+  [WaitReason.WAIT_WITHDRAWAL]: {
+    code: 'withdrawal',
+    meaning: 'A task gets its stop signal once every node has stopped sending requests to it.',
+    subject: 'NODE',
+    limit: '30 seconds, and then those of `old-task`',
+    isRoutine: true,
+    text: oldTaskText,
+    override: () => 'to find a node that does not respond, run: skein node ls',
+  },
+  [WaitReason.WAIT_STOP_ORDER]: {
+    code: 'stop-order',
+    meaning: 'When a stack is stopped, a service stops after the services that depend on it.',
+    subject: 'SERVICE',
+    limit: "2 minutes plus the dependents' drain waits and stop grace periods",
+    isRoutine: true,
+    text: w => `waiting for the services that depend on ${w.subject} to stop`,
+    override: () => 'to end it sooner, kill their containers',
+  },
+  [WaitReason.WAIT_START_ORDER]: {
+    code: 'start-order',
+    meaning:
+      'When a stack is started, a service starts once the conditions in its `depends_on` are met.',
+    subject: 'SERVICE',
+    limit: '2 minutes',
+    isRoutine: true,
+    text: w => `waiting for its dependencies to start: ${w.detail}`,
+    override: a => `for the cause, run: skein why ${a.subject}`,
+  },
+  [WaitReason.WAIT_EARLIER_RUN]: {
+    code: 'earlier-run',
+    meaning: "A job's queued run starts once the current run has finished.",
+    subject: 'SERVICE',
+    isRoutine: true,
+    text: () => 'waiting for the current run to finish',
+    override: a => `to see that run, run: skein job history ${a.service}`,
+  },
+  [WaitReason.WAIT_WATCH]: {
+    code: 'watch',
+    meaning:
+      'A completed update can still fail. Only `--wait-watch` waits for the end of the watch.',
+    subject: 'SERVICE',
+    limit: '1 minute or `monitor`, or longer if another service has taken over a route',
+    isRoutine: true,
+    text: w => `the managers keep watching ${w.subject} for crashes and 5xx responses`,
+    override: () => 'to return sooner, omit --wait-watch',
+  },
+  [WaitReason.WAIT_AUTOSCALING]: {
+    code: 'autoscaling',
+    meaning: 'The number of replicas does not follow the load.',
+    subject: 'SERVICE',
+    isRoutine: true,
+    text: w => w.detail,
+    override: () => 'remove the cause, or change the autoscaling settings',
+  },
+  [WaitReason.WAIT_GIT_QUEUE]: {
+    code: 'git-queue',
+    meaning: "A pushed commit is deployed after the previous commit's build and rollout.",
+    subject: 'STACK',
+    limit: '10 minutes for a rollout',
+    isRoutine: true,
+    text: w => `waiting for the previous ${w.detail}`,
+    override: a => `to deploy it now, run: skein git sync ${a.service}`,
+  },
+  [WaitReason.WAIT_STACK_MIGRATION]: {
+    code: 'stack-migration',
+    meaning: 'An atomic deploy is rolled back once its running migration has ended.',
+    subject: 'SERVICE',
+    limit: "10 minutes from the start of the task, or a hook's timeout",
+    text: migrationText,
+    override: abortMigration,
+  },
+  [WaitReason.WAIT_STACK_OUTCOME]: {
+    code: 'stack-outcome',
+    meaning: 'An atomic deploy or its rollback ends once each of its services has.',
+    subject: 'STACK',
+    isRoutine: true,
+    text: w => `waiting for the outcome of ${w.detail} of ${w.subject}`,
+    override: a => `for its state, run: skein stack history ${a.subject}`,
+  },
+  [WaitReason.WAIT_STACK_REMOVAL]: {
+    code: 'stack-removal',
+    meaning: "A removed stack's networks, secrets and configs are deleted once no task uses them.",
+    subject: 'STACK',
+    isRoutine: true,
+    text: w => `waiting for the removal of ${w.detail}`,
+    override: () =>
+      'they are removed when the last task that uses them stops; to list the active tasks, run: skein ps',
+  },
+  [WaitReason.WAIT_SEED]: {
+    code: 'seed',
+    meaning:
+      'A deploy copies local files into a volume once the volume and its node are available.',
+    subject: 'VOLUME',
+    limit: '2 minutes',
+    text: w => `waiting: ${w.detail}`,
+    override: () => 'to give up, press Ctrl-C',
+  },
+  [WaitReason.WAIT_BUNDLE_COPY]: {
+    code: 'stack-files',
+    meaning: "A deploy continues once a second node has a copy of the project's files.",
+    subject: 'STACK',
+    limit: '15 minutes',
+    isRoutine: true,
+    text: w => `waiting for a second node to copy the files of ${w.subject}`,
+    override: () => 'to check the nodes, run: skein node ls',
+  },
+  [WaitReason.WAIT_COMMAND]: {
+    code: 'command',
+    meaning: 'A one-off command starts once a node has prepared its container.',
+    subject: 'SERVICE',
+    isRoutine: true,
+    text: w => `waiting: ${w.detail}`,
+    override: () => 'to cancel the command, press Ctrl-C',
+  },
+  [WaitReason.WAIT_OPERATION]: {
+    code: 'operation',
+    meaning: 'A job, backup or restore is doing its work.',
+    subject: 'SERVICE',
+    isRoutine: true,
+    text: w => w.detail,
+    override: () => 'to leave it running in the background, press Ctrl-C',
+  },
+  [WaitReason.WAIT_DRAIN_START]: {
+    code: 'drain-start',
+    meaning: "A drain moves a node's tasks once all of its volumes have moved.",
+    subject: 'NODE',
+    isRoutine: true,
+    text: () => 'waiting for the drain to start',
+    override: a => `to cancel the drain, run: skein node drain --cancel ${a.subject}`,
+  },
+  [WaitReason.WAIT_REBALANCE]: {
+    code: 'rebalance',
+    meaning: 'A rebalance starts more moves once the earlier ones have ended.',
+    subject: 'TASK',
+    isRoutine: true,
+    text: w => `waiting for ${w.detail} to move`,
+    override: a => `for the cause, run: skein why ${a.subject}`,
+  },
+  [WaitReason.WAIT_DEMOTION]: {
+    code: 'demotion',
+    meaning: 'A demoted node leaves the managers, and then stops its own manager.',
+    subject: 'NODE',
+    isRoutine: true,
+    text: w => `waiting for ${w.subject} to ${w.detail}`,
+    override: () => 'to check the managers, run: skein manager status',
+  },
+  [WaitReason.WAIT_CA_ROTATION]: {
+    code: 'ca-rotation',
+    meaning: 'A rotation of the root CA ends once every node has a new certificate.',
+    subject: 'NODE',
+    isRoutine: true,
+    text: w => `waiting for these nodes to switch to the new root CA: ${w.subject}`,
+    override: () =>
+      'the rotation continues when the nodes reconnect; to remove a node that is permanently down, run: skein node rm NODE',
+  },
+  [WaitReason.WAIT_RENUMBERING]: {
+    code: 'renumbering',
+    meaning: "A network's previous subnet is released once its last task has stopped.",
+    subject: 'NETWORK',
+    isRoutine: true,
+    text: w => `waiting for the tasks in the previous subnet of ${w.subject} to stop`,
+    override: () => 'to check for nodes that are down, run: skein node ls',
+  },
+  [WaitReason.WAIT_NODE_READY]: {
+    code: 'node-ready',
+    meaning: 'Adding or upgrading a host ends once its node is ready.',
+    subject: 'NODE',
+    limit: "the command's `--timeout`",
+    isRoutine: true,
+    text: w => `waiting for ${w.subject} to become ready: ${w.detail}`,
+    override: () => 'to check the node, run: skein node ls',
+  },
+  [WaitReason.WAIT_QUORUM]: {
+    code: 'quorum',
+    meaning: '`skein upgrade` restarts a manager only while the others are healthy.',
+    subject: 'NODE',
+    limit: '30 seconds',
+    text: w => `waiting for ${w.subject} to be healthy: ${w.detail}`,
+    override: () => 'for details, run: skein manager status',
+  },
+  [WaitReason.WAIT_SURVIVORS]: {
+    code: 'survivors',
+    meaning: 'After a cluster restore, the surviving nodes of a network connect together.',
+    subject: 'NODE',
+    text: w => `waiting for ${w.subject} to rejoin the restored cluster`,
+    override: () =>
+      'surviving nodes that share a network keep serving, and connect together once each has rejoined, runs its daemon and is not held',
   },
   [WaitReason.WAIT_OTHER]: {
     code: 'other',

@@ -36,8 +36,13 @@ export function describeWait(reason: WaitReason): WaitDescription {
 export function waitText(wait: Wait, nowMs?: number): string {
   const leftS = nowMs === undefined ? 0 : Math.ceil((wait.deadlineMs - nowMs) / 1_000)
   const limit = leftS > 0 ? ` (at most ${formatDuration(leftS * 1_000)} more)` : ''
-  const text = `${describeWait(wait.reason).text(wait)}${limit}`
+  const text = `${waitCause(wait)}${limit}`
   return wait.override === '' ? text : `${text}; ${wait.override}`
+}
+
+/** Returns the first part of waitText(), for a display that has its own place for the override. */
+export function waitCause(wait: Wait): string {
+  return describeWait(wait.reason).text(wait)
 }
 
 /** Whether every change waits like this. */

@@ -13,6 +13,11 @@ import { memoized } from '../../runtime/collections.ts'
 
 /** How long a revision is watched after its update has completed, unless `monitor` is set. */
 export const WATCH_MS = 60_000
+/**
+ * Twice the time for which errors have to last before they count. With few requests, or errors that
+ * the working revision also has, there is never a verdict.
+ */
+export const VERDICT_WAIT_MS = 30_000
 
 export const NO_WATCH = { workingSpec: null, watch: null } as const
 

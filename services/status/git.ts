@@ -1,8 +1,10 @@
 // The problems of a Git link. A paused link deploys only what a user requests.
-import { type GitLink, GitState } from '../../proto/index.ts'
+import { type GitLink, GitState, WaitReason } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { nameOf } from '../model/object-names.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
+import { waitCause, waitOf } from '../model/wait.ts'
+import { retryWait } from '../git/waits.ts'
 
 export function linkFinding(link: GitLink): Finding | undefined {
   const { attempt, checkError, failingSinceMs, paused } = link
@@ -33,13 +35,13 @@ export function retryFinding(link: GitLink, nowMs: number): Finding | undefined 
   const { attempt, checkError } = link
   if (!attempt || attempt.state >= GitState.GIT_ROLLING_OUT || checkError !== '') return undefined
   const { state, commit, message, startedAtMs } = attempt
-  const lacksImage = state === GitState.GIT_AWAITING_IMAGE
-  if (message === '' || nowMs - startedAtMs < REPORT_AFTER_MS) return undefined
+  const [lacksImage, wait] = [state === GitState.GIT_AWAITING_IMAGE, retryWait(link)]
+  if (!wait || nowMs - startedAtMs < REPORT_AFTER_MS) return undefined
   return {
     code: 'git-deploy-waiting',
     message: `is waiting ${lacksImage ? 'for an image ' : ''}to deploy commit ${commit.slice(0, 7)}`,
     remedy: lacksImage
-      ? 'push the image, or correct its name or the registry credentials'
+      ? wait.override
       : `for details, run: skein git logs ${shellQuote(nameOf(link))}`,
     output: message.split('\n').slice(0, 4),
     sinceMs: startedAtMs,
@@ -47,10 +49,11 @@ export function retryFinding(link: GitLink, nowMs: number): Finding | undefined 
 }
 
 export function migrationFinding(stack: string, service: string, sinceMs: number): Finding {
+  const wait = waitOf(WaitReason.WAIT_GIT_MIGRATION, { subject: service, service: stack })
   return {
     code: 'update-waiting',
-    message: `has a deploy that is waiting for ${service}, which may be migrating data`,
-    remedy: `see: skein logs ${shellQuote(service)}; if it hangs, run: skein stack rollback ${shellQuote(stack)}`,
+    message: `has a deploy that is ${waitCause(wait)}`,
+    remedy: `see: skein logs ${shellQuote(service)}; ${wait.override}`,
     sinceMs,
   }
 }

@@ -20,7 +20,8 @@ import { formatDuration } from '../resource/parse.ts'
 import type { Finding, StatusState } from './problem.ts'
 import type { NodesById } from './replicas.ts'
 import { waitText } from '../model/wait.ts'
-import { oldTaskWait, retirementWait } from './waits.ts'
+import { oldTaskWait } from './waits.ts'
+import { retirementWait } from '../model/stored-waits.ts'
 
 const STALL_MS = 20_000
 

@@ -19,8 +19,8 @@ import { isMigrated, WATCH_MS, isLastResort } from '../model/working-revision.ts
 import { writesData } from '../model/written-data.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
-import { waitText } from '../model/wait.ts'
-import { updateWait } from '../model/stored-waits.ts'
+import { waitCause, waitText } from '../model/wait.ts'
+import { retirementWait, updateWait } from '../model/stored-waits.ts'
 
 /** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
 export const ROLLED_BACK_MS = 3_600_000
@@ -143,8 +143,9 @@ export function retirementFinding(service: Service, nowMs: number): Finding | un
   const { retirement, meta, stopped } = service
   const sinceMs = meta?.updatedAtMs ?? 0
   const normalMs = retirement?.handedOver ? 5 * WATCH_MS : REPORT_AFTER_MS
-  if (!retirement || stopped || nowMs - sinceMs < normalMs) return undefined
-  const message = `was pruned, but keeps serving until ${retirement.waitsFor}`
+  const wait = retirementWait(service)
+  if (!wait || stopped || nowMs - sinceMs < normalMs) return undefined
+  const message = `was pruned, but ${waitCause(wait)}`
   const remedy = `fix that service; to remove this one sooner, run: skein service rm ${quotedName(service)}`
   return { code: 'update-waiting', message, remedy, sinceMs }
 }

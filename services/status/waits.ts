@@ -15,13 +15,28 @@ import { isDirty } from '../model/outdated.ts'
 import { rolloutOf } from '../model/rollout-record.ts'
 import { reasonText } from '../model/rollout-text.ts'
 import { isRolloutHeld } from '../model/rollout.ts'
-import { stopWait, updateWait } from '../model/stored-waits.ts'
-import { shutdownDelayText } from '../model/task-shutdown.ts'
-import { isDesired, isVacating, observedState, stateName, taskLabel } from '../model/task.ts'
+import { retirementWait, stopWait, updateWait } from '../model/stored-waits.ts'
+import { isStopHeld, shutdownDelayText } from '../model/task-shutdown.ts'
+import {
+  holdsResources,
+  isDesired,
+  isVacating,
+  observedState,
+  stateName,
+  taskLabel,
+} from '../model/task.ts'
 import { isPaused, isUpdating } from '../model/update.ts'
-import { isRoutine, type WaitFacts, waitOf } from '../model/wait.ts'
+import { isRoutine, type WaitFacts, waitOf, waitText } from '../model/wait.ts'
 import { formatDuration } from '../resource/parse.ts'
 import type { NodesById } from './replicas.ts'
+import { startOrderWait, stopOrderWait } from '../model/stack-order.ts'
+import { watchLimitMs } from '../routes/moving.ts'
+import { hasExclusiveVolume } from '../model/fencing.ts'
+import { isLostNode } from '../model/node.ts'
+import { awaitsPorts } from '../model/listening.ts'
+import type { Reason } from '../../runtime/errors.ts'
+import { stopDeadlineMs } from '../model/task-withdrawal.ts'
+import { VERDICT_WAIT_MS } from '../model/working-revision.ts'
 
 type NodeLookup = Pick<NodesById, 'get'>
 
@@ -34,6 +49,11 @@ const PHASES: Partial<Readonly<Record<RolloutCode, WaitReason>>> = {
   [RolloutCode.CANARY_AWAITING_PROMOTION]: WaitReason.WAIT_PROMOTION,
 }
 
+const AGENT_REASONS: Partial<Readonly<Record<Reason, WaitReason>>> = {
+  'awaiting-secrets': WaitReason.WAIT_SECRETS,
+  'awaiting-writer': WaitReason.WAIT_WRITER,
+}
+
 /** Returns everything that holds up the service, with the routine waits last. */
 export function serviceWaits(
   service: Service,
@@ -41,15 +61,22 @@ export function serviceWaits(
   nodes: NodeLookup,
   nowMs: number,
 ): readonly Wait[] {
-  if (service.stopped) return []
+  if (service.stopped) return stopWaits(service, tasks, nodes)
   const slots = [...groupBy(tasks, task => task.slot || task.nodeId).values()]
   const all = [
     isPaused(service) ? waitOf(WaitReason.WAIT_PAUSE, { subject: nameOf(service) }) : undefined,
     phaseWait(service),
     retirementWait(service),
+    startOrderWait(service, tasks, nowMs),
     ...slots.map(slot => slotWait(service, slot, nodes, nowMs)),
     updateWait(service),
-  ].filter(wait => wait !== undefined)
+  ]
+    .filter(wait => wait !== undefined)
+    .map(wait =>
+      wait.reason === WaitReason.WAIT_VERDICT
+        ? { ...wait, deadlineMs: verdictDeadlineMs(service, tasks, nodes) }
+        : wait,
+    )
   if (service.blockedBy !== '' && !all.some(({ reason }) => reason === WaitReason.WAIT_ALLOCATION))
     all.unshift(
       waitOf(WaitReason.WAIT_BLOCKED, { subject: nameOf(service), detail: service.blockedBy }),
@@ -57,6 +84,32 @@ export function serviceWaits(
   // Slots may wait for the same member, and an update repeats the wait of its first slot.
   const distinct = new Map(all.map(wait => [`${wait.reason} ${wait.subject}`, wait]))
   return [...distinct.values()].toSorted((a, b) => Number(isRoutine(a)) - Number(isRoutine(b)))
+}
+
+/** Returns why a stopped service still has tasks. */
+function stopWaits(service: Service, tasks: readonly Task[], nodes: NodeLookup): readonly Wait[] {
+  const order = stopOrderWait(service, tasks)
+  if (order) return [order]
+  return tasks
+    .filter(task => isVacating(task, nodes.get(task.nodeId)))
+    .map(task => oldTaskWait(task, nodes))
+}
+
+/** Returns the waits that do not keep the service from running its spec. */
+export function backgroundWaits(service: Service, nowMs: number): readonly Wait[] {
+  const [subject, detail] = [nameOf(service), service.scaling?.blockedBy ?? '']
+  const isScaled = Boolean(service.spec?.autoscale) && detail !== ''
+  return [
+    watchWait(service, nowMs),
+    service.runs?.queued.length ? waitOf(WaitReason.WAIT_EARLIER_RUN, { subject }) : undefined,
+    isScaled ? waitOf(WaitReason.WAIT_AUTOSCALING, { subject, detail }) : undefined,
+  ].filter(wait => wait !== undefined)
+}
+
+export function watchWait(service: Service, nowMs: number): Wait | undefined {
+  const deadlineMs = watchLimitMs(service) ?? 0
+  if (nowMs >= deadlineMs) return undefined
+  return waitOf(WaitReason.WAIT_WATCH, { subject: nameOf(service), deadlineMs })
 }
 
 /** Returns what the rollout's current phase is waiting for. */
@@ -70,13 +123,6 @@ export function phaseWait(service: Service): Wait | undefined {
     detail: reasonText(reason),
     deadlineMs: reason.deadlineMs ?? 0,
   })
-}
-
-/** Returns why a pruned service still runs. */
-export function retirementWait(service: Service): Wait | undefined {
-  if (!service.retirement) return undefined
-  const facts = { subject: nameOf(service), detail: service.retirement.waitsFor }
-  return waitOf(WaitReason.WAIT_RETIREMENT, facts)
 }
 
 /** Returns why the slot does not run the service's current spec yet. */
@@ -97,7 +143,10 @@ export function slotWait(
     const isNext = isUpdating(service) && !isPaused(service) && !isRolloutHeld(service)
     return isNext && isDirty(newest, service, node) ? turnWait(service, facts) : undefined
   }
-  const wait = placementWait(newest, service, facts) ?? preparationWait(newest, nodes, facts)
+  const wait =
+    fenceWait(newest, slot, nodes) ??
+    placementWait(newest, service, facts) ??
+    preparationWait(newest, nodes, facts)
   if (wait) return wait
   if (newest.desiredState === TaskState.READY) {
     if (newest.awaitsMove !== '') return waitOf(WaitReason.WAIT_VOLUME_MOVE, facts)
@@ -117,6 +166,26 @@ function turnWait(service: Service, facts: WaitFacts): Wait {
     : waitOf(WaitReason.WAIT_TURN, facts)
 }
 
+/** The wait for a verdict is measured from the start of the first new task that still runs. */
+function verdictDeadlineMs(service: Service, tasks: readonly Task[], nodes: NodeLookup): number {
+  const starts = tasks
+    .filter(task => observedState(task) === TaskState.RUNNING && task.status?.runningAtMs)
+    .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
+    .map(task => Math.max(task.status?.runningAtMs ?? 0, task.refreshedAtMs))
+  return starts.length > 0 ? Math.min(...starts) + VERDICT_WAIT_MS : 0
+}
+
+/** Returns the lost node that may still be using the exclusive volume of a pending task. */
+function fenceWait(next: Task, slot: readonly Task[], nodes: NodeLookup): Wait | undefined {
+  const detail = next.explanation?.summary
+  if (observedState(next) !== TaskState.PENDING || !detail) return undefined
+  const node = slot
+    .filter(task => hasExclusiveVolume(task) && holdsResources(task))
+    .map(task => nodes.get(task.nodeId))
+    .find(each => each && isLostNode(each) && !each.status?.fenced)
+  return node && waitOf(WaitReason.WAIT_FENCE, { subject: nodeName(node), detail })
+}
+
 /** Returns why the allocator or the scheduler has not passed the task on. */
 function placementWait(task: Task, service: Service, facts: WaitFacts): Wait | undefined {
   const { storage, status, explanation } = task
@@ -127,6 +196,8 @@ function placementWait(task: Task, service: Service, facts: WaitFacts): Wait | u
   if (observedState(task) !== TaskState.PENDING) return undefined
   if (storage?.awaitsDataFrom && !storage.moveObstacle)
     return waitOf(WaitReason.WAIT_VOLUME_MOVE, facts)
+  if (storage?.moveWait && waitText(storage.moveWait) === storage.moveObstacle)
+    return storage.moveWait
   const detail = explanation?.summary || status?.error
   return detail ? waitOf(WaitReason.WAIT_PLACEMENT, { ...facts, detail }) : undefined
 }
@@ -135,15 +206,27 @@ function placementWait(task: Task, service: Service, facts: WaitFacts): Wait | u
 function preparationWait(task: Task, nodes: NodeLookup, facts: WaitFacts): Wait | undefined {
   const [detail, node] = [task.status?.error, nodes.get(task.nodeId)]
   if (!detail || !node) return undefined
-  const subject = nodeName(node)
-  return waitOf(WaitReason.WAIT_AGENT, { ...facts, subject, detail: `${facts.subject}: ${detail}` })
+  if (awaitsPorts(task)) return waitOf(WaitReason.WAIT_PORTS, { ...facts, detail })
+  const reason = AGENT_REASONS[task.status?.reason as Reason] ?? WaitReason.WAIT_AGENT
+  return waitOf(reason, {
+    ...facts,
+    subject: nodeName(node),
+    detail: `${facts.subject}: ${detail}`,
+  })
 }
 
 /** Returns the wait for a task that has been told to stop. */
 export function oldTaskWait(old: Task, nodes: NodeLookup): Wait {
+  const { leaving, spec, serviceName: service } = old
+  if (isStopHeld(old) && leaving?.unacknowledged)
+    return waitOf(WaitReason.WAIT_DAEMON, { subject: leaving.unacknowledged, service })
   const node = nodes.get(old.nodeId)
-  const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
-  const notes = [`(its stop grace period is ${grace})`, old.status?.error, shutdownDelayText(old)]
-  const facts = { subject: node ? nodeName(node) : old.nodeId, service: old.serviceName }
-  return waitOf(WaitReason.WAIT_OLD_TASK, { ...facts, detail: notes.filter(Boolean).join('; ') })
+  const graceMs = spec?.container?.stopGraceMs ?? 0
+  const grace = `(its stop grace period is ${formatDuration(graceMs)})`
+  return waitOf(isStopHeld(old) ? WaitReason.WAIT_WITHDRAWAL : WaitReason.WAIT_OLD_TASK, {
+    subject: node ? nodeName(node) : old.nodeId,
+    service,
+    detail: [grace, old.status?.error, shutdownDelayText(old)].filter(Boolean).join('; '),
+    deadlineMs: leaving ? stopDeadlineMs(old) + graceMs : 0,
+  })
 }

@@ -8,6 +8,7 @@ import {
   type TaskSpec,
   TaskState,
   type Volume,
+  WaitReason,
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
@@ -44,7 +45,7 @@ import { dataFinding, pauseFinding, waitFinding, withPausedUpdate } from './upda
 import { sparedText } from '../model/group-health.ts'
 import { isDataOnItsWay } from '../model/drain.ts'
 import { lackedData } from '../model/missing-data.ts'
-import { waitText } from '../model/wait.ts'
+import { waitCause, waitOf, waitText } from '../model/wait.ts'
 import { stopWait } from '../model/stored-waits.ts'
 
 /** The time that the control loops get to create and place a task. */
@@ -146,7 +147,7 @@ function specificFinding(
     return {
       code: 'blocked',
       severity: severity ?? 'warning',
-      message: 'is stuck: its update is waiting for a node that satisfies the new constraints',
+      message: `is stuck: its update is ${waitCause(waitOf(WaitReason.WAIT_CONSTRAINTS, { subject: name }))}`,
       remedy: `correct the constraints, or run: skein service rollback ${name}`,
       ...counts,
     }

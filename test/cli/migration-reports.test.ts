@@ -16,10 +16,11 @@ import {
 } from '../../proto/index.ts'
 import { aService } from './builders.ts'
 
-async function report(migrationMs: number): Promise<Failure | undefined> {
+async function report(migrationMs: number, printed: string[] = []): Promise<Failure | undefined> {
   let nowMs = 0
   const context = {
-    clock: { monotonic: () => nowMs },
+    clock: { monotonic: () => nowMs, now: () => nowMs },
+    stderr: { write: (text: string) => printed.push(text) },
     interrupt: new AbortController().signal,
     scope: {
       run: async () => {
@@ -49,7 +50,9 @@ async function report(migrationMs: number): Promise<Failure | undefined> {
 }
 
 t.test('an atomic deploy waits for its delayed rollback', async t => {
-  t.equal((await report(40_000))?.exit, Exit.ROLLED_BACK)
+  const printed: string[] = []
+  t.equal((await report(40_000, printed))?.exit, Exit.ROLLED_BACK)
+  t.match(printed.join(''), /^Waiting for migrate, .*stack rollback shop\n$/)
   t.match((await report(Infinity))?.message, /has failed.*waiting for migrate/)
 })
 

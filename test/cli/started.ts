@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Api, connect } from '../../cli/connection.ts'
 import { run } from '../../cli/run.ts'
-import { systemClock } from '../../runtime/clock.ts'
+import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { seededRandom } from '../../runtime/random.ts'
 import { captured } from './captured.ts'
@@ -21,6 +21,7 @@ interface Result {
 export async function started(
   t: Test,
   control?: Api['control'],
+  clock: Clock = systemClock,
 ): Promise<{
   daemon: FakeDaemon
   skein: (...argv: string[]) => Promise<Result>
@@ -49,7 +50,7 @@ export async function started(
       stdout: sink('stdout'),
       stderr: sink('stderr'),
       env: { HOME: '/root' },
-      clock: systemClock,
+      clock,
       random,
       interrupt: interrupt.signal,
       version: '9.9.9',

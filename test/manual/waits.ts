@@ -6,7 +6,7 @@ export function waitsPage(): string {
   const rows = Object.values(WAIT_REASONS)
     .toSorted((a, b) => (a.code < b.code ? -1 : 1))
     .map(({ code, meaning, subject, limit = 'none', override }) => {
-      const service = code.startsWith('git-') ? 'STACK' : 'SERVICE'
+      const service = /^(git|stack)-/.test(code) ? 'STACK' : 'SERVICE'
       const wayOut = override({ service, subject, count: 'N' })
       return [`\`${code}\``, meaning, subject.toLowerCase(), limit, withCode(wayOut)].map(cell)
     })

@@ -44,7 +44,7 @@ import { findSubject } from './why-subject.ts'
 import { autoscaleLines } from '../../output/autoscale.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
 import { waitText } from '../../../services/model/wait.ts'
-import { phaseWait, serviceWaits } from '../../../services/status/waits.ts'
+import { backgroundWaits, phaseWait, serviceWaits } from '../../../services/status/waits.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the
@@ -58,6 +58,8 @@ const UNEXPLAINED: ReadonlySet<WaitReason> = new Set([
   WaitReason.WAIT_VERDICT,
   WaitReason.WAIT_RESTART_DELAY,
   WaitReason.WAIT_VOLUME_MOVE,
+  WaitReason.WAIT_START_ORDER,
+  WaitReason.WAIT_EARLIER_RUN,
 ])
 
 /**
@@ -106,9 +108,12 @@ async function whyService(
   const names = new NodeNameLookup(nodes)
   const count = replicasText(service, countReplicas(service, tasks, byId(nodes)))
   const lines = [`${displayName(service)}  ${count} running`]
+  const nowMs = context.clock.now()
+  const waits = serviceWaits(service, tasks, byId(nodes), nowMs)
   if (service.stopped)
     return [
       ...lines,
+      ...waits.slice(0, TASKS_MAX).map(wait => waitText(wait, nowMs)),
       `its stack is stopped; to start it: skein stack start ${projectOfService(service) || displayName(service)}`,
     ]
   const status = service.updateStatus
@@ -120,8 +125,9 @@ async function whyService(
   if (rollout !== '') lines.push(`rollout: ${rollout}`)
   if (service.retirement) lines.push(`pruned: ${retirementText(service)}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
-  const waits = serviceWaits(service, tasks, byId(nodes), context.clock.now())
-  const unexplained = waits.filter(({ reason }) => UNEXPLAINED.has(reason)).slice(0, TASKS_MAX)
+  const unexplained = [...waits, ...backgroundWaits(service, nowMs)]
+    .filter(({ reason }) => UNEXPLAINED.has(reason))
+    .slice(0, TASKS_MAX)
   lines.push(...unexplained.map(wait => waitText(wait, context.clock.now())))
   lines.push(...autoscaleLines(service, context.clock.now()))
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)

@@ -15,9 +15,8 @@ import { Exit, Failure, RemoteExit, failureText, toFailure, usage } from '../../
 import { durationParser, durationMs } from '../../flags/values.ts'
 import { didYouMean } from '../../suggest.ts'
 import { OBJECT_NAMES } from '../get.ts'
+import { reportPreparation } from '../../container/one-off-waits.ts'
 
-/** A command that has not started by then reports what it is waiting for. */
-const QUIET_MS = 2_000
 /** How long a command has to react to Ctrl-C before it is stopped like any other task. */
 const INTERRUPT_GRACE_MS = 2_000
 const DOCKER_RUN =
@@ -102,10 +101,7 @@ async function runCommand(
   else if (!interactive && isRedirected(context))
     stderr.write('Warning: the command does not receive your input; to pass it on, add -i\n')
   const follower = new OneOffFollower({ ...api, clock, signal: scope.open().signal }, job.id)
-  clock.after(QUIET_MS, () => {
-    const { stage, message } = follower.status ?? {}
-    if (stage === OneOffStage.ONE_OFF_PREPARING && message) stderr.write(`Waiting: ${message}\n`)
-  })
+  const stopReporting = reportPreparation(context, follower, job.name)
   const client = new ContainerClient(api, scope)
   const session = { context, client, follower, interactive, tty }
   const work = detach ? follower.reached(OneOffStage.ONE_OFF_RUNNING) : attachAndRun(session)
@@ -122,6 +118,7 @@ async function runCommand(
     stderr.write(`Output: skein logs ${job.name}\nExit code: skein job history ${job.name}\n`)
     return 0
   } finally {
+    stopReporting()
     if (interactive) context.stdio.stdin.destroy()
     if (!isKept) await remove(context, api, job)
   }

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { JobResult, type JobRun, type Service } from '../../../proto/index.ts'
+import { JobResult, type JobRun, type Service, WaitReason } from '../../../proto/index.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
@@ -9,6 +9,7 @@ import { timeoutOption } from '../../spec/options.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
 import { serviceWaits } from '../../../services/status/waits.ts'
 import { byId } from '../../../runtime/collections.ts'
+import { waitOf } from '../../../services/model/wait.ts'
 
 /** `job run` starts a job and waits for it to finish. The command fails if the job fails. */
 export function command(context: CommandContext): Command {
@@ -41,7 +42,11 @@ export function command(context: CommandContext): Command {
             control.listNodes({}),
           ])
           const [wait] = serviceWaits(now ?? service, tasks, byId(nodes), context.clock.now())
-          return wait ? { wait } : { note: 'running' }
+          if (wait) return { wait }
+          const isQueued = (now?.runs?.current?.iteration ?? iteration) < iteration
+          return isQueued
+            ? { wait: waitOf(WaitReason.WAIT_EARLIER_RUN, { subject: name }) }
+            : { note: 'running' }
         },
       }
       const run = await waitForOperation(context, operation, { timeoutMs: timeoutOf(flags) })

@@ -1,6 +1,6 @@
 // `network update --subnet`. Both subnets carry traffic at every step, so the command can be
 // interrupted and repeated.
-import type { Network, Service } from '../../../proto/index.ts'
+import { type Network, type Service, WaitReason } from '../../../proto/index.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isJob } from '../../../services/model/service.ts'
 import { isDesired, isStandalone, taskName } from '../../../services/model/task.ts'
@@ -14,6 +14,8 @@ import { expiryExit, poll, waitLimitMs } from '../../wait/poll.ts'
 import { getNetwork } from '../get.ts'
 import { changeService } from '../service/change.ts'
 import { countdown, timeoutOf, type WaitFlags, waitForAll } from '../wait.ts'
+import { waitOf } from '../../../services/model/wait.ts'
+import { WaitReporter } from '../../wait/reporter.ts'
 
 export interface RenumberFlags extends WaitFlags {
   readonly restart: boolean
@@ -65,7 +67,7 @@ export async function renumber(
     await waitForAll(context, api, [service], left(), 'update')
   }
   const { staying } = await planRestarts(api, old, { restart: false })
-  if (staying.length === 0) await untilRetired(context, api, command, timeoutOf(left()))
+  if (staying.length === 0) await untilRetired(context, api, name, command, timeoutOf(left()))
   context.stdout.write(`Network ${name} uses ${subnet}.\n`)
   if (staying.length > 0)
     context.stdout.write(`${old?.subnet} remains in use by:\n${indented(staying)}`)
@@ -133,17 +135,19 @@ async function confirm(context: CommandContext, command: string): Promise<void> 
 async function untilRetired(
   context: CommandContext,
   api: Api,
+  network: string,
   command: string,
   limitMs: number | undefined,
 ): Promise<void> {
   const continues = 'tasks in the previous subnet have not stopped yet'
-  const next = [
-    'to check for nodes that are down, run: skein node ls',
-    `to wait again, run: ${command}`,
-  ]
+  const wait = waitOf(WaitReason.WAIT_RENUMBERING, { subject: network })
+  const waits = new WaitReporter(context)
+  const next = [wait.override, `to wait again, run: ${command}`]
   const timeoutMs = waitLimitMs(context, limitMs)
   const timedOut = (): Failure => new Failure(continues, { exit: expiryExit(limitMs), next })
-  await poll(context, { periodMs: 500, timeoutMs, timedOut, continues, next }, async () =>
-    (await retiringNetwork(api)) ? undefined : true,
-  )
+  await poll(context, { periodMs: 500, timeoutMs, timedOut, continues, next }, async () => {
+    if (!(await retiringNetwork(api))) return true
+    waits.observe(wait)
+    return undefined
+  })
 }

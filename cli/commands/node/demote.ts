@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { NodeRole } from '../../../proto/index.ts'
+import { NodeRole, WaitReason } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { isConnected } from '../../../services/model/node.ts'
@@ -10,6 +10,9 @@ import { expiryExit, poll, type Polling } from '../../wait/poll.ts'
 import { forEach } from '../each.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { changeNode } from './change.ts'
+import { waitOf } from '../../../services/model/wait.ts'
+import { WaitReporter } from '../../wait/reporter.ts'
+import { nodeName } from '../../../services/model/object-names.ts'
 
 /**
  * `node demote` demotes managers to workers. Demoting a node that is already a worker is not an
@@ -55,11 +58,15 @@ async function untilWorker(
 ): Promise<void> {
   const continues = 'the node is still a manager; the demotion continues in the background'
   const next = ['skein manager status']
+  const waits = new WaitReporter(context)
+  const why = (): readonly string[] => waits.lines()
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: timeoutMs ?? LIMIT_MS,
-    timedOut: () => new Failure(`timed out: ${continues}`, { exit: expiryExit(timeoutMs), next }),
+    timedOut: () =>
+      new Failure(`timed out: ${continues}`, { exit: expiryExit(timeoutMs), why: why(), next }),
     continues,
+    why,
     next,
   }
   await poll(context, polling, async () => {
@@ -67,6 +74,9 @@ async function untilWorker(
     const response = await api.control.getNode({ id }).catch(ignoreCodes('FailedPrecondition'))
     const node = response?.node
     const isManager = node?.manager !== null || node.description?.apiAddress !== ''
-    return node && isConnected(node) && isManager ? undefined : true
+    if (!node || !isConnected(node) || !isManager) return true
+    const detail = node.manager ? 'leave the managers' : 'stop its manager'
+    waits.observe(waitOf(WaitReason.WAIT_DEMOTION, { subject: nodeName(node), detail }))
+    return undefined
   })
 }

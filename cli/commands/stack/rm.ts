@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import type { StackSummary } from '../../../proto/index.ts'
+import { type StackSummary, type Wait, WaitReason } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { displayName } from '../../../services/model/object-names.ts'
@@ -12,6 +12,8 @@ import { poll, type Polling } from '../../wait/poll.ts'
 import { forEach } from '../each.ts'
 import { countdown, timeoutOf, type WaitFlags, waitUntilAllGone } from '../wait.ts'
 import { stackName } from './ls.ts'
+import { waitOf } from '../../../services/model/wait.ts'
+import { WaitReporter } from '../../wait/reporter.ts'
 
 /**
  * How long to wait for networks, secrets and configs to be removed after the last task has stopped.
@@ -76,24 +78,27 @@ async function untilForgotten(
   flags: WaitFlags,
 ): Promise<void> {
   let left: StackSummary | undefined
-  const next = [
-    'they are removed when the last task that uses them stops; to list the active tasks, run: skein ps',
-  ]
+  const waits = new WaitReporter(context, flags.quiet)
+  const wait = (): Wait =>
+    waitOf(WaitReason.WAIT_STACK_REMOVAL, { subject: name, detail: left ? remains(left) : '' })
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: timeoutOf(flags) ?? FREE_MS,
     timedOut: () =>
       new Failure(
         `timed out removing stack ${name}: ${left ? remains(left) : 'its objects may'} still exist`,
-        { exit: Exit.TIMEOUT, next },
+        { exit: Exit.TIMEOUT, next: [wait().override] },
       ),
     continues: `stack ${name} is still being removed`,
+    why: () => waits.lines(),
     next: ['skein stack ls'],
   }
   await poll(context, polling, async () => {
     left = (await api.control.listStacks({})).stacks.find(each => stackName(each) === name)
     // If the stack exists but is no longer marked for removal, it has been redeployed.
-    return left?.stack?.removing === true ? undefined : true
+    if (left?.stack?.removing !== true) return true
+    waits.observe(wait())
+    return undefined
   })
 }
 

@@ -1,6 +1,12 @@
 import { X509Certificate } from 'node:crypto'
 import { Command } from 'commander'
-import type { Cluster, ExternalCa, Node } from '../../../proto/index.ts'
+import {
+  type Cluster,
+  type ExternalCa,
+  type Node,
+  type Wait,
+  WaitReason,
+} from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
@@ -15,6 +21,8 @@ import { changeCluster } from './change.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { poll, type Polling } from '../../wait/poll.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
+import { waitCause, waitOf } from '../../../services/model/wait.ts'
+import { WaitReporter } from '../../wait/reporter.ts'
 
 const POLL_MS = 200
 
@@ -111,21 +119,20 @@ async function suppliedRoot(
 
 function untilRotated(context: CommandContext, api: Api, flags: WaitFlags): Promise<string> {
   let last = { text: '', waiting: '' }
+  const waits = new WaitReporter(context, flags.quiet)
+  const wait = (): Wait =>
+    waitOf(WaitReason.WAIT_CA_ROTATION, { subject: last.waiting || 'the managers' })
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: timeoutOf(flags) ?? Infinity,
     // Managers are expected to be unavailable while they rotate their certificates.
     outageMs: Infinity,
     timedOut: () =>
-      new Failure(
-        `timed out waiting for these nodes to switch to the new root CA: ${last.waiting || 'the managers'}`,
-        {
-          exit: Exit.TIMEOUT,
-          next: [
-            'the rotation continues when the nodes reconnect; to remove a node that is permanently down, run: skein node rm NODE',
-          ],
-        },
-      ),
+      new Failure(`timed out ${waitCause(wait())}`, {
+        exit: Exit.TIMEOUT,
+        next: [wait().override],
+      }),
+    why: () => waits.lines(),
     continues: 'the rotation continues in the background',
     next: [],
   }
@@ -135,6 +142,7 @@ function untilRotated(context: CommandContext, api: Api, flags: WaitFlags): Prom
     const now = progress(cluster, nodes)
     if (now.text !== last.text && flags.quiet !== true) context.stderr.write(`${now.text}\n`)
     last = now
+    waits.observe(wait())
     return undefined
   })
 }

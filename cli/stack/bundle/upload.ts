@@ -1,10 +1,12 @@
-import type { PutBundleResponse } from '../../../proto/index.ts'
+import { type PutBundleResponse, WaitReason } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import type { Bundle } from '../../../services/model/bundle.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
+import { waitOf } from '../../../services/model/wait.ts'
+import type { WaitReporter } from '../../wait/reporter.ts'
 
 /** A request is sent once it reaches either limit. A node syncs each chunk to its disk. */
 const BATCH = { bytes: 2 ** 20, chunks: 64 } as const
@@ -20,7 +22,9 @@ export async function uploadBundle(
   api: { readonly control: Pick<Api['control'], 'putBundle'> },
   stack: string,
   bundle: Bundle,
+  waits?: WaitReporter,
 ): Promise<{ uploadedBytes: number }> {
+  const copy = waitOf(WaitReason.WAIT_BUNDLE_COPY, { subject: stack })
   let last: PutBundleResponse | undefined
   let uploadedBytes = 0
   let failures = 0
@@ -42,10 +46,12 @@ export async function uploadBundle(
       failures = 0
       progressAtMs = clock.monotonic()
     }
+    waits?.observe(last.copying ? copy : undefined)
     if (last.copying) await sleep(clock, POLL_MS, interrupt)
     else if (last.missing.length === 0) return { uploadedBytes }
   }
-  throw new Failure(`the upload of project files made no progress for ${STALL_MS / 60_000} minutes`)
+  const message = `the upload of project files made no progress for ${STALL_MS / 60_000} minutes`
+  throw new Failure(message, { why: waits?.lines() ?? [] })
 }
 
 async function readBatch(

@@ -3,6 +3,8 @@ import { pluralize } from '../../../services/format/counted.ts'
 import type { CommandContext } from '../../context.ts'
 import { type Display, canRedraw, displayFor } from '../../output/progress.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { WaitReason } from '../../../proto/index.ts'
+import { waitOf, waitText } from '../../../services/model/wait.ts'
 
 const REDRAW_MS = 100
 /**
@@ -43,7 +45,8 @@ export class SeedProgress {
   }
 
   waiting(reason: string): void {
-    if (reason !== this.#waitsFor) this.#display.print(`${this.#name}: waiting: ${reason}`)
+    const wait = waitOf(WaitReason.WAIT_SEED, { subject: this.#name, detail: reason })
+    if (reason !== this.#waitsFor) this.#display.print(`${this.#name}: ${waitText(wait)}`)
     this.#waitsFor = reason
   }
 

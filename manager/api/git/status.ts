@@ -5,7 +5,7 @@ import { redact } from '../../../services/kinds/redact.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { publicAttempt } from '../../git/attempt.ts'
 import { willFetch } from '../../git/decide.ts'
-import { migratingService } from '../../git/migration.ts'
+import { runningMigration } from '../../git/migration.ts'
 import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { revisionsOf, servicesOf } from '../../workloads/stack/history.ts'
@@ -34,10 +34,10 @@ export function linkStatus(
     message: link.attempt.message || rolloutObstacle(tx, link),
     ...(!withOutput && { output: [] }),
   }
-  const migrating = willFetch(link) && migratingService(tx, nameOf(link), clock.now())
-  const wait = linkWait(tx, link, migrating || undefined, clock.now())
+  const migration = willFetch(link) && runningMigration(tx, nameOf(link), clock.now())
+  const wait = migration || linkWait(tx, link, clock.now())
   return {
-    ...(migrating && { migrating }),
+    ...(migration && { migrating: migration.subject }),
     ...(wait && { wait }),
     link: redact('link', { ...link, attempt }),
     checkedAtMs: gitLinks?.()?.poller.checkedAtMs(link.id) ?? 0,

@@ -3,7 +3,7 @@ import type { LogDriver, Node, Service, Task } from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { isLostNode } from '../../../services/model/node.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isFailure } from '../../../services/model/restart.ts'
 import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 import { isDesired, isRunnable } from '../../../services/model/task.ts'
@@ -57,7 +57,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
   missingDataIds: NONE,
   dataHomeIds: NONE,
   unfencedWriterIds: NONE,
-  staleSenderIds: NONE,
+  staleSenders: new Map(),
   dependentWaits: new Map(),
 }
 
@@ -133,7 +133,12 @@ export function taskFacts(
       mounting,
       task => isLostNode(nodes.get(task.nodeId)) && isUnfencedWriter(tx, task),
     ),
-    staleSenderIds: idsOf(tasks, findStaleSender),
+    staleSenders: new Map(
+      tasks.flatMap(task => {
+        const node = findStaleSender(task)
+        return node ? [[task.id, nodeName(node)] as const] : []
+      }),
+    ),
     dependentWaits: new Map(waits),
   }
 }

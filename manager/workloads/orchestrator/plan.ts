@@ -61,8 +61,8 @@ export interface TaskFacts {
   readonly dataHomeIds: ReadonlySet<string>
   /** They are on a DOWN node, and may still be writing to network storage. */
   readonly unfencedWriterIds: ReadonlySet<string>
-  /** A host without a running daemon may send requests to them. */
-  readonly staleSenderIds: ReadonlySet<string>
+  /** The name of a node without a running daemon, whose host may send requests to them. */
+  readonly staleSenders: ReadonlyMap<string, string>
   /** Why a drain must not interrupt them yet. */
   readonly dependentWaits: ReadonlyMap<string, Wait>
 }

@@ -14,9 +14,8 @@ import type { PlanDraft } from './draft.ts'
 import { newest, slotsOf } from './slots.ts'
 import { awaitsVolumeReport } from './update/wait.ts'
 import { dependentsAmong } from '../../gate/dependents.ts'
+import { ORDER_LIMIT_MS } from '../../../services/model/stack-order.ts'
 
-/** How long a service waits for its turn, so that one faulty service cannot block the others. */
-const ORDER_LIMIT_MS = 120_000
 const RECHECK_MS = 250
 
 /** Shuts down the tasks of a stopped service, and marks their slots to be started again. */

@@ -54,7 +54,10 @@ export interface SlotDataMove {
 }
 
 export interface SlotDataDecision
-  extends Pick<TaskStorage, 'leavesData' | 'awaitsDataFrom' | 'awaitsNode' | 'moveObstacle'> {
+  extends Pick<
+    TaskStorage,
+    'leavesData' | 'awaitsDataFrom' | 'awaitsNode' | 'moveObstacle' | 'moveWait'
+  > {
   readonly move?: SlotDataMove
 }
 
@@ -124,7 +127,7 @@ export function requiredVolumeObstacle(tx: ReadTx, volumes: readonly Volume[], f
 function planMove(
   { task, from, data, accepts }: Departure,
   { planner, nowMs }: SlotDataContext,
-): Pick<SlotDataDecision, 'move' | 'moveObstacle'> {
+): Pick<SlotDataDecision, 'move' | 'moveObstacle' | 'moveWait'> {
   const { tx, view } = planner
   const path = data.find(({ kind }) => kind === 'path')
   if (path) return { moveObstacle: `Skein does not move the host ${path.label}` }
@@ -137,7 +140,10 @@ function planMove(
   // The copies of a volume's replicas move one at a time.
   if (volumes.some(({ move }) => move)) return {}
   const wait = yieldsToMember(tx, volumes.map(nameOf), from.id)
-  if (wait) return { moveObstacle: storedWaitText(waitToStore(wait, nowMs)) }
+  if (wait) {
+    const moveWait = waitToStore(wait, nowMs)
+    return { moveObstacle: storedWaitText(moveWait), ...(moveWait && { moveWait }) }
+  }
   const required = requiredVolumeObstacle(tx, volumes, from)
   if (required !== '') return { moveObstacle: required }
   if (!isDrainedNode(from) && awaitsSibling(tx, task)) return {}

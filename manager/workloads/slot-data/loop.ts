@@ -90,7 +90,8 @@ export function slotDataMover(deps: NodeLoopDeps, addresses: Addresses): LeaderL
             awaitsDataFrom: '',
             moveObstacle: '',
           }
-          const storage = make(v1.TaskStorage, { ...task.storage, ...cleared, ...state })
+          const { moveWait: _ended, ...kept } = task.storage ?? {}
+          const storage = make(v1.TaskStorage, { ...kept, ...cleared, ...state })
           if (!equal(storage, task.storage)) tx.update('task', { ...task, storage })
         },
       })

@@ -6,6 +6,8 @@ import {
   type Service,
   type Task,
   v1,
+  type Wait,
+  WaitReason,
 } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
@@ -39,7 +41,8 @@ import {
 import { canTakeOver, hasServingTask, successorsOf } from './takeover.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { pendingMoves, routeMoves } from '../../nodes/routes/moves.ts'
-import { waitText } from '../../../services/model/wait.ts'
+import { waitOf, waitText } from '../../../services/model/wait.ts'
+import { retirementFields } from '../../../services/model/stored-waits.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
@@ -74,8 +77,9 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
   if (!first) return
   const kept = new Map<string, Retirement>()
   for (const old of retiring) {
-    const waitsFor = awaitedTakeover(tx, old, nowMs)
-    if (waitsFor !== '') kept.set(old.id, make(v1.Retirement, { ...old.retirement, waitsFor }))
+    const wait = awaitedTakeover(tx, old, nowMs)
+    if (wait)
+      kept.set(old.id, make(v1.Retirement, { ...old.retirement, ...retirementFields(wait) }))
   }
   const clients = tx
     .list('service')
@@ -96,12 +100,8 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
         mayBeRenamed(tx, old, client, clients) &&
         hasOutdatedRevisionOn(tx, client, names)
       if (!isDeclared && !isPossible) continue
-      const limit =
-        isDeclared || !namesUntilMs
-          ? ''
-          : ` (at most ${NAME_GRACE_MS / 60_000} minutes without depends_on)`
-      const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that may use it${limit}`
-      kept.set(old.id, make(v1.Retirement, { waitsFor, handedOver: true, namesUntilMs }))
+      const fields = retirementFields(clientWait(old, client, isDeclared ? 0 : namesUntilMs))
+      kept.set(old.id, make(v1.Retirement, { ...fields, handedOver: true, namesUntilMs }))
       clients.push(old)
     }
   for (const old of retiring) {
@@ -111,11 +111,18 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
   }
 }
 
+function clientWait(old: Service, client: Service, deadlineMs: number): Wait {
+  const detail = deadlineMs ? `at most ${NAME_GRACE_MS / 60_000} minutes without depends_on` : ''
+  const facts = { subject: nameOf(client), service: nameOf(old), detail, deadlineMs }
+  return waitOf(WaitReason.WAIT_RETIREMENT_CLIENT, facts)
+}
+
 function groupRetirement(tx: Tx, old: Service): Retirement | undefined {
   const wait = renameObstacle(tx, old)
   if (!wait) return undefined
-  const waitsFor = `its group can spare it (${waitText(wait)})`
-  return make(v1.Retirement, { ...old.retirement, waitsFor })
+  const facts = { subject: wait.subject, service: nameOf(old), detail: waitText(wait) }
+  const fields = retirementFields(waitOf(WaitReason.WAIT_RETIREMENT_GROUP, facts))
+  return make(v1.Retirement, { ...old.retirement, ...fields })
 }
 
 /**
@@ -142,14 +149,14 @@ function exclusiveNamesOf(old: Service, others: readonly Service[]): readonly Ne
   return names.some(name => declared.some(each => equal(each, name))) ? [] : names
 }
 
-/** Returns what the service's successors have yet to do, or '' once they take over. */
-function awaitedTakeover(tx: Tx, old: Service, nowMs: number): string {
+/** Returns what the service's successors have yet to do, or undefined once they take over. */
+function awaitedTakeover(tx: Tx, old: Service, nowMs: number): Wait | undefined {
+  const waitFor = (reason: WaitReason, late: readonly string[]): Wait | undefined =>
+    late.length > 0 ? waitOf(reason, { subject: namesText(late), service: nameOf(old) }) : undefined
   const successors = successorsOf(tx, old)
   if (successors.length > 0) {
     const late = successors.filter(next => !canTakeOver(tx, old, next)).map(nameOf)
-    return late.length > 0
-      ? `${namesText(late)} can start in its place, which requires the image and a node with room`
-      : ''
+    return waitFor(WaitReason.WAIT_RETIREMENT_START, late)
   }
   const own = trafficHandovers(tx).filter(({ from }) => from.id === old.id)
   const awaited = [
@@ -157,7 +164,7 @@ function awaitedTakeover(tx: Tx, old: Service, nowMs: number): string {
     ...routeMoves(tx, [old]).filter(({ handedOver }) => !handedOver),
   ]
   const late = [...new Set(awaited.map(({ to }) => nameOf(to)))]
-  return late.length > 0 ? `${namesText(late)} can take over` : ''
+  return waitFor(WaitReason.WAIT_RETIREMENT, late)
 }
 
 export function retiringWarning(service: Service): string {

@@ -120,7 +120,9 @@ function describe(
   const copied = move?.totalBytes ? `: ${size(move.copiedBytes)} of ${size(move.totalBytes)}` : ''
   switch (state) {
     case 'copying':
-      return ['starting', `is being copied to ${to}${copied}`]
+      return move?.groupWait
+        ? ['waiting', `has been copied to ${to}, and is ${move.groupWait}`]
+        : ['starting', `is being copied to ${to}${copied}`]
     case 'settling':
       return ['starting', `is moving to ${to}: stopping its tasks and copying the last changes`]
     case 'moved':

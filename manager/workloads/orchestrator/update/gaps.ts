@@ -4,21 +4,22 @@ import { type Task, UpdateOrder, WaitReason } from '../../../../proto/index.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, isDesired, taskLabel } from '../../../../services/model/task.ts'
-import { mayFailRevision, servesErrors } from '../../../../services/model/working-revision.ts'
+import {
+  mayFailRevision,
+  servesErrors,
+  VERDICT_WAIT_MS,
+} from '../../../../services/model/working-revision.ts'
 import { type GateContext, gapLimit } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
-import { LASTING_MS } from '../../rollout/watch/error-rate.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isOfNewRevision } from './blame.ts'
 import { fileRollbackWait } from './wait.ts'
 
 const RECHECK_MS = 500
-/** With few requests, or errors that the working revision also has, there is never a verdict. */
-const VERDICT_WAIT_MS = 2 * LASTING_MS
 
 /** Returns the check that precedes the group check. Each gap that it permits counts against the later ones. */
 export function gapKeeper(

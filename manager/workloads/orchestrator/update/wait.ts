@@ -49,7 +49,7 @@ export function fileRollbackWait(draft: PlanDraft): Wait {
 }
 
 export function daemonWait(draft: PlanDraft, task: Task): Wait {
-  const subject = taskLabel(task, draft.node(task.nodeId))
+  const subject = draft.situation.staleSenders.get(task.id) ?? ''
   return draft.waitFor(WaitReason.WAIT_DAEMON, { subject })
 }
 
@@ -90,7 +90,7 @@ export function awaitsDaemon(draft: PlanDraft, task: Task): boolean {
   const { service, situation } = draft
   if (!isUpdating(service) || isLastResort(service) || onLostNode(draft, task)) return false
   if (isRollback(service) && task.specVersion > (service.watch?.workingVersion ?? 0)) return false
-  return situation.staleSenderIds.has(task.id) && draft.isDirty(task)
+  return situation.staleSenders.has(task.id) && draft.isDirty(task)
 }
 
 /** A task that started before its service kept anonymous volumes has to report them first. */

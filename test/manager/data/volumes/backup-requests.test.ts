@@ -11,7 +11,13 @@ import { createBackupTarget } from '../../../../manager/api/volume/backup/target
 import { removeUnused } from '../../../../manager/workloads/stack/leaving.ts'
 import { unrecorded } from '../../../../manager/data/volumes/discovery.ts'
 import { make } from '../../../../proto/codec.ts'
-import { MountType, v1, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
+import {
+  MountType,
+  v1,
+  type Volume,
+  type VolumeBackup,
+  WaitReason,
+} from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { caller } from '../../api/fixture.ts'
@@ -102,7 +108,7 @@ t.test('requests made during a backup share the next backup', async t => {
   const first = await request(SCHEDULE)
   const [second, third] = [await request(), await request()]
   t.equal(second.runId, third.runId)
-  t.same(stateOf(second), { note: 'waiting for the current backup to finish' })
+  t.match(stateOf(second), { wait: { reason: WaitReason.WAIT_EARLIER_BACKUP } })
   await w.until(() => 'result' in stateOf(first), SECOND)
   disks.write()
   await w.run(SECOND)
