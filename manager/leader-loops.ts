@@ -28,7 +28,7 @@ import { scheduleReconciler } from './workloads/schedules/loop.ts'
 import { scheduler } from './workloads/scheduler/scheduler.ts'
 import { timekeeper } from './loops/timekeeper.ts'
 import { backupHolders } from './data/volumes/holders/loop.ts'
-import { volumeBackups } from './data/volumes/backup/loop.ts'
+import { type BackupQueue, volumeBackups } from './data/volumes/backup/loop.ts'
 import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
 import { seedReverts } from './data/volumes/seed/revert-loop.ts'
 import { volumeMover } from './data/volumes/move/mover.ts'
@@ -51,6 +51,7 @@ export function leaderLoops(given: LeaderDeps): {
   readonly dispatcher: Dispatcher
   readonly addresses: Addresses
   readonly oneOffs: OneOffCleaner
+  readonly backups: BackupQueue
 } {
   const deps = loopDeps(given)
   const addresses = new Addresses(deps.store)
@@ -59,6 +60,7 @@ export function leaderLoops(given: LeaderDeps): {
   const nodeDeps = { ...deps, openStream }
   const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
+  const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps)
   const unlessDrill = (loop: LeaderLoop) => (deps.store.view(isDrill) ? [] : [loop])
   return {
     loops: [
@@ -96,7 +98,7 @@ export function leaderLoops(given: LeaderDeps): {
       keptVolumeRecorder(nodeDeps),
       leftoverCleaner(nodeDeps),
       seedReverts(nodeDeps),
-      ...unlessDrill(volumeBackups(nodeDeps)),
+      ...unlessDrill(backupLoop),
       backupHolders(nodeDeps),
       volumeFailovers(deps),
       failoverEvaluator(deps),
@@ -104,5 +106,6 @@ export function leaderLoops(given: LeaderDeps): {
     dispatcher,
     addresses,
     oneOffs,
+    backups,
   }
 }

@@ -17,12 +17,14 @@ import { HostLossAdvisor } from './workloads/host-loss/advisor.ts'
 import type { OneOffCleaner } from './workloads/one-off/loop.ts'
 import type { OutboundClients } from './drill/clients.ts'
 import { isDrill } from '../services/model/drill.ts'
+import type { BackupQueue } from './data/volumes/backup/loop.ts'
 
 export interface LeaderTerm {
   readonly number: number
   readonly dispatcher: Dispatcher
   readonly addresses: Addresses
   readonly oneOffs: OneOffCleaner
+  readonly backups: BackupQueue
   readonly role: RoleLoop
   readonly alerts: AlertLoop
   readonly git: GitLinks | undefined
@@ -56,7 +58,7 @@ export function leaderTerm(
     oneSuffices: member.status().oneSuffices,
     log,
   }
-  const { loops, dispatcher, addresses, oneOffs } = leaderLoops(deps)
+  const { loops, dispatcher, addresses, oneOffs, backups } = leaderLoops(deps)
   const role = new RoleLoop(loopDeps(deps), raftGroup(member))
   const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
   const current = (): Promise<void> => member.readIndex()
@@ -74,6 +76,7 @@ export function leaderTerm(
     number,
     dispatcher,
     oneOffs,
+    backups,
     addresses,
     role,
     alerts: alertLoop,

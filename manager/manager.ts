@@ -256,6 +256,7 @@ export class Manager {
       openStream: (target, request) => this.#leadingTerm().dispatcher.openStream(target, request),
       conditions: (tx, problems) => this.#leadingTerm().alerts.conditions(tx, problems),
       gitLinks: () => this.#term?.git,
+      backupQueue: () => this.#term?.backups,
       hostLoss: () => this.#term?.hostLoss.assess(),
       watchDropped: () => observer?.watchDropped?.(),
       addresses: () => this.#leadingTerm().addresses,

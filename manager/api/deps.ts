@@ -21,6 +21,7 @@ import type { ExternalCaClient } from '../nodes/ca/cfssl.ts'
 import type { OpenStream } from '../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
 import type { RepositoryListing } from '../../services/model/backup-lineage.ts'
+import type { BackupQueue } from '../data/volumes/backup/loop.ts'
 
 /** This manager's view of the Raft group. */
 export interface RaftStatus {
@@ -86,6 +87,8 @@ export interface ControlDeps {
   readonly git?: GitRunner | undefined
   /** Only the leader has a result. */
   readonly gitLinks?: () => GitLinks | undefined
+  /** Only the leader has a result. */
+  readonly backupQueue?: () => BackupQueue | undefined
   /** Undefined if this manager has only the latest attempt of each link. */
   readonly gitHistory?: AttemptHistory | undefined
   /** Groups problems as the leader's alert loop does. Undefined without control loops. */

@@ -320,6 +320,14 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     text: () => 'waiting for the current backup to finish',
     override: a => `to cancel instead, run: skein volume backup --cancel ${a.subject}`,
   },
+  [WaitReason.WAIT_BACKUP_QUEUE]: {
+    code: 'backup-queue',
+    meaning: 'Only so many backups run at a time in the cluster, in a group or on a small node.',
+    subject: 'VOLUME',
+    isRoutine: true,
+    text: () => 'waiting for other backups to finish',
+    override: a => `to cancel instead, run: skein volume backup --cancel ${a.subject}`,
+  },
   [WaitReason.WAIT_BACKUP_MOVE]: {
     code: 'backup-move',
     meaning: 'A volume is not backed up while it is moving.',

@@ -1,14 +1,26 @@
-import type { Volume, Wait } from '../../../proto/index.ts'
+import { type Volume, type Wait, WaitReason } from '../../../proto/index.ts'
 import { backupsOf } from '../../../services/model/backup-destinations.ts'
-import { waitToStore } from '../../../services/model/wait.ts'
+import { waitOf, waitToStore } from '../../../services/model/wait.ts'
 import { usersOfAll } from '../../data/volumes/backup/groups.ts'
 import { groupObstacle } from '../../gate/group.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import type { BackupQueue } from '../../data/volumes/backup/loop.ts'
 
-/** Returns what has kept the volume's requested backup from stopping its tasks for some time. */
-export function backupWait(tx: ReadTx, volume: Volume, nowMs: number): Wait | null {
-  const isDue = backupsOf(volume).some(
-    ({ stop, runId, stoppedSinceMs }) => stop && runId !== '' && stoppedSinceMs === 0,
-  )
-  return isDue ? waitToStore(groupObstacle(tx, usersOfAll(tx, [volume])), nowMs) : null
+/** Returns why the volume's requested backup has not started, or cannot stop its tasks. */
+export function backupWait(
+  tx: ReadTx,
+  volume: Volume,
+  nowMs: number,
+  queue: BackupQueue | undefined,
+): Wait | null {
+  const requested = backupsOf(volume).filter(({ runId }) => runId !== '')
+  const due = requested.find(({ stop, stoppedSinceMs }) => stop && stoppedSinceMs === 0)
+  const obstacle = due && groupObstacle(tx, usersOfAll(tx, [volume]))
+  const wait = waitToStore(obstacle, nowMs)
+  if (due && wait) return { ...wait, deadlineMs: queue?.groupDeadlineMs(due.runId) ?? 0 }
+  const isQueued = requested.length > 0 && requested.every(({ runId }) => queue?.isQueued(runId))
+  return isQueued && !obstacle
+    ? waitOf(WaitReason.WAIT_BACKUP_QUEUE, { subject: nameOf(volume) })
+    : null
 }

@@ -90,7 +90,7 @@ export async function listVolumes(
       if (!use) return []
       const services = [...use.services, ...use.tasks]
       const [containers, nodeIds] = [[...use.containers], [...use.nodeIds]]
-      const wait = backupWait(tx, volume, deps.clock.now())
+      const wait = backupWait(tx, volume, deps.clock.now(), deps.backupQueue?.())
       return [
         { volumeId: volume.id, services, containers, nodeIds, ...(wait && { backupWait: wait }) },
       ]

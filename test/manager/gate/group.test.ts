@@ -187,6 +187,21 @@ t.test('draining the only node stops all members', async t => {
   t.equal(g.seen.fewest, 0)
 })
 
+t.test("a backup that waits for another member's backup is reported as queued", async t => {
+  const g = await aGroup(t, FORMS['three services']('db:1'))
+  new DataWorld(g.w).stalled.push('/to')
+  await g.changeVolumes(({ id }) => ({
+    backup: make(v1.VolumeBackup, { repository: `/to/${id}`, runId: id, pause: true }),
+  }))
+  await g.run(5 * SECOND)
+  const reasons = g.w.store.view(tx =>
+    g
+      .volumes()
+      .flatMap(each => backupWait(tx, each, g.w.clock.now(), g.w.parts.backups)?.reason ?? []),
+  )
+  t.same(reasons, [WaitReason.WAIT_BACKUP_QUEUE, WaitReason.WAIT_BACKUP_QUEUE])
+})
+
 t.test(
   'the alert for a backup that its group prevents names the member and the remedies',
   async t => {
@@ -202,10 +217,20 @@ t.test(
     await g.set(g.w.running(g.service('db3').id)[0]?.nodeId ?? '', NodeAvailability.DRAIN)
     await g.run(5 * SECOND)
     await backUp('first')
+    const limitMs = g.w.clock.now() + 300 * SECOND
     const waits = () =>
-      g.volumes().flatMap(each => g.w.store.view(tx => backupWait(tx, each, g.w.clock.now())) ?? [])
+      g
+        .volumes()
+        .flatMap(
+          each =>
+            g.w.store.view(tx => backupWait(tx, each, g.w.clock.now(), g.w.parts.backups)) ?? [],
+        )
     await g.run(60 * SECOND)
     t.match(waits(), [{ reason: WaitReason.WAIT_GROUP, subject: 'db3.1' }])
+    t.ok(
+      Math.abs((waits()[0]?.deadlineMs ?? 0) - limitMs) < SECOND,
+      'five minutes after the request',
+    )
     await g.run(245 * SECOND)
     t.same(waits(), [])
     t.match(

@@ -47,6 +47,13 @@ export class BackupGroupWaits {
     return this.#sinceMs.size > 0
   }
 
+  /** Returns how much longer a run may wait, or undefined if it is not waiting. */
+  leftMs(runId: string, monotonicMs: number): number | undefined {
+    for (const [key, sinceMs] of this.#sinceMs)
+      if (key.split(',').includes(runId)) return sinceMs + WAIT_LIMIT_MS - monotonicMs
+    return undefined
+  }
+
   /** Begins a pass. A wait ends unless the pass checks it again. */
   begin(): void {
     this.#earlier = this.#sinceMs

@@ -38,8 +38,19 @@ import type { StatusError } from '../../../../runtime/errors.ts'
  */
 const SECONDARY_MAX = RESOURCE_LIMITS.volume_backups.limit / 2
 
+/** What only the leader's memory has about the backups that have not started. */
+export interface BackupQueue {
+  /** Whether the run has not started, while others are running. */
+  isQueued(runId: string): boolean
+  /** Returns when the run stops waiting for its group, or 0. */
+  groupDeadlineMs(runId: string): number
+}
+
 /** Runs the requested and scheduled volume backups. */
-export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
+export function volumeBackups(deps: NodeLoopDeps): {
+  readonly loop: LeaderLoop
+  readonly queue: BackupQueue
+} {
   const { store, clock, random, log } = deps
   /**
    * The most recently planned backup sets. A set's members do not change while its backup is
@@ -54,6 +65,8 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
   const postponed = new Set<string>()
   /** The backups of this pass whose wait has run out, by runKey(). */
   const timedOut = new Map<string, StatusError>()
+  /** The runs that the latest pass found requested, and not running. */
+  let pendingIds: ReadonlySet<string> = new Set()
   const configured = (): readonly SetMember[] =>
     store.view(tx => {
       const volumes = tx
@@ -143,6 +156,11 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
       wanted.push(set)
       for (const key of keysOf(set)) busy.add(key)
     }
+    pendingIds = new Set(
+      pending
+        .filter(({ id, backup }) => !running.has(id + backup.runId))
+        .map(({ backup }) => backup.runId),
+    )
     return wanted
   }
 
@@ -178,5 +196,16 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
       groupWaits.begin()
     },
   })
-  return runner
+  const queue: BackupQueue = {
+    isQueued(runId) {
+      const started = sets.filter(set => runner.active(runKey(set))).flat()
+      const isOwn = ({ backup }: SetMember): boolean => backup.runId === runId
+      return pendingIds.has(runId) && started.length > 0 && !started.some(isOwn)
+    },
+    groupDeadlineMs(runId) {
+      const leftMs = groupWaits.leftMs(runId, clock.monotonic())
+      return leftMs === undefined ? 0 : clock.now() + Math.round(leftMs)
+    },
+  }
+  return { loop: runner, queue }
 }
