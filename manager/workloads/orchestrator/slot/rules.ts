@@ -182,6 +182,9 @@ function notStarted(member: SlotMember, state: SlotState): Verdict | undefined {
     const isDoubtful = task.desiredState === TaskState.READY && (!hasRun || task.crashCount > 0)
     return isDoubtful && (hasTurn || state.successor) ? discard(member, state) : undefined
   }
+  // A node that has just returned may be about to report that the task is serving.
+  const isSlotDown = !members.some(each => isRunning(each.task))
+  if (!cause && isSlotDown && isUnconfirmed(draft, task)) return KEEP
   const awaitsTurn = cause === 'update' && !hasTurn
   return awaitsTurn && !members.some(isOtherThan(task)) ? KEEP : discard(member, state)
 }
