@@ -46,17 +46,21 @@ async function aShop(t: Test, { isOldAgent = false } = {}) {
     const frame = make(v1.StreamFrame, { streamId: request.id, usage: {}, end: true })
     w.dispatcher.attachStream({ nodeId: 'n1' }, frame, duplexPair<StreamFrame, StreamFrame>()[0])
   }
+  const ignoreProbes = (): void => {
+    const respond = agent.onStream
+    agent.onStream = request => (request.kind === 'usage' ? undefined : respond(request))
+  }
   /** The state that new tasks reach, and the status that they return, by image. */
   const [states, statuses] = [new Map<string, TaskState>(), new Map<string, number>()]
   agent.outcome = task => states.get(imageOf(task)) ?? outcome(task)
-  const serve = async (seconds: number): Promise<void> => {
-    for (let second = 0; second < seconds; second++) {
+  const serve = async (seconds: number, step = 1): Promise<void> => {
+    for (let second = 0; second < seconds; second += step) {
       for (const task of s.running('shop_web')) {
         const [own, status] = [counts.get(task.id) ?? {}, statuses.get(imageOf(task)) ?? 200]
         counts.set(task.id, { ...own, [status]: (own[status] ?? 0) + 10 })
       }
       sample()
-      await s.run(SECOND)
+      await s.run(step * SECOND, step * SECOND)
     }
   }
   const report = (name: string, state: TaskState): void => {
@@ -91,6 +95,7 @@ services:
     serve,
     report,
     stopDatabase,
+    ignoreProbes,
     routeProblems,
     release,
     images,
@@ -143,17 +148,21 @@ for (const name of ['cache', 'db'])
   })
 
 for (const symptom of ['crashes', 'errors']) {
+  const breakRelease = (s: Awaited<ReturnType<typeof aShop>>): void => {
+    if (symptom === 'errors') s.statuses.set('web:2', 500)
+    else {
+      s.states.set('web:2', TaskState.FAILED)
+      s.crash('shop_web', 'web:2')
+    }
+  }
+
   /** Releases web:2, which then fails for as long as its database is down. */
   const duringOutage = async (t: Test, keys = '') => {
     const s = await aRunningShop(t, keys)
     await s.release('web:2', { keys })
     await s.serve(12)
     s.stopDatabase()
-    if (symptom === 'errors') s.statuses.set('web:2', 500)
-    else {
-      s.states.set('web:2', TaskState.FAILED)
-      s.crash('shop_web', 'web:2')
-    }
+    breakRelease(s)
     return s
   }
 
@@ -182,6 +191,28 @@ for (const symptom of ['crashes', 'errors']) {
     await s.serve(symptom === 'errors' ? 40 : 700)
     t.ok(s.hasFailed())
   })
+
+  for (const fault of ['keeps exiting with 0', 'is on a node that answers no probes'])
+    t.test(`a dependency that ${fault} excuses ${symptom} for ten minutes`, async t => {
+      const keys = 'depends_on: [db]'
+      const s = await aRunningShop(t, keys)
+      await s.release('web:2', { keys })
+      await s.serve(12)
+      const exits = fault === 'keeps exiting with 0'
+      if (exits) s.report('shop_db', TaskState.COMPLETE)
+      else s.ignoreProbes()
+      breakRelease(s)
+      const serve = async (seconds: number): Promise<void> => {
+        for (let left = seconds; left > 0 && !s.hasFailed(); left -= 10) {
+          await s.serve(10, 2)
+          if (exits) s.report('shop_db', TaskState.COMPLETE)
+        }
+      }
+      await serve(570)
+      t.notOk(s.hasFailed())
+      await serve(symptom === 'errors' ? 150 : 1_000)
+      t.ok(s.hasFailed())
+    })
 }
 
 t.test('services that one release breaks do not postpone each other', async t => {

@@ -1,12 +1,17 @@
 // The services whose outage could make a good revision fail.
 // @see docs/design/fallback.md#excuses
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
-import { hasCrashed } from '../../../../services/model/crash.ts'
+import { hasCrashed, STABLE_RUN_MS } from '../../../../services/model/crash.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { WAIT_LIMIT_MS } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import {
+  appliedAtMs,
+  hasCompleted,
+  isDesired,
+  observedState,
+} from '../../../../services/model/task.ts'
 import { referencedService } from '../../../state/name-binding.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { servicesOf, stackOf } from '../../revisions/stacks.ts'
@@ -130,15 +135,27 @@ function troubledUntilMs(
     ...tasks.filter(hasCrashed).map(appliedAtMs),
     ...nodes.map(node => node?.status?.sinceMs ?? 0),
   ]
+  // Exits with 0 are not counted as crashes, so each restart would begin another outage.
+  const otherEnds = tasks.filter(task => !isDesired(task) && !isEarlyExit(task)).map(appliedAtMs)
+  const isLooping = tasks.some(
+    task => isEarlyExit(task) && [...changes, ...otherEnds].every(ms => ms <= appliedAtMs(task)),
+  )
+  const limitMs = isLooping ? startedAtMs + EXCUSE_MAX_MS : Infinity
   if (serving.length === 0) {
     // A dependency that has never run, and cannot, is a mistake of the release that added it.
     const isMistake = tasks.some(({ status }) => status?.error) && !tasks.some(hasRun)
     const changedAtMs = [...changes, ...tasks.map(appliedAtMs)].reduce((a, b) => Math.max(a, b), 0)
     const isRecent = changedAtMs > startedAtMs - OUTAGE_MAX_MS
-    return isRecent && !isMistake ? changedAtMs + EXCUSE_MAX_MS : 0
+    return isRecent && !isMistake ? Math.min(changedAtMs + EXCUSE_MAX_MS, limitMs) : 0
   }
   const upSinceMs = serving.reduce((first, task) => Math.min(first, appliedAtMs(task)), Infinity)
-  return changes.reduce((a, b) => Math.max(a, b), ignoresStart ? 0 : upSinceMs) + WARM_UP_MS
+  const sinceMs = changes.reduce((a, b) => Math.max(a, b), ignoresStart ? 0 : upSinceMs)
+  return Math.min(sinceMs + WARM_UP_MS, limitMs)
+}
+
+function isEarlyExit(task: Task): boolean {
+  const atMs = appliedAtMs(task)
+  return hasCompleted(task) && atMs - (task.status?.runningAtMs || atMs) < STABLE_RUN_MS
 }
 
 const isLongRunning = ({ spec }: Service): boolean => spec !== null && !isJob(spec)

@@ -27,6 +27,7 @@ import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
 import {
   dependenciesOf,
+  EXCUSE_MAX_MS,
   neighborsOf,
   POSTPONE_MAX_MS,
   restartingUntilMs,
@@ -77,6 +78,8 @@ export class RevisionObserver {
   #sampledAtMs = -Infinity
   /** The working revision's tasks that were serving at the previous sample. */
   #served: readonly Task[] = []
+  /** The first and the latest of each node's consecutive unanswered probes. Monotonic. */
+  readonly #silences = new Map<string, { readonly firstMs: number; readonly lastMs: number }>()
 
   constructor(deps: SamplerDeps, service: Service) {
     this.#deps = deps
@@ -269,13 +272,27 @@ export class RevisionObserver {
         .flatMap(tasks => tasks.map(({ nodeId }) => nodeId))
         .filter(id => isEngineUp(tx.get('node', id)) && !skippedIds.includes(id)),
     )
-    const results = await Promise.allSettled(
-      [...new Set(nodeIds)].slice(0, PROBES_MAX).map(id => this.#probe(id)),
-    )
+    const probed = [...new Set(nodeIds)].slice(0, PROBES_MAX)
+    return !(await Promise.all(probed.map(id => this.#mayBeLost(id)))).includes(true)
+  }
+
+  /** A node that stays READY without ever responding is not lost, so its excuse ends. */
+  async #mayBeLost(nodeId: string): Promise<boolean> {
     // A node that rejects the query, for example because it is busy, has responded.
-    return !results.some(
-      each => each.status === 'rejected' && !hasCode(each.reason, 'ResourceExhausted'),
+    const responds = await this.#probe(nodeId).then(
+      () => true,
+      (error: unknown) => hasCode(error, 'ResourceExhausted'),
     )
+    if (responds) {
+      this.#silences.delete(nodeId)
+      return false
+    }
+    const lastMs = this.#deps.clock.monotonic()
+    const known = this.#silences.get(nodeId)
+    // Only failures cause probes, so the node may have been responsive during a long pause.
+    const firstMs = known && lastMs - known.lastMs < EXCUSE_MAX_MS ? known.firstMs : lastMs
+    this.#silences.set(nodeId, { firstMs, lastMs })
+    return lastMs - firstMs < EXCUSE_MAX_MS
   }
 
   #probe(nodeId: string): Promise<UsageAnswer> {
