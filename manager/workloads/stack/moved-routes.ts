@@ -31,6 +31,7 @@ import { areConnected } from '../rollout/watch/dependencies.ts'
 import { runTimeMs } from '../rollout/working.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
 import {
+  awaitEachOther,
   canServeAgain,
   hasLeftPort,
   isDown,
@@ -199,6 +200,7 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   if (move.isUndone) return false
   if (!serves(from) && serves(to)) return true
   if (hasFailedRevision(to)) return false
+  if (!serves(to) && awaitEachOther(tx, move, nowMs)) return true
   if (move.handedOver) return serves(to) || !serves(from) || !canServeAgain(tx, move)
   // Services that swap routes and leave their ports would wait for each other.
   if (!serves(from) && hasLeftPort(tx, move))

@@ -2,11 +2,12 @@
 // fails, that service has to fall back before the route can return, which requires `depends_on`
 // between the two.
 // @see docs/design/handover.md#moved-routes
-import { type Service, TaskState } from '../../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { routedPorts } from '../../../services/model/listening.ts'
 import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isFailure } from '../../../services/model/restart.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
 import {
   isLastResort,
@@ -15,22 +16,42 @@ import {
 } from '../../../services/model/working-revision.ts'
 import type { RouteMove } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { troubleFinder } from '../rollout/watch/dependencies.ts'
+import { dependenciesOf, troubleFinder } from '../rollout/watch/dependencies.ts'
 import { servingTasks } from './retiring.ts'
 
 /** One crash can be chance, so the successor gets as long as the proxies hold a request. */
 const RECOVERY_MS = 30_000
+/** How long a new task may take to open the route's port after its other ports. */
+const OPENING_MS = 30_000
 
 /**
  * Whether a task of the previous service listens only on other ports. It would wait for the route's
  * port throughout the watch, although the successor may need it.
  */
-export function hasLeftPort(tx: ReadTx, { from, route, isSplit }: RouteMove): boolean {
-  if (isSplit) return false
+export function hasLeftPort(tx: ReadTx, move: RouteMove): boolean {
+  return tasksOnOtherPorts(tx, move).length > 0
+}
+
+/**
+ * Whether the successor waits for the previous service, whose new task waits for the route's port.
+ * Only the handover ends both waits.
+ */
+export function awaitEachOther(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
+  const { from, to, handedOver } = move
+  if (!handedOver && !isRolloutHeld(to)) return false
+  if (!dependenciesOf(tx, to).some(({ id }) => id === from.id)) return false
+  const isUrgent = handedOver || servingTasks(tx, from).length === 0
+  return tasksOnOtherPorts(tx, move).some(
+    task => isUrgent || nowMs - appliedAtMs(task) >= OPENING_MS,
+  )
+}
+
+function tasksOnOtherPorts(tx: ReadTx, { from, route, isSplit }: RouteMove): readonly Task[] {
+  if (isSplit) return []
   return tx
     .tasksOfService(from.id)
     .filter(isDesired)
-    .some(({ status }) => {
+    .filter(({ status }) => {
       const { listeners, exposedPorts = [] } = status?.container ?? {}
       const open = listeners?.ports ?? []
       return (

@@ -8,6 +8,7 @@ import { servingText } from '../../../../services/model/serving-text.ts'
 import { watchText } from '../../../../services/model/watch-text.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
+  DependencyCondition,
   MountType,
   NodeState,
   type ServiceSpecInit,
@@ -41,18 +42,25 @@ interface Variant {
   readonly isUnconnected?: boolean
 }
 
-async function afterMove(t: Test, { api, front, isUnconnected }: Variant = {}) {
+async function aSiteWithPorts(t: Test) {
   const site = await aSite(t)
-  const { agent, deploy, served, w, service, run } = site
-  let crashing = ''
-  agent.details = task => ({ container: { listeners: { ports: [PORTS[imageOf(task)] ?? 1] } } })
-  agent.outcome = task => {
-    if (imageOf(task) === crashing) return TaskState.FAILED
+  site.agent.details = task => ({
+    container: { listeners: { ports: [PORTS[imageOf(task)] ?? 1] } },
+  })
+  site.agent.outcome = task => {
     const listens = task.routePorts.every(port => port === PORTS[imageOf(task)])
     return listens ? TaskState.RUNNING : TaskState.STARTING
   }
+  return site
+}
+
+async function afterMove(t: Test, { api, front, isUnconnected }: Variant = {}) {
+  const site = await aSiteWithPorts(t)
+  const { agent, deploy, served, w, service, run } = site
+  let crashing = ''
+  const { outcome } = agent
+  agent.outcome = task => (imageOf(task) === crashing ? TaskState.FAILED : outcome(task))
   const release = async (image: string) => {
-    // A successor with `depends_on` waits for the update, which must not wait for the old port.
     const update = { ...STOPS_FIRST.update, ...api?.update, order: UpdateOrder.STOP_FIRST }
     await deploy(
       spec('api', 'v2', isUnconnected ? api : { ...api, update }),
@@ -311,3 +319,42 @@ t.test('a successor that works leaves the tasks alone', async t => {
   await run(140 * SECOND)
   t.same([ids(), service('api').movingRoutes], [before, []])
 })
+
+async function afterDependentMove(t: Test, order: UpdateOrder, condition: DependencyCondition) {
+  const site = await aSiteWithPorts(t)
+  const api = { update: { monitorMs: MONITOR_MS, order }, replicated: { replicas: 2 } }
+  const rollout = { dependsOn: [{ service: 'api', condition }] }
+  await site.deploy(spec('api', 'v1', { ...api, ...on(80) }))
+  await site.deploy(spec('api', 'v2', api), spec('front', 'f1', { ...on(90), rollout }))
+  return site
+}
+
+const { DEPENDENCY_STARTED, DEPENDENCY_HEALTHY } = DependencyCondition
+
+for (const order of [UpdateOrder.START_FIRST, UpdateOrder.STOP_FIRST])
+  for (const condition of [DEPENDENCY_STARTED, DEPENDENCY_HEALTHY])
+    t.test(`a successor may await the update: order ${order}, condition ${condition}`, async t => {
+      const { run, served, images, w } = await afterDependentMove(t, order, condition)
+      if (order === UpdateOrder.START_FIRST)
+        t.equal(served()['a.test'], 'v1:80,v1:80', 'the new task may still open the port')
+      await run(60 * SECOND)
+      t.same([served()['a.test'], images('api')], ['f1:90', ['v2', 'v2']])
+      await run(140 * SECOND)
+      for (const { watch, movingRoutes } of w.store.view(tx => tx.list('service')))
+        t.same([watch, movingRoutes], [null, []])
+    })
+
+for (const image of ['f1', 'v2'])
+  t.test(`a route that was handed over early returns if ${image} fails`, async t => {
+    const site = await afterDependentMove(t, UpdateOrder.START_FIRST, DEPENDENCY_HEALTHY)
+    const { agent, run, served } = site
+    const { outcome, details } = agent
+    agent.outcome = task =>
+      imageOf(task) === image && outcome(task) === TaskState.RUNNING
+        ? TaskState.FAILED
+        : outcome(task)
+    agent.details = (task, state) =>
+      state === TaskState.FAILED ? { container: { exitCode: 127 } } : details(task, state)
+    await run(120 * SECOND)
+    t.equal(served()['a.test'], 'v1:80,v1:80')
+  })
