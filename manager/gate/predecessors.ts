@@ -1,9 +1,11 @@
 // @see docs/design/handover.md#data-and-host-ports
-import { type Service, type Wait, WaitReason } from '../../proto/index.ts'
+import { RolloutStage, type Service, type Wait, WaitReason } from '../../proto/index.ts'
 import { groupWait, isWorkingMember } from '../../services/model/group-members.ts'
+import { rolloutOf } from '../../services/model/rollout-record.ts'
 import { holdsResources, isDesired } from '../../services/model/task.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import { groupsOfTasks, requireMembers, storedMembers } from './group.ts'
+import { deleteService } from '../state/delete-service.ts'
+import { groupObstacle, groupsOfTasks, requireMembers, storedMembers } from './group.ts'
 import { isWrittenOff } from './handover.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { waitOf } from '../../services/model/wait.ts'
@@ -21,10 +23,21 @@ export function awaitsPredecessor(tx: ReadTx, { predecessors }: Service): boolea
 }
 
 /**
- * Returns why the group of a renamed service cannot spare it now, or undefined if it can. The
- * caller must delete the service before it asks about the next one.
+ * Deletes a retiring service, unless a group cannot spare it.
+ * @returns the wait, if nothing was written
  */
-export function renameObstacle(tx: Tx, old: Service): Wait | undefined {
+export function deleteIfSpared(tx: Tx, old: Service): Wait | undefined {
+  const tasks = tx.tasksOfService(old.id)
+  // Without a handover, the tasks that join its namespaces have not moved to its successor yet.
+  const interrupted = old.retirement?.lacksHandover ? tasks : []
+  const wait = renameObstacle(tx, old) ?? groupObstacle(tx, interrupted, { overlaps: true })
+  if (wait) return wait
+  requireMembers(tx, interrupted)
+  deleteService(tx, old.id)
+  return undefined
+}
+
+function renameObstacle(tx: Tx, old: Service): Wait | undefined {
   const working = tx
     .tasksOfService(old.id)
     .filter(task => isWorkingMember(task, tx.get('node', task.nodeId)))
@@ -52,10 +65,20 @@ export function renameObstacle(tx: Tx, old: Service): Wait | undefined {
     })
   if (successors.some(({ keptGroup }) => keptGroup) && working.length > group.maxUnavailable)
     return waitFor(nameOf(old), 'would stop all of its replicas together', working.length)
+  const lacksHandover = old.retirement?.lacksHandover === true
+  // Its dependency may be another member's successor, which has to go first.
+  const held = successors.find(each => rolloutOf(each).stage === RolloutStage.STAGE_WAITING)
+  if (lacksHandover && held) return waitFor(nameOf(held), 'is waiting for its dependencies', 1)
   // A member without data is replaced by a service that starts beside it.
+  // Without a handover, a successor may have no task for a while after its predecessor has gone.
+  const isExpected = (each: Service): boolean =>
+    successors.length === 0 ||
+    (lacksHandover &&
+      services.includes(each) &&
+      !each.predecessors.some(({ serviceId }) => tx.get('service', serviceId)))
   const unplaced = declared.filter(
     each =>
-      successors.length === 0 &&
+      isExpected(each) &&
       each.spec?.replicated?.replicas !== 0 &&
       !members.some(({ task }) => task.serviceId === each.id),
   )

@@ -87,6 +87,31 @@ t.test('a planned stop cannot avoid the group check', async t => {
   ])
 })
 
+t.test(
+  'a service that may have healthy members is deleted only by the gate, or on request',
+  async t => {
+    const calls = SOURCES.flatMap(({ path, text }) =>
+      Array.from(text.matchAll(/(?<!function )\bdeleteService\(|\.delete\('service'/g), () => path),
+    )
+    t.same(calls.sort(), [
+      'manager/api/service/one-off.ts',
+      // The user removes the service.
+      'manager/api/service/service.ts',
+      'manager/gate/predecessors.ts',
+      // Defines deleteService().
+      'manager/state/delete-service.ts',
+      'manager/workloads/one-off/loop.ts',
+      // The job of a hook.
+      'manager/workloads/rollout/loop.ts',
+      // The user removes the stack.
+      'manager/workloads/stack/removal.ts',
+      'manager/workloads/stack/removal.ts',
+      // A pruned service without a serving task.
+      'manager/workloads/stack/retiring.ts',
+    ])
+  },
+)
+
 t.test('no decision depends on the wording of why a task stopped first', async t => {
   t.same(filesWith(/leaving\??\.stopFirst\b/), [
     // These display it.

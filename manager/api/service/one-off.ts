@@ -25,7 +25,7 @@ import {
 import { oneOffJob } from '../../workloads/one-off/job.ts'
 import { placeOf } from '../../workloads/one-off/slot.ts'
 import { oneOffStatus } from '../../workloads/one-off/status.ts'
-import { deleteService } from '../../workloads/revisions/history.ts'
+import { deleteService } from '../../state/delete-service.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'

@@ -18,7 +18,8 @@ import {
 } from '../../workloads/admission/service.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { deleteService, saveService } from '../../workloads/revisions/history.ts'
+import { saveService } from '../../workloads/revisions/history.ts'
+import { deleteService } from '../../state/delete-service.ts'
 import {
   requireValidMessage,
   rollbackSpec,

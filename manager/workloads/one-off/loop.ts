@@ -3,7 +3,7 @@ import type { Service } from '../../../proto/index.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { WriteWork } from '../../loops/writer.ts'
-import { deleteService } from '../revisions/history.ts'
+import { deleteService } from '../../state/delete-service.ts'
 
 export const CLIENT_LIMIT_MS = 60_000
 /** How long the result of a detached command stays available. */

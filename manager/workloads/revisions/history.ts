@@ -94,16 +94,6 @@ export function historyOf(
   return history.map(revision => ({ ...revision, specVersion: specVersionOf(revision) }))
 }
 
-/**
- * Deletes a service and its revisions. Also cleans up the revisions of a service that is already
- * gone.
- */
-export function deleteService(tx: Tx, id: string): void {
-  // Delete the revisions first, because access to them is authorized through their service.
-  for (const revision of storedOf(tx, id)) tx.delete('revision', revision.id)
-  tx.delete('service', id)
-}
-
 function storedOf(tx: ReadTx, id: string): readonly Revision[] {
   return tx.list('revision').filter(({ serviceId }) => serviceId === id)
 }

@@ -11,7 +11,13 @@ import { declaredAddresses } from '../../allocator/held-addresses.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hasSameRepository, isServer } from './data-checks.ts'
-import { hasServingTask, rivalsOf, type ServicesBefore } from './takeover.ts'
+import {
+  hasServingTask,
+  rivalsOf,
+  type ServicesBefore,
+  similarity,
+  successorsOf,
+} from './takeover.ts'
 
 /**
  * Returns why a pruned service cannot keep running while its replacement is prepared, if it cannot.
@@ -42,6 +48,25 @@ export function handoverObstacle(
     return `${name} ${before ? 'already exists' : kind} and needs its data or host port`
   }
   return undefined
+}
+
+/** Returns the new service that takes the address or namespace of one that has no successor. */
+export function standInFor(
+  tx: ReadTx,
+  old: Service,
+  declared: ServicesBefore,
+): Service | undefined {
+  if (successorsOf(tx, old).length > 0) return undefined
+  const added = [...declared]
+    .flatMap(([id, before]) => (before ? [] : (tx.get('service', id) ?? [])))
+    .filter(each => isServer(each) && each.predecessors.length === 0)
+    .sort((a, b) => similarity(old, b) - similarity(old, a))
+  const joiners = targetOf(old) ? added.filter(targetOf) : []
+  return (
+    added.find(next => sharesAddress(old, next)) ??
+    joiners.find(next => targetOf(next) === targetOf(old)) ??
+    joiners[0]
+  )
 }
 
 function targetOf({ spec }: Service): string | undefined {

@@ -1,15 +1,15 @@
 // The step of a deploy that passes what the undeclared services hold to the declared ones.
 // @see docs/design/handover.md#renamed-services
-import type { Service } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type Service, v1 } from '../../../proto/index.ts'
 import { ErrorCollector } from '../../../runtime/error-collector.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { inheritedHostnames } from '../../allocator/hostnames.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { deleteService } from '../revisions/history.ts'
-import { isRenamed, isServer, stopTasks } from './data-checks.ts'
+import { isRenamed, isServer } from './data-checks.ts'
 import type { DeclaredStack } from './declared.ts'
-import { checkCopies, handoverObstacle, requireStopped } from './rename-checks.ts'
+import { checkCopies, handoverObstacle, requireStopped, standInFor } from './rename-checks.ts'
 import { removeRetired } from './retiring.ts'
 import { linkSuccessors, type ServicesBefore, similarity } from './takeover.ts'
 import { keepGroups } from './kept-groups.ts'
@@ -44,20 +44,21 @@ export function deployRenames(
       tx.update('service', { ...next, identities: { hostnames, addresses: [] } })
   }
   const errors = new ErrorCollector()
-  const blocked: Service[] = []
   for (const old of pruned.filter(isServer)) {
     const obstacle = handoverObstacle(tx, old, stored, declared)
     linkSuccessors(tx, old, declared, nowMs)
-    if (obstacle === undefined || !tx.get('service', old.id)) continue
+    const current = tx.get('service', old.id)
+    if (obstacle === undefined || !current) continue
     if (!isRollback) errors.run(() => requireStopped(tx, name, old, obstacle))
-    blocked.push(old)
+    const retirement = make(v1.Retirement, { ...current.retirement, lacksHandover: true })
+    tx.update('service', { ...current, retirement })
+    // A member without data has no successor yet, and its group has to know which service to await.
+    const isMember = groups.some(({ services }) => services.some(({ id }) => id === old.id))
+    const next = isMember ? standInFor(tx, old, declared) : undefined
+    if (next) tx.update('service', { ...next, predecessors: [{ serviceId: old.id, aliases: [] }] })
   }
   errors.throwAny()
   keepGroups(tx, groups, stored)
-  for (const old of blocked) {
-    deleteService(tx, old.id)
-    stopTasks(tx, old, nowMs)
-  }
   const ids = pruned.map(({ id }) => id)
   removeRetired(tx, ids, nowMs)
   return ids.flatMap(id => tx.get('service', id) ?? [])

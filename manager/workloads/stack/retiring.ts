@@ -22,14 +22,14 @@ import { takesRequests } from '../../nodes/routes/in-force.ts'
 import { type TrafficHandover, trafficHandovers } from '../../nodes/routes/retiring.ts'
 import { SPEC_CHANGED } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { deleteService } from '../revisions/history.ts'
+import { deleteService } from '../../state/delete-service.ts'
 import { hasWorked } from '../rollout/working.ts'
 import { make } from '../../../proto/codec.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
-import { renameObstacle } from '../../gate/predecessors.ts'
+import { deleteIfSpared } from '../../gate/predecessors.ts'
 import { storedOwner } from '../../state/owner.ts'
-import { isServer } from './data-checks.ts'
+import { isServer, stopTasks } from './data-checks.ts'
 import {
   acceptsConnections,
   dnsNamesOf,
@@ -76,7 +76,8 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
   const [first] = retiring
   if (!first) return
   const kept = new Map<string, Retirement>()
-  for (const old of retiring) {
+  const awaiting = retiring.filter(({ retirement }) => !retirement?.lacksHandover)
+  for (const old of awaiting) {
     const wait = awaitedTakeover(tx, old, nowMs)
     if (wait)
       kept.set(old.id, make(v1.Retirement, { ...old.retirement, ...retirementFields(wait) }))
@@ -86,7 +87,7 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
     .filter(
       each => storedOwner(each) === storedOwner(first) && (!each.retiring || kept.has(each.id)),
     )
-  const unclaimed = retiring
+  const unclaimed = awaiting
     .filter(old => successorsOf(tx, old).length === 0)
     .map(old => ({ old, names: exclusiveNamesOf(old, clients) }))
   // The list grows, because a service that is kept needs its own dependencies.
@@ -105,9 +106,9 @@ export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): vo
       clients.push(old)
     }
   for (const old of retiring) {
-    const retirement = kept.get(old.id) ?? groupRetirement(tx, old)
-    if (!retirement) deleteService(tx, old.id)
-    else if (!equal(retirement, old.retirement)) tx.update('service', { ...old, retirement })
+    const retirement = kept.get(old.id) ?? tryToRemove(tx, old, nowMs)
+    if (retirement && !equal(retirement, old.retirement))
+      tx.update('service', { ...old, retirement })
   }
 }
 
@@ -117,9 +118,13 @@ function clientWait(old: Service, client: Service, deadlineMs: number): Wait {
   return waitOf(WaitReason.WAIT_RETIREMENT_CLIENT, facts)
 }
 
-function groupRetirement(tx: Tx, old: Service): Retirement | undefined {
-  const wait = renameObstacle(tx, old)
-  if (!wait) return undefined
+/** Returns the service's retirement if its group keeps it, or undefined if it was deleted. */
+function tryToRemove(tx: Tx, old: Service, nowMs: number): Retirement | undefined {
+  const wait = deleteIfSpared(tx, old)
+  if (!wait) {
+    if (old.retirement?.lacksHandover) stopTasks(tx, old, nowMs)
+    return undefined
+  }
   const facts = { subject: wait.subject, service: nameOf(old), detail: waitText(wait) }
   const fields = retirementFields(waitOf(WaitReason.WAIT_RETIREMENT_GROUP, facts))
   return make(v1.Retirement, { ...old.retirement, ...fields })

@@ -1,4 +1,4 @@
-// Goal: a task that may have started while its node was DOWN is not stopped before the node reports.
+// Goal: a task that may have started while its node was DOWN is kept until the node reports.
 // Method: the leader's loops in virtual time, with agents whose tasks start only when told to.
 import t, { type Test } from 'tap'
 import { NodeAvailability, type Task, TaskState } from '../../../../proto/index.ts'

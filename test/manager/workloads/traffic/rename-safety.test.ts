@@ -3,6 +3,7 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../../../proto/index.ts'
+import { isDesired } from '../../../../services/model/task.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
@@ -124,3 +125,50 @@ t.test('a renamed member runs until the others are healthy', async t => {
   t.same([service('b'), service('c')], [undefined, undefined])
   t.same(['y', 'z'].flatMap(images), ['v1', 'v1'])
 })
+
+const GROUPED = { annotations: { labels: { 'skein.group': 'g' } } }
+const MEMBERS: Record<string, (name: string, index: number) => ServiceSpecInit[]> = {
+  'a static address': (name, index) => [
+    spec(name, 'v1', { task: { ...data(`d${index}`).task, ...at(`10.9.0.5${index}`).task } }),
+  ],
+  'a static address and no data': (name, index) => [
+    spec(name, 'v1', { ...GROUPED, ...at(`10.9.0.5${index}`) }),
+  ],
+  'a static address, among dependent members': (name, index) => {
+    const next = String.fromCharCode(name.charCodeAt(0) + 1)
+    const rollout = { dependsOn: index < 2 ? [{ service: next }] : [] }
+    return [spec(name, 'v1', { ...GROUPED, ...at(`10.9.0.5${index}`), rollout })]
+  },
+  "another service's namespaces": (name, index) => [
+    spec(`vpn${index}`, 'vpn'),
+    spec(name, 'v1', {
+      task: {
+        container: { ...data(`d${index}`).task.container, networkMode: `service:vpn${index}` },
+      },
+    }),
+  ],
+  'namespaces that a member joins': (name, index) => [
+    spec(name, 'vpn'),
+    spec(`db${index}`, 'v1', { ...GROUPED, ...joining(name) }),
+  ],
+}
+for (const [held, member] of Object.entries(MEMBERS))
+  t.test(`a rollback stops one member at a time, if a rename passes on ${held}`, async t => {
+    const { deploy, control, run, w, service } = await aShop(t, ...['a', 'b', 'c'].flatMap(member))
+    await control.stopStack(make(v1.StackLifecycleRequest, { name: 'shop' }), caller)
+    await run(10 * SECOND)
+    await deploy(...['x', 'y', 'z'].flatMap(member))
+    await run(90 * SECOND)
+    const working = (): number =>
+      w.store
+        .view(tx => tx.list('task'))
+        .filter(task => task.spec?.container?.image === 'v1' && isDesired(task))
+        .filter(task => task.status?.state === TaskState.RUNNING).length
+    let fewest = working()
+    t.equal(fewest, 3)
+    t.teardown(w.store.watch(() => void (fewest = Math.min(fewest, working()))))
+    const request = make(v1.RollBackStackRequest, { name: 'shop', revision: 1 })
+    await control.rollBackStack(request, caller)
+    await run(120 * SECOND)
+    t.same([fewest, working(), ['x', 'y', 'z'].filter(name => service(name))], [2, 3, []])
+  })
