@@ -3,7 +3,9 @@
 // shows the outcome without the wait.
 import t from 'tap'
 import { NodeAvailability } from '../../../proto/index.ts'
+import { isDesired } from '../../../services/model/task.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
+import { serveEngine } from '../data/volumes/fake-engine.ts'
 import { SECOND } from '../world.ts'
 import { aLeader, attempt, MINUTE, ROOT, STACK_LABEL } from './fixture.ts'
 
@@ -72,6 +74,32 @@ t.test("an unhealthy group does not keep other stacks' tasks on a draining node"
   }
   t.same(await placesWith('kv:1'), ['n2', 'n2', 'n2'], 'control: both stacks leave the node')
   t.same(await placesWith('slow:1'), ['n2', 'n2', 'n1'], 'only the member is still waiting')
+})
+
+t.test('an unhealthy group does not change what a drain does to standalone containers', async t => {
+  const placesWith = async (image: string) => {
+    const s = await aLeader(t, ['n1', 'n2'])
+    await s.setAvailability('n2', NodeAvailability.PAUSE)
+    await s.deploy(s.bob, 'shop', groups(1, image))
+    s.w.agent('n1').details = () => ({ container: { containerId: 'c', state: 'running' } })
+    for (const [name, Binds] of Object.entries({ wiki: ['notes:/data'], tool: [] })) {
+      const engineConfig = Buffer.from(JSON.stringify({ Image: 'box:1', HostConfig: { Binds } }))
+      const spec = { annotations: { name }, task: { container: { image: 'box:1' } }, engineConfig }
+      await s.call(ROOT, 'createContainer', { spec })
+    }
+    await s.run(20 * SECOND)
+    await s.setAvailability('n2', NodeAvailability.ACTIVE)
+    new DataWorld(s.w)
+    serveEngine(s.w, 'n1', () => ({ json: null }))
+    await s.call(ROOT, 'drainNode', { id: 'n1', moveData: true })
+    await s.run(60 * SECOND, 500)
+    const tasks = s.w.store.view(tx => tx.list('task')).filter(isDesired)
+    return ['wiki', 'tool', 'shop_a0'].map(
+      name => tasks.find(task => task.serviceName === name)?.nodeId,
+    )
+  }
+  t.same(await placesWith('kv:1'), ['n2', 'n1', 'n2'], 'control: a container follows its volume')
+  t.same(await placesWith('slow:1'), ['n2', 'n1', 'n1'], 'it does not wait for the member')
 })
 
 t.test("backups that wait for their groups do not delay another stack's backup", async t => {
