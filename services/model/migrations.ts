@@ -9,6 +9,7 @@ import {
   TaskState,
 } from '../../proto/index.ts'
 import { HOOK_LIMIT_MS } from './rollout.ts'
+import { hasSameImage } from './same-tasks.ts'
 import { isIgnoredFailure, appliedAtMs, isRunnable, observedState } from './task.ts'
 
 /** Release 0.5 stored an ignored error as a completion with this reason. */
@@ -36,6 +37,18 @@ export function migrationNames(specs: readonly ServiceSpec[]): ReadonlySet<strin
       .filter(({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED)
       .map(({ service }) => service),
   )
+}
+
+/**
+ * Returns the name of a dependency that has to complete, and runs the service's new image. That is
+ * how Compose files write a hook.
+ */
+export function migrationJobOf(
+  { spec, workingSpec }: Service,
+  find: (name: string) => Service | undefined,
+): string | undefined {
+  if (!spec || hasSameImage(spec.task, workingSpec?.task)) return undefined
+  return [...migrationNames([spec])].find(name => hasSameImage(find(name)?.spec?.task, spec.task))
 }
 
 /** Whether a service's part in a deploy has failed because of a migration or hook. */

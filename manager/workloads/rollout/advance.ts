@@ -1,5 +1,4 @@
 import {
-  DependencyCondition,
   type Rollout,
   RolloutCode,
   RolloutStage,
@@ -28,7 +27,7 @@ import {
 } from './hook.ts'
 import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
-import { hasSameImage } from '../../../services/model/same-tasks.ts'
+import { migrationJobOf } from '../../../services/model/migrations.ts'
 
 /** The changes that are needed to advance a rollout. */
 export interface RolloutChanges {
@@ -88,13 +87,10 @@ function begun(service: Service): Service {
   return { ...service, rollout: { ...rollout, specVersion: meta?.specVersion ?? 0 } }
 }
 
-/** A dependency that has to complete, and runs the new image, is how Compose files write a hook. */
 function withMigrationJob({ service, find }: RolloutInput): Service {
-  const { spec, workingSpec, watch } = service
-  if (!watch || watch.hookRan || hasSameImage(spec?.task, workingSpec?.task)) return service
-  const migrates = spec?.rollout?.dependsOn
-    .filter(({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED)
-    .some(each => hasSameImage(find(each.service)?.service.spec?.task, spec.task))
+  const { watch } = service
+  if (!watch || watch.hookRan) return service
+  const migrates = migrationJobOf(service, name => find(name)?.service) !== undefined
   return migrates ? { ...service, watch: { ...watch, hookRan: true } } : service
 }
 

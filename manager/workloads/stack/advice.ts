@@ -1,6 +1,12 @@
 // Tells the user which line of the file would make a change safer. Advice only adds text to the
 // plan, and only for a service whose tasks this deploy replaces.
-import { UpdateOrder, type Service, type ServiceSpec } from '../../../proto/index.ts'
+import {
+  UpdateFailureAction,
+  UpdateOrder,
+  type Service,
+  type ServiceSpec,
+} from '../../../proto/index.ts'
+import { migrationJobOf } from '../../../services/model/migrations.ts'
 import { hasHealthcheck } from '../../../services/model/monitor.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
@@ -8,6 +14,7 @@ import { isRunnable } from '../../../services/model/task.ts'
 import { mayFailRevision } from '../../../services/model/working-revision.ts'
 import { writesData } from '../../../services/model/written-data.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
+import { referencedService } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { cachedAddressTexts, lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
 import { equal } from '../../../runtime/equal.ts'
@@ -43,6 +50,7 @@ const ADVISERS: readonly Adviser[] = [
   arbiterAdvice,
   dependsOnAdvice,
   sharedFilesAdvice,
+  migrationAdvice,
   startFirstAdvice,
 ]
 
@@ -93,6 +101,20 @@ function sharedFilesAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly 
   if (!shared) return []
   return [
     `if this update fails, the new files in volume ${nameOf(shared.volume)} may stay for ${nameOf(shared.sharer)}; to undo both, add x-skein: { atomic: true } to the file`,
+  ]
+}
+
+/** A replaced task does not return after a migration, because it may not fit the new schema. */
+function migrationAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
+  const isAtomic = tx.byName('stack', stackOf(after) ?? '')[0]?.atomic
+  const rollsBack = after.spec?.update?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK
+  if (!after.watch || !after.workingSpec || !mayFailRevision(after) || isAtomic || rollsBack)
+    return []
+  const migration = migrationJobOf(after, name => referencedService(tx, after, name))
+  if (!migration) return []
+  const name = migration.replace(`${stackOf(after)}_`, '')
+  return [
+    `${name} may migrate data with the new image, so replaced tasks do not return if this update fails; if the old image still fits, set deploy.update_config.failure_action: rollback`,
   ]
 }
 
