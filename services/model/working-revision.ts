@@ -23,7 +23,9 @@ export const NO_WATCH = { workingSpec: null, watch: null } as const
 
 /** Returns the watch for another attempt. What is known about the data and the baseline stays. */
 export function restartedWatch(watch: RevisionWatch, nowMs: number): RevisionWatch {
-  const responses = watch.responses && { ...watch.responses, total: 0, errors: 0 }
+  // After an ended watch, the working revision's errors are too old to excuse anything.
+  const stale = watch.ended && { othersTotal: 0, othersErrors: 0 }
+  const responses = watch.responses && { ...watch.responses, ...stale, total: 0, errors: 0 }
   const evidence = { responses, doubtful: false, failedSuccessor: '' }
   const { postponedAtMs: _postponedAtMs, ended: _ended, ...kept } = watch
   return { ...kept, ...evidence, startedAtMs: nowMs, completedAtMs: 0 }

@@ -11,7 +11,11 @@ import { hasHealthcheck } from '../../../services/model/monitor.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
-import { mayFailRevision } from '../../../services/model/working-revision.ts'
+import {
+  hasFailedRevision,
+  mayFailRevision,
+  mayReturn,
+} from '../../../services/model/working-revision.ts'
 import { writesData } from '../../../services/model/written-data.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import { referencedService } from '../../state/name-binding.ts'
@@ -51,6 +55,7 @@ const ADVISERS: readonly Adviser[] = [
   dependsOnAdvice,
   sharedFilesAdvice,
   migrationAdvice,
+  maintenanceAdvice,
   startFirstAdvice,
 ]
 
@@ -115,6 +120,15 @@ function migrationAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly st
   const name = migration.replace(`${stackOf(after)}_`, '')
   return [
     `${name} may migrate data with the new image, so replaced tasks do not return if this update fails; if the old image still fits, set deploy.update_config.failure_action: rollback`,
+  ]
+}
+
+/** A maintenance page is no working revision, so a fallback would open the site again. */
+function maintenanceAdvice(_: ReadTx, { before, after }: ServiceReplacement): readonly string[] {
+  if (!before.watch?.doubtful || hasFailedRevision(before)) return []
+  if (!after.watch || !mayReturn(after) || !mayFailRevision(after)) return []
+  return [
+    `the running revision returns mostly 5xx, so a failed update returns to revision ${after.watch.workingRevision} instead; if that must not serve, as during maintenance, set deploy.update_config.failure_action: continue`,
   ]
 }
 

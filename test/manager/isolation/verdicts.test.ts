@@ -287,6 +287,18 @@ for (const seconds of [40, 150])
     t.same([s.images(), s.service('shop_web').workingSpec], [['web:2'], null])
   })
 
+t.test('errors from before a maintenance page do not excuse the release that ends it', async t => {
+  const s = await aRunningShop(t)
+  s.statuses.set('web:1', 500).set('web:closed', 503).set('web:2', 500)
+  await s.serve(20)
+  await s.release('web:closed')
+  await s.serve(100)
+  const { steps } = await s.release('web:2')
+  t.match(JSON.stringify(steps), /a failed update returns to revision 1 .*failure_action: continue/)
+  await s.serve(50)
+  t.ok(s.hasFailed())
+})
+
 t.test('nothing is undone after the watch of a maintenance page', async t => {
   const s = await aRunningShop(t)
   s.statuses.set('web:2', 503)
