@@ -8,6 +8,7 @@ import { readWorkerId } from './read-back.ts'
 
 /** Loading thousands of certificates takes several seconds of CPU time. */
 const LOAD_TIMEOUT_MS = 60_000
+const MASTER_RESTART_MS = 2_000
 const POLL_MS = 25
 /** The sockets may be closed or unresponsive while HAProxy loads its configuration. */
 const whileLoading = ignoreCodes('NotFound', 'Unavailable', 'DeadlineExceeded')
@@ -68,9 +69,21 @@ export async function listOldWorkers(
   deps: HaproxyConnectionDeps,
   dir: string,
 ): Promise<readonly string[]> {
-  const [, section = ''] =
-    /^# old workers\n([^#]*)/m.exec(await askMaster(deps, dir, 'show proc')) ?? []
+  const [, section = ''] = /^# old workers\n([^#]*)/m.exec(await listProcesses(deps, dir)) ?? []
   return section.match(/^\d+/gm) ?? []
+}
+
+/** The master may still be restarting itself when a reload's new worker already responds. */
+async function listProcesses(deps: HaproxyConnectionDeps, dir: string): Promise<string> {
+  const deadlineMs = deps.clock.monotonic() + MASTER_RESTART_MS
+  while (deps.clock.monotonic() < deadlineMs) {
+    const output = await askMaster(deps, dir, 'show proc').catch(
+      ignoreCodes('NotFound', 'Unavailable'),
+    )
+    if (output !== undefined) return output
+    await sleep(deps.clock, POLL_MS)
+  }
+  return askMaster(deps, dir, 'show proc')
 }
 
 /** Runs a command in any worker. Only the current one has a socket of its own. */
