@@ -27,7 +27,7 @@ import {
   routeMoveText,
 } from '../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { areConnected } from '../rollout/watch/dependencies.ts'
+import { areConnected, isInAtomicDeploy } from '../rollout/watch/dependencies.ts'
 import { runTimeMs } from '../rollout/working.ts'
 import { isSuccessorReady, servingTasks } from './retiring.ts'
 import {
@@ -156,12 +156,13 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
       if (move.handedOver && nowMs >= (watchLimitMs(from) ?? Infinity) && !isDown(tx, to)) return []
     }
     const handedOver = isHandedOver(tx, move, nowMs)
+    if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
     if (handedOver && move.lastVersion === 0 && hasLeftPort(tx, move)) {
       stored.lastVersion = from.watch?.workingVersion ?? 0
       // The route can only return if the successor's failure may undo the other service's update.
-      if (stored.lastVersion === 0 || !areConnected(tx, from, to)) return []
+      const mayUndo = areConnected(tx, from, to) || isInAtomicDeploy(tx, to)
+      if (stored.lastVersion === 0 || !mayUndo) return []
     }
-    if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
     const isFinal = handedOver && hasPassedWatch(tx, to.id, nowMs)
     return isFinal ? [] : [{ ...stored, handedOver }]
   })

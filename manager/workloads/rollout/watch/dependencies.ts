@@ -13,8 +13,10 @@ import {
   observedState,
 } from '../../../../services/model/task.ts'
 import { referencedService } from '../../../state/name-binding.ts'
+import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { servicesOf, stackOf } from '../../revisions/stacks.ts'
+import { revisionsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
 
 /** How long one outage of a dependency or a node excuses failures. */
 export const EXCUSE_MAX_MS = WAIT_LIMIT_MS
@@ -46,6 +48,16 @@ export function areConnected(tx: ReadTx, a: Service, b: Service): boolean {
   const needs = (client: Service, server: Service): boolean =>
     dependenciesOf(tx, client).some(({ id }) => id === server.id)
   return needs(a, b) || needs(b, a)
+}
+
+/** Whether the stack's latest deploy is atomic, and its outcome still depends on the service. */
+export function isInAtomicDeploy(tx: ReadTx, service: Service): boolean {
+  const [stack] = tx.byName('stack', stackOf(service) ?? '')
+  const outcome = stack && revisionsOf(tx, stack.id).at(-1)?.outcome
+  if (!outcome?.atomic) return false
+  return outcome.services.some(
+    each => each.name === nameOf(service) && (isUnfinished(each) || each.watched),
+  )
 }
 
 /** Returns the services of its stack that the service can reach, and may need without saying so. */

@@ -11,22 +11,19 @@ import {
 } from '../../../../proto/index.ts'
 import { withTimeout } from '../../../../runtime/deadline.ts'
 import { hasCode } from '../../../../runtime/errors.ts'
-import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
-import { revisionsOf, stackOf } from '../../revisions/stacks.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { NO_RESPONSES } from '../responses.ts'
 import { runTimeMs } from '../working.ts'
 import { ResponseBaseline } from './baseline.ts'
 import {
   dependenciesOf,
+  isInAtomicDeploy,
   EXCUSE_MAX_MS,
   neighborsOf,
   POSTPONE_MAX_MS,
@@ -302,16 +299,6 @@ export class RevisionObserver {
     })
     return withTimeout(this.#deps.clock, PROBE_TIMEOUT_MS, "the node's response", response)
   }
-}
-
-/** Whether the stack's latest deploy is atomic, and its outcome still depends on the service. */
-function isInAtomicDeploy(tx: ReadTx, service: Service): boolean {
-  const [stack] = tx.byName('stack', stackOf(service) ?? '')
-  const outcome = stack && revisionsOf(tx, stack.id).at(-1)?.outcome
-  if (!outcome?.atomic) return false
-  return outcome.services.some(
-    each => each.name === nameOf(service) && (isUnfinished(each) || each.watched),
-  )
 }
 
 function isWorthStoring(baseline: ResponseCounts, stored: ResponseCounts | null): boolean {

@@ -119,6 +119,11 @@ t.test("without depends_on, a successor's failure leaves the previous service al
   t.same([new Set(images('api')), service('api').watch], [new Set(['v2']), null])
 })
 
+t.test('an unconnected successor is still judged by its own responses', async t => {
+  const { service } = await afterMove(t, { isUnconnected: true })
+  t.ok(service('front').watch)
+})
+
 for (const step of [0, 16, 24, 48])
   t.test(`the route returns despite an election ${1 + step / 4} s after the crash`, async t => {
     const { crash, run, served } = await afterMove(t)
