@@ -63,10 +63,13 @@ export class SmallCluster {
   /** The volumes that moves have copied completely, as "VOLUME NODE". */
   readonly copies = new Set<string>()
   dispatcher: Dispatcher | undefined
+  readonly #loopNames: ReadonlySet<string>
   #loops: readonly LeaderLoop[] = []
   #timers = 0
 
-  constructor(nodes = 3) {
+  /** @param hasStack whether a neighbor may postpone a verdict, which only the watch loop ends */
+  constructor(nodes = 3, hasStack = false) {
+    this.#loopNames = hasStack ? new Set([...LOOPS, 'revision-watch']) : LOOPS
     this.nodeIds = Array.from({ length: nodes }, (_, index) => `n${index + 1}`)
     this.agents = this.nodeIds.map(id => new ModelAgent(this, id))
   }
@@ -96,8 +99,9 @@ export class SmallCluster {
     await this.stop()
     const { loops, dispatcher } = leaderLoops(this.deps)
     this.dispatcher = dispatcher
-    this.#loops = loops.filter(({ name }) => LOOPS.has(name))
-    if (this.#loops.length !== LOOPS.size) throw new Error('a control loop was renamed or removed')
+    this.#loops = loops.filter(({ name }) => this.#loopNames.has(name))
+    if (this.#loops.length !== this.#loopNames.size)
+      throw new Error('a control loop was renamed or removed')
     for (const loop of this.#loops) loop.start()
     for (const [index, agent] of this.agents.entries())
       this.clock.after(10 * (index + 1), () => {

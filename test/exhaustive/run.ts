@@ -56,7 +56,7 @@ class CaseRun {
     const [shape, cause] = [SHAPES[shapeName], CAUSES[causeName]]
     const fault = FAULTS.find(each => each === faultName)
     if (!shape || !cause || !fault) throw new Error(`unknown case ${name}`)
-    this.#cluster = new SmallCluster(shape.nodes)
+    this.#cluster = new SmallCluster(shape.nodes, shape.stack !== undefined)
     this.#user = new ModelUser(this.#cluster, shape.peers)
     this.#name = name
     this.#shape = shape
