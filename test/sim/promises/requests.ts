@@ -46,13 +46,17 @@ export class RequestsAreServed {
         // A host that has booted is checked again once it has received its backends.
         const key = `${host.id} ${host.powerCuts} ${entrance.name}`
         const backends = backendsAt(host, entrance)
+        const wasServing = (replica: Replica): boolean =>
+          before.get(key)?.some(({ task }) => task.id === replica.task.id) === true
         const serving = own.filter(
           replica =>
             backends.includes(backendOf(replica, entrance)) ||
-            (before.get(key)?.some(({ task }) => task.id === replica.task.id) &&
-              !this.#isRetired(replica)),
+            (wasServing(replica) && !this.#isRetired(replica)),
         )
-        this.#serving.set(key, serving)
+        // A DOWN host cannot receive a new replica, even if it has listed the address before.
+        const isKnown = (replica: Replica): boolean =>
+          wasServing(replica) || world.invariants.works(host.id)
+        this.#serving.set(key, serving.filter(isKnown))
         const reachable = serving.filter(replica => reaches(world, host, replica.host))
         const canServe = (replica: Replica): boolean =>
           backends.includes(backendOf(replica, entrance)) || !this.#isShuttingDown(replica)
