@@ -30,7 +30,10 @@ export const PROMISES: readonly Mistake[] = [
     name: 'a volume move does not wait for the group',
     scenario: 'group-maintenance',
     reports: /is stopped while .* of its group is down/,
-    edits: [edit('manager/data/volumes/move/step.ts', ' || groupWait !== undefined', '')],
+    edits: [
+      edit('manager/data/volumes/move/step.ts', ' || groupWait !== undefined', ''),
+      edit('manager/gate/stop.ts', 'if (wait) return wait', ''),
+    ],
   },
   {
     name: 'a drain leaves the preferred data of a group behind',
