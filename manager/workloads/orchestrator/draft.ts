@@ -10,8 +10,6 @@ import type {
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, TaskState, v1 } from '../../../proto/index.ts'
-import { labelsForTask } from '../../../services/model/compose-project.ts'
-import { monitorMs } from '../../../services/model/monitor.ts'
 import { activeConfig, isPaused, isUpdating } from '../../../services/model/update.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
@@ -20,7 +18,6 @@ import { appliedAtMs, createdAtMs, observedState } from '../../../services/model
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { hasOldFiles, isDirty } from '../../../services/model/outdated.ts'
 import { TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
-import { isLostNode, isDrainedFor } from '../../../services/model/node.ts'
 import {
   type PlannedStop,
   type StopContext,
@@ -29,16 +26,13 @@ import {
   type TaskStop,
   type UncheckedCause,
 } from '../../gate/stop.ts'
-import { routePortsOf } from '../../../services/routes/servers.ts'
-import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
-import { SocketHistory } from './inherited-sockets.ts'
-import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
+import { type NewTask, TaskBuilder } from './new-task.ts'
+import { onLostNode } from './task-node.ts'
 import type { SlotKey, TaskSlot } from './slots.ts'
-import { withLastNode } from '../../data/slot-data.ts'
-import { hasMovedPort, taskRoutes } from '../../../services/routes/moving.ts'
+import { hasMovedPort } from '../../../services/routes/moving.ts'
 import {
   storedWaitText,
   type WaitFacts,
@@ -51,21 +45,6 @@ import { servesErrors } from '../../../services/model/working-revision.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 
-export interface NewTask {
-  readonly slot: number
-  readonly nodeId: string
-  /**
-   * If READY, the task is prepared and waits to be promoted. If RUNNING, it starts immediately (a
-   * job task runs to completion).
-   */
-  readonly desired: TaskState
-  readonly startAfterMs: number
-  /** The number of consecutive failures before this task. Defaults to 0. */
-  readonly crashCount?: number
-  /** The ID of a volume move that must finish before the task starts, if any. */
-  readonly awaitsMove?: string
-}
-
 /** The working copy that all steps of one reconciliation write to. The input is never modified. */
 export class PlanDraft {
   readonly situation: ReconcileInput
@@ -74,6 +53,7 @@ export class PlanDraft {
   service: Service
   /** Whether the newest revision may not replace tasks yet. Canary slots already run it. */
   readonly isHeld: boolean
+  readonly #builder: TaskBuilder
   /** The slots that run the working revision. See update/slot-revision.ts. */
   readonly #working = new Map<SlotKey, Service>()
   rolledBack = false
@@ -86,12 +66,9 @@ export class PlanDraft {
   readonly #updated = new Set<string>()
   readonly #replacedBy = new Map<string, string>()
   readonly #hasMatchingNode = new Map<Service['spec'], boolean>()
-  #completed: { readonly from: TaskSpec; readonly to: TaskSpec } | undefined
   #dueAtMs: number | undefined
   #lastConnectionMs: number | undefined
   readonly #isDirty = new Map<Task, boolean>()
-  #sockets: SocketHistory | undefined
-  #precedent: { readonly task: Task | undefined } | undefined
 
   constructor(input: ReconcileInput) {
     this.situation = input
@@ -99,6 +76,7 @@ export class PlanDraft {
     this.service = releasedService(input.service)
     this.nowMs = input.nowMs
     this.#list = input.tasks
+    this.#builder = new TaskBuilder(input)
   }
 
   get tasks(): readonly Task[] {
@@ -205,49 +183,8 @@ export class PlanDraft {
   }
 
   create(init: NewTask): Task {
-    const { situation: input } = this
-    const service = this.serviceOf(init)
-    const spec = service.spec?.task ?? make(v1.TaskSpec, {})
-    const blank: Task = {
-      ...make(v1.Task, {
-        id: input.newId(),
-        specVersion: service.meta?.specVersion ?? 0,
-        serviceId: service.id,
-        slot: init.slot,
-        nodeId: init.nodeId,
-        serviceName: nameOf(service),
-        desiredState: init.desired === TaskState.RUNNING ? this.#goal : init.desired,
-        jobIteration: service.jobStatus?.iteration ?? 0,
-        status: { state: TaskState.NEW, observedAtMs: this.nowMs, message: 'created' },
-        startAfterMs: init.startAfterMs,
-        crashCount: init.crashCount ?? 0,
-        awaitsMove: init.awaitsMove ?? '',
-        monitorMs: monitorMs(service),
-        ignoresFailure: service.ignoresFailure === true,
-        createdOrder: input.nextOrder(),
-      }),
-      spec: this.#withLogDriver(spec),
-      oneOffSource: service.oneOff?.source ?? null,
-      serviceLabels: labelsForTask(service),
-      routePorts: routePortsOf(taskRoutes(service)),
-      endpoint: {
-        spec: service.spec?.endpoint ?? null,
-        ports: [],
-        virtualIps: [],
-        formerPorts: [],
-      },
-    }
-    this.#precedent ??= { task: precedentOf(input.tasks) }
-    let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
-    if (portWait && input.sidecars.length)
-      portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
-    this.#sockets ??= new SocketHistory(input.tasks)
-    if (input.mayAwaitPorts)
-      portWait = this.#sockets.extend(portWait, blank, service, input.sidecars)
-    const task = withLastNode(
-      withKeptVolumes(portWait ? { ...blank, portWait } : blank, service),
-      this.situation.tasks,
-    )
+    const desired = init.desired === TaskState.RUNNING ? this.#goal : init.desired
+    const task = this.#builder.build(this.serviceOf(init), { ...init, desired })
     this.#created.add(task.id)
     this.#put(task)
     return task
@@ -306,7 +243,7 @@ export class PlanDraft {
     if (!service.spec?.task) return
     this.#put({
       ...current,
-      spec: this.#withLogDriver(service.spec.task),
+      spec: this.#builder.withLogDriver(service.spec.task),
       specVersion: service.meta?.specVersion ?? 0,
       refreshedAtMs: nowMs,
     })
@@ -399,18 +336,6 @@ export class PlanDraft {
     }
   }
 
-  /**
-   * Applies the default log driver to a spec. All tasks of a spec share the returned object, so
-   * that the Raft log only stores it once (manager/state/store/short-task.ts).
-   */
-  #withLogDriver(spec: TaskSpec): TaskSpec {
-    const { defaultLogDriver } = this.situation
-    if (spec.logDriver || defaultLogDriver === null) return spec
-    if (this.#completed?.from !== spec)
-      this.#completed = { from: spec, to: { ...spec, logDriver: defaultLogDriver } }
-    return this.#completed.to
-  }
-
   #pick(ids: ReadonlySet<string>): Task[] {
     return [...ids].flatMap(id => this.#tasks.get(id) ?? [])
   }
@@ -420,26 +345,6 @@ export class PlanDraft {
     this.#list = undefined
     if (!this.#created.has(task.id)) this.#updated.add(task.id)
   }
-}
-
-/** Whether the task is unreachable because its node has been deleted or is DOWN. */
-export function onLostNode(draft: PlanDraft, task: Task): boolean {
-  return task.nodeId !== '' && isLostNode(draft.node(task.nodeId))
-}
-
-/**
- * Whether the task is waiting to start on a node that cannot start containers. Tasks that are
- * already running on such a node are not affected.
- */
-export function onUnableNode(draft: PlanDraft, task: Task): boolean {
-  const isUnable = draft.node(task.nodeId)?.status?.state === NodeState.UNABLE
-  return isUnable && observedState(task) < TaskState.STARTING
-}
-
-/** Whether the task's node has availability DRAIN. */
-export function onDrainedNode(draft: PlanDraft, task: Task): boolean {
-  if (task.nodeId === '') return false
-  return isDrainedFor(draft.node(task.nodeId), task.serviceId)
 }
 
 /**

@@ -5,7 +5,8 @@ import { isRenewedSpec, keptVolumesOf, withRenewal } from '../../../services/mod
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { byAge, isActive, isSameSlot, observedState } from '../../../services/model/task.ts'
 import { isDataGivenUp } from '../../data/slot-data.ts'
-import { onLostNode, type PlanDraft } from './draft.ts'
+import type { PlanDraft } from './draft.ts'
+import { onLostNode } from './task-node.ts'
 import { isRunning } from './slots.ts'
 
 export function reconcileKeptVolumes(draft: PlanDraft): void {

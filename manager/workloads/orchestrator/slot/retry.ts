@@ -4,7 +4,8 @@ import { crashesAfter, restartDelayMs } from '../../../../services/model/crash.t
 import { lackedData } from '../../../../services/model/missing-data.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
 import { hasCompleted, appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
-import { isFromFuture, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
+import { isFromFuture, type PlanDraft } from '../draft.ts'
+import { onDrainedNode, onLostNode } from '../task-node.ts'
 import { isExcluded } from '../global.ts'
 import type { SlotState } from './state.ts'
 

@@ -14,7 +14,7 @@ import { byAge, holdsResources, observedState } from '../../../../services/model
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { passGate } from '../../../gate/handover.ts'
 import type { PlannedStop } from '../../../gate/stop.ts'
-import { onDrainedNode, onLostNode } from '../draft.ts'
+import { onDrainedNode, onLostNode } from '../task-node.ts'
 import { isExcluded } from '../global.ts'
 import { isRunning, mayBeRunning } from '../slots.ts'
 import { awaitsDaemon, daemonWait, migrationWait } from '../update/wait.ts'

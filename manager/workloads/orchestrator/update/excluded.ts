@@ -10,7 +10,8 @@ import {
   isVacating,
   observedState,
 } from '../../../../services/model/task.ts'
-import { type PlanDraft, onLostNode } from '../draft.ts'
+import type { PlanDraft } from '../draft.ts'
+import { onLostNode } from '../task-node.ts'
 import { isStopped } from '../slots.ts'
 import { fitsOnlyAfterStop } from '../slot/room.ts'
 import { parallelismOf } from './gaps.ts'

@@ -13,7 +13,8 @@ import {
   observedState,
 } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
-import { type PlanDraft, onLostNode } from '../draft.ts'
+import type { PlanDraft } from '../draft.ts'
+import { onLostNode } from '../task-node.ts'
 import {
   isRunning,
   isStopped,

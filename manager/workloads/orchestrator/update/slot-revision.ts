@@ -18,7 +18,9 @@ import {
   workingService,
 } from '../../../../services/model/working-revision.ts'
 import { pathsOfTask } from '../../../data/paths/task-paths.ts'
-import { type NewTask, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
+import type { PlanDraft } from '../draft.ts'
+import type { NewTask } from '../new-task.ts'
+import { onDrainedNode, onLostNode } from '../task-node.ts'
 import { awaitsFence, awaitsReturn, awaitsUnfencedWriter } from '../slot/lost-node.ts'
 import { hasWaited } from '../slot/room.ts'
 import {
