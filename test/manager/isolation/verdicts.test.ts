@@ -192,13 +192,22 @@ for (const symptom of ['crashes', 'errors']) {
     t.ok(s.hasFailed())
   })
 
-  for (const fault of ['keeps exiting with 0', 'is on a node that answers no probes'])
+  for (const fault of [
+    'keeps exiting with 0',
+    'keeps exiting with 0 without a task history',
+    'is on a node that answers no probes',
+  ])
     t.test(`a dependency that ${fault} excuses ${symptom} for ten minutes`, async t => {
       const keys = 'depends_on: [db]'
       const s = await aRunningShop(t, keys)
       await s.release('web:2', { keys })
       await s.serve(12)
-      const exits = fault === 'keeps exiting with 0'
+      const exits = fault.startsWith('keeps exiting')
+      if (fault.endsWith('history'))
+        await s.w.store.update(tx => {
+          const { spec, ...cluster } = tx.cluster()
+          tx.update('cluster', { ...cluster, spec: spec && { ...spec, taskHistoryLimit: 0 } })
+        })
       if (exits) s.report('shop_db', TaskState.COMPLETE)
       else s.ignoreProbes()
       breakRelease(s)

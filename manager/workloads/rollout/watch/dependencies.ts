@@ -161,7 +161,10 @@ function troubledUntilMs(
     return isRecent && !isMistake ? Math.min(changedAtMs + EXCUSE_MAX_MS, limitMs) : 0
   }
   const upSinceMs = serving.reduce((first, task) => Math.min(first, appliedAtMs(task)), Infinity)
-  const sinceMs = changes.reduce((a, b) => Math.max(a, b), ignoresStart ? 0 : upSinceMs)
+  // With a task history limit of 0, an exit is forgotten as soon as the next task runs.
+  const mayBeLooping = tasks.every(task => isDesired(task) && task.crashCount === 0)
+  const isStartExcused = !ignoresStart && !(mayBeLooping && upSinceMs > startedAtMs + EXCUSE_MAX_MS)
+  const sinceMs = changes.reduce((a, b) => Math.max(a, b), isStartExcused ? upSinceMs : 0)
   return Math.min(sinceMs + WARM_UP_MS, limitMs)
 }
 
