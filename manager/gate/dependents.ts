@@ -28,10 +28,11 @@ export function dependentWait(
   if (!node || !(isDrainMove || stopping.some(each => isDrainedFor(node, each.serviceId))))
     return undefined
   const own = stopping.flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
-  // Dependents are told to leave only once all of the drain's moves are prepared.
-  const beganMs =
-    node.drain?.failed === false ? (node.drain.preparedAtMs ?? nowMs) : node.meta?.updatedAtMs
+  const { drain, meta } = node
   for (const service of drainDependents(tx, own)) {
+    // A dependent is told to leave only once its stack's moves are prepared.
+    const beganMs =
+      drain?.failed === false ? (drain.turnAtMs[service.id] ?? nowMs) : meta?.updatedAtMs
     const tasks = tx.tasksOfService(service.id)
     for (const task of tasks.filter(each => each.nodeId === node.id)) {
       if (observedState(task) !== TaskState.RUNNING) continue

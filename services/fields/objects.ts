@@ -114,6 +114,7 @@ export const NODE = message<P.Node>({
   volumeLeases: secret<readonly P.VolumeLease[]>([]),
   drain: message<P.NodeDrain>({
     ...status('startedAtMs preparedAtMs failed'),
+    turnAtMs: secret<P.NodeDrain['turnAtMs']>({}),
     dependentIds: secret<readonly string[]>([]),
     volumeIds: secret<readonly string[]>([]),
     queuedIds: secret<readonly string[]>([]),

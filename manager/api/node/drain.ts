@@ -52,12 +52,12 @@ export async function drainNode(
           toNodeId !== '' && volumes.some(each => isMovingElsewhere(each, node.id)),
       )
       .flatMap(({ volumes }) => volumes.map(volume => volume.id))
-    const dependentIds = node.drain?.failed === false ? node.drain.dependentIds : []
+    const { dependentIds = [], turnAtMs = {} } = node.drain?.failed === false ? node.drain : {}
     if (groups.length === 0) tx.update('node', drainedNode, { spec: true })
     else
       tx.update('node', {
         ...node,
-        drain: { startedAtMs, volumeIds, queuedIds, dependentIds, failed: false },
+        drain: { startedAtMs, volumeIds, queuedIds, dependentIds, turnAtMs, failed: false },
       })
     redirectOtherDrains(deps, tx, node, id)
     return { plan }

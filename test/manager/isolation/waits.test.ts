@@ -1,8 +1,8 @@
 // Goal: one stack's waits never hold up another stack's drain or backup.
 // Method: the real handlers and the leader's loops, in virtual time. An assertion named "control"
 // shows the outcome without the wait.
-import t from 'tap'
-import { NodeAvailability } from '../../../proto/index.ts'
+import t, { type Test } from 'tap'
+import { NodeAvailability, type StreamRequest, TaskState } from '../../../proto/index.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
 import { serveEngine } from '../data/volumes/fake-engine.ts'
@@ -74,6 +74,64 @@ t.test("an unhealthy group does not keep other stacks' tasks on a draining node"
   }
   t.same(await placesWith('kv:1'), ['n2', 'n2', 'n2'], 'control: both stacks leave the node')
   t.same(await placesWith('slow:1'), ['n2', 'n2', 'n1'], 'only the member is still waiting')
+})
+
+/** Drains n1 for five minutes, during which the copy of the shop's volume does not end. */
+async function duringLongCopy(t: Test, bank: string, keys = '') {
+  const s = await aLeader(t, ['n1', 'n2'])
+  await s.setAvailability('n2', NodeAvailability.PAUSE)
+  await s.deploy(ROOT, 'bank', bank)
+  const shop = `volumes: {data: {}}
+services:
+  worker: {image: "worker:1", depends_on: [db]}
+  db: {image: "db:1", volumes: ["data:/data"], ${keys}}`
+  await s.deploy(ROOT, 'shop', shop)
+  await s.run(20 * SECOND)
+  await s.setAvailability('n2', NodeAvailability.ACTIVE)
+  new DataWorld(s.w)
+  const agent = s.w.agent('n2')
+  const serve = agent.onStream
+  const held: StreamRequest[] = []
+  agent.onStream = request => {
+    if (request.kind !== 'volume' || request.volume.volume !== 'shop_data') return serve(request)
+    held.push(request)
+  }
+  await s.call(ROOT, 'drainNode', { id: 'n1', moveData: true })
+  await s.run(3 * MINUTE, 2 * SECOND)
+  await s.run(2 * MINUTE, 10 * SECOND)
+  const endCopy = async (): Promise<void> => {
+    agent.onStream = serve
+    for (const request of held.slice(-1)) serve(request)
+    await s.run(40 * SECOND, 500)
+  }
+  return { ...s, endCopy, places: (...names: string[]) => names.flatMap(s.nodesOf) }
+}
+
+t.test("a long copy does not keep other stacks' tasks on a draining node", async t => {
+  const s = await duringLongCopy(t, `${BANK}\n  worker: {image: "worker:1", depends_on: [db]}`)
+  t.same(s.places('bank_web', 'bank_worker', 'bank_db'), ['n2', 'n2', 'n2'])
+  t.same(s.places('shop_worker', 'shop_db'), ['n1', 'n1'])
+  const [[busy], agent] = [s.running('shop_worker'), s.w.agent('n1')]
+  const report = agent.report.bind(agent)
+  agent.report = (task, state) => (task.id === busy?.id ? undefined : report(task, state))
+  await s.endCopy()
+  t.same(s.places('shop_db'), ['n1'], 'the database still waits for its own worker')
+  if (busy) report(busy, TaskState.SHUTDOWN)
+  await s.run(30 * SECOND, 500)
+  t.same(s.places('shop_worker', 'shop_db'), ['n2', 'n2'])
+})
+
+t.test('a stack that leaves early does not take the room that a moving task needs', async t => {
+  const reserving = (cpus: number) => `deploy: {resources: {reservations: {cpus: "${cpus}"}}}`
+  const placesWith = async (cpus: number) => {
+    const bank = `services: {web: {image: "web:1", ${reserving(cpus)}}}`
+    const s = await duringLongCopy(t, bank, reserving(1))
+    const during = s.places('bank_web')
+    await s.endCopy()
+    return [...during, ...s.places('shop_db')]
+  }
+  t.same(await placesWith(1), ['n2', 'n2'], 'there is room for both')
+  t.same(await placesWith(4), ['n1', 'n2'], 'there is room only for the database')
 })
 
 t.test('an unhealthy group does not change what a drain does to standalone containers', async t => {

@@ -8,6 +8,7 @@ import {
   v1,
   type Volume,
 } from '../../../../proto/index.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { drainDependents } from '../../../gate/dependents.ts'
@@ -17,7 +18,8 @@ import { isOn, movingWith } from '../together.ts'
 import { tasksUsingAny } from '../users.ts'
 import { isCopied, type VolumeMoveProgress } from './step.ts'
 import { successorsOf } from './successors.ts'
-import { storedOwner } from '../../../state/owner.ts'
+import { labelledStack, storedOwner } from '../../../state/owner.ts'
+import { mayTakeRoom } from './room.ts'
 
 export function isDrainMove(tx: ReadTx, { id, move }: Volume): boolean {
   const drain = move && !move.restore ? tx.get('node', move.fromNodeId)?.drain : undefined
@@ -26,68 +28,80 @@ export function isDrainMove(tx: ReadTx, { id, move }: Volume): boolean {
 
 type ProgressOf = (moveId: string) => VolumeMoveProgress | undefined
 
-/** How long the moves of a drain may wait before the other stacks leave without them. */
+/** How long the stacks stay together, so that a drain that fails early has moved no other task. */
 const SHARED_WAIT_MS = 120_000
 
-/** Whether the drain's moves have nothing left to copy while their tasks are running. */
-export function areMovesCopied(tx: ReadTx, { id, drain }: Node, progressOf: ProgressOf): boolean {
-  return (drain?.volumeIds ?? []).every(volumeId => {
-    const move = tx.get('volume', volumeId)?.move
-    if (move?.fromNodeId !== id || move.restore || move.phase === v1.VolumeMove.Phase.SETTLING)
-      return true
-    const progress = progressOf(move.id)
-    return progress !== undefined && isCopied(progress)
-  })
-}
-
 /**
- * Returns the node with the services that must leave before its drain can finish, if that list
- * changes. Until the moves are prepared, they could take the room of the tasks that follow them.
- * @param waitedMs for how long areMovesCopied() has been true
+ * Returns the node with the services whose turn to leave has come, if there are new ones. Those are
+ * the dependents of a stack's prepared moves, and the services of a stack that has no volume left.
  */
 export function withLeavingServices(
   tx: ReadTx,
   nodeId: string,
   progressOf: ProgressOf,
-  { nowMs, waitedMs }: { readonly nowMs: number; readonly waitedMs: number },
+  nowMs: number,
 ): Node | undefined {
   const node = tx.get('node', nodeId)
   if (node?.drain?.failed !== false) return undefined
-  const volumes = node.drain.volumeIds.flatMap(id => tx.get('volume', id) ?? [])
-  const isOverdue = waitedMs >= SHARED_WAIT_MS
-  if (node.drain.preparedAtMs) {
-    const { dependentIds } = node.drain
-    const finished = isOverdue ? finishedServices(tx, nodeId, volumes) : []
-    const all = [...new Set([...dependentIds, ...finished.map(({ id }) => id)])]
-    if (all.every(id => dependentIds.includes(id))) return undefined
-    return { ...node, drain: { ...node.drain, dependentIds: all } }
-  }
-  const isPrepared = (volume: Volume): boolean => {
-    const { move } = volume
-    if (move?.fromNodeId !== nodeId || move.restore) return true
-    if (move.phase === v1.VolumeMove.Phase.SETTLING) return true
-    const progress = progressOf(move.id)
-    if (!progress || !isCopied(progress)) return false
-    const together = [volume, ...movingWith(tx, move)]
-    const isReserved = together.every(each => progressOf(each.move?.id ?? '')?.isReserved)
-    const { missing, areReady } = successorsOf(tx, together)
-    return areReady && !(isReserved && missing.length > 0)
-  }
-  const hasBegun = volumes.some(({ move }) => move?.fromNodeId === nodeId)
-  if (!isOverdue && !(hasBegun && volumes.every(isPrepared))) return undefined
-  const usersOf = (some: readonly Volume[]) =>
+  const { drain } = node
+  const volumes = drain.volumeIds.flatMap(id => tx.get('volume', id) ?? [])
+  const moving = volumes.filter(({ move }) => move?.fromNodeId === nodeId && !move.restore)
+  const unprepared = moving.filter(volume => !isPrepared(tx, volume, progressOf))
+  const isOverdue = Math.abs(nowMs - drain.startedAtMs) >= SHARED_WAIT_MS
+  if (!isOverdue && unprepared.length > 0) return undefined
+
+  const usersOf = (some: readonly Volume[]): readonly Service[] =>
     servicesOf(tx, tasksUsingAny(tx, some.map(nameOf), nodeId))
-  const bound = [
-    ...usersOf(volumes),
-    ...servicesOf(
-      tx,
-      tx.tasksOnNode(nodeId).filter(task => task.joinedTaskId !== ''),
-    ),
+  const finished = isOverdue ? finishedServices(tx, nodeId, volumes) : []
+  const busyStacks = new Set(usersOf(unprepared).map(stackOf))
+  const prepared = usersOf(moving).filter(each => !busyStacks.has(stackOf(each)))
+  // Each is passed on its own, because a dependent may be one of these services too.
+  const dependents = [...prepared, ...finished].flatMap(each => drainDependents(tx, [each]))
+  const due = [
+    ...finished.filter(({ id }) => !drain.dependentIds.includes(id)),
+    ...dependents.filter(({ id }) => !(id in drain.turnAtMs)),
   ]
-  const dependentIds = drainDependents(tx, usersOf(volumes.filter(({ move }) => move)))
-    .filter(each => !bound.some(({ id }) => id === each.id) && each.spec?.mode !== 'globalJob')
-    .map(({ id }) => id)
-  return { ...node, drain: { ...node.drain, dependentIds, preparedAtMs: nowMs } }
+
+  // These leave with their volumes or with the task that they join, or end on the node.
+  const joining = tx.tasksOnNode(nodeId).filter(task => task.joinedTaskId !== '')
+  const bound = new Set([...usersOf(volumes), ...servicesOf(tx, joining)].map(({ id }) => id))
+  const leaves = (each: Service): boolean =>
+    finished.some(({ id }) => id === each.id) ||
+    (!bound.has(each.id) && each.spec?.mode !== 'globalJob')
+  let { dependentIds, turnAtMs } = drain
+  for (const services of groupBy(due, stackOf).values()) {
+    const all = [...new Set([...dependentIds, ...services.filter(leaves).map(({ id }) => id)])]
+    const tasks = all.flatMap(id =>
+      tx.tasksOfService(id).filter(task => isToBePlaced(task, nodeId)),
+    )
+    if (mayTakeRoom(tx, tasks, unprepared)) continue
+    dependentIds = all
+    turnAtMs = { ...Object.fromEntries(services.map(({ id }) => [id, nowMs])), ...turnAtMs }
+  }
+  if (turnAtMs === drain.turnAtMs) return undefined
+  return { ...node, drain: { ...drain, dependentIds, turnAtMs } }
+}
+
+/** Whether the volume has been copied, and its new tasks hold their room on the destination. */
+function isPrepared(tx: ReadTx, volume: Volume, progressOf: ProgressOf): boolean {
+  const { move } = volume
+  if (!move || move.phase === v1.VolumeMove.Phase.SETTLING) return true
+  const progress = progressOf(move.id)
+  if (!progress || !isCopied(progress)) return false
+  const together = [volume, ...movingWith(tx, move)]
+  const isReserved = together.every(each => progressOf(each.move?.id ?? '')?.isReserved)
+  const { missing, areReady } = successorsOf(tx, together)
+  return areReady && !(isReserved && missing.length > 0)
+}
+
+/** A global service's task is not replaced on another node. */
+function isToBePlaced(task: Task, nodeId: string): boolean {
+  return isDesired(task) && task.nodeId === nodeId && task.slot !== 0
+}
+
+/** The services outside any stack count as one stack, because they may depend on each other. */
+function stackOf({ spec }: Service): string {
+  return labelledStack(spec?.annotations) ?? ''
 }
 
 /** Returns the node's services whose stacks have none of the drain's volumes left on the node. */

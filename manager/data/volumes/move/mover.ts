@@ -47,12 +47,7 @@ import { groupObstacle } from '../../../gate/group.ts'
 import { completeMove, omittedVolumes } from './members.ts'
 import { rehomeKeptSlot } from '../anonymous.ts'
 import { dependentWait } from '../../../gate/dependents.ts'
-import {
-  isDrainMove,
-  hasRunningDependent,
-  areMovesCopied,
-  withLeavingServices,
-} from './drain-order.ts'
+import { isDrainMove, hasRunningDependent, withLeavingServices } from './drain-order.ts'
 import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 
 const RECHECK_MS = 2_000
@@ -63,9 +58,6 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
   const restorer = new Restorer(deps, remake)
   /** Volume move jobs, keyed by move ID. */
   const jobs = new Map<string, MoveJob>()
-
-  /** Since when all moves of a node's drain have been copied, on the monotonic clock. */
-  const copiedSinceMs = new Map<string, number>()
 
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'volume') return Boolean(change.before?.move ?? change.after?.move)
@@ -105,8 +97,6 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     const draining = store.view(tx =>
       tx.list('node').filter(({ drain }) => drain?.failed === false),
     )
-    for (const id of copiedSinceMs.keys())
-      if (!draining.some(node => node.id === id)) copiedSinceMs.delete(id)
     if (moving.length > 0) for (const node of draining) await evacuate(writer, node)
     // A group's limit, and the time until its wait is reported, cause no event for this loop.
     return {
@@ -115,14 +105,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     }
   }
 
-  const evacuate = async (writer: LoopWriter, draining: Node): Promise<void> => {
-    const { id } = draining
+  const evacuate = async (writer: LoopWriter, { id }: Node): Promise<void> => {
     const progressOf = (moveId: string) => jobs.get(moveId)?.progress
-    if (!store.view(tx => areMovesCopied(tx, draining, progressOf))) copiedSinceMs.delete(id)
-    else if (!copiedSinceMs.has(id)) copiedSinceMs.set(id, clock.monotonic())
-    const waitedMs = clock.monotonic() - (copiedSinceMs.get(id) ?? Infinity)
     const next = (tx: ReadTx): Node | undefined =>
-      withLeavingServices(tx, id, progressOf, { nowMs: clock.now(), waitedMs })
+      withLeavingServices(tx, id, progressOf, clock.now())
     if (!store.view(next)) return
     await writer.one({ kind: 'node', id }, tx => {
       const node = next(tx)
@@ -247,7 +233,6 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     plan,
     stopped() {
       jobs.clear()
-      copiedSinceMs.clear()
       restorer.reset()
     },
   })
