@@ -122,6 +122,20 @@ t.test(
   },
 )
 
+t.test('lets a drain that waits for a volume stop only the services that it lets go', async t => {
+  const service = aService('agent', { global: {} })
+  const task = make(v1.Task, { serviceId: service.id, nodeId: 'n1' })
+  const judge = (dependentIds: string[], failed: boolean) =>
+    stopReason(task, [], {
+      services: new Map([[service.id, service]]),
+      nodes: new Map([['n1', aNode('n1', { drain: { dependentIds, failed } })]]),
+      tasks: new Map(),
+    } as unknown as Invariants)
+  t.equal(judge([service.id], false), 'nowhere to go')
+  t.equal(judge(['other'], false), undefined)
+  t.equal(judge([service.id], true), undefined, 'the drain has failed')
+})
+
 /**
  * Sets up task `a` on node `n1` and task `b` on node `n2`, both in the same slot of a job's first
  * run.

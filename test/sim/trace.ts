@@ -11,8 +11,11 @@ export function describeChange(change: StoreChange, version: number): string {
     const at = networks.map(({ address }) => address).join()
     return `${head}: ${serviceName}.${slot} on ${nodeId || '-'} ${status?.state}→${desiredState} ${at} spec ${change.after.specVersion} ${status?.error ?? ''}`
   }
-  if (change.kind === 'node' && change.after)
-    return `${head}: state ${change.after.status?.state} availability ${change.after.spec?.availability} ${change.after.status?.message}`
+  if (change.kind === 'node' && change.after) {
+    const { status, spec, drain } = change.after
+    const draining = drain ? ` drain ${JSON.stringify(drain)}` : ''
+    return `${head}: state ${status?.state} availability ${spec?.availability}${draining} ${status?.message}`
+  }
   if (change.kind === 'service' && change.after) {
     const { spec, updateStatus, blockedBy, watch } = change.after
     const replicas = spec?.mode === 'replicated' ? spec.replicated.replicas : 'global'

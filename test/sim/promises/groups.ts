@@ -1,12 +1,13 @@
 // A planned change stops a healthy member of a group only while the group can spare it. Every
 // simulated service with several replicas and a volume for each slot is a group.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
-import { type Service, NodeAvailability, type Task, TaskState } from '../../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { observedState, taskName } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import { DECIDED_MS } from '../invariants.ts'
 import { bySlot, serves } from '../slots.ts'
 import type { ReportViolation } from './observer.ts'
+import { isDrained } from './stop-reasons.ts'
 
 export class Groups {
   readonly stats = { 'member stops': 0 }
@@ -70,10 +71,9 @@ export class Groups {
 /** Whether the task reports a wait for its group, and a member is down or must leave with it. */
 export function awaitsGroup(world: World, task: Task): boolean {
   if (!serves(task) || !task.groupWait) return false
-  const isDrained =
-    world.invariants.nodes.get(task.nodeId)?.spec?.availability === NodeAvailability.DRAIN
+  const isLeaving = isDrained(task, world.invariants.nodes.get(task.nodeId))
   const stays = (other: Task): boolean =>
-    isHealthy(other) && !(isDrained && other.nodeId === task.nodeId)
+    isHealthy(other) && !(isLeaving && other.nodeId === task.nodeId)
   return otherSlots(world, task).some(slot => !slot.some(stays))
 }
 

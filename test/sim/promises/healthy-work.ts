@@ -2,7 +2,7 @@
 // its replacement has taken over, or a fence requires it. availability.ts limits how many tasks a
 // user's change may stop, and requests.ts detects containers that are cut off from traffic.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
-import { NodeAvailability, type Service, type Task, TaskState } from '../../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
 import { isRunnable } from '../../../services/model/task.ts'
@@ -13,6 +13,7 @@ import { isMigration } from '../hooks.ts'
 import { slotOf } from '../slots.ts'
 import { localSources } from './data.ts'
 import { describeReplica, type Replica, type ReportViolation, runningReplicas } from './observer.ts'
+import { isDrained } from './stop-reasons.ts'
 
 /**
  * A lease can still expire after a session has opened, until the assignments arrive. This includes
@@ -111,7 +112,7 @@ export class HealthyWorkIsLeftAlone {
     if (evictor && (evictor.spec?.priority ?? 0) > (service.spec?.priority ?? 0)) return true
     if (task.nodeId === '') return false
     const node = nodes.get(task.nodeId)
-    if (!node || node.spec?.availability === NodeAvailability.DRAIN) return true
+    if (!node || isDrained(task, node)) return true
     if (!satisfies(task.spec?.placement?.constraints ?? [], node)) return true
     const joined = tasks.get(task.joinedTaskId)
     if (task.joinedTaskId !== '' && !(joined && isRunnable(joined))) return true

@@ -63,10 +63,14 @@ export function lostJoinedTask(
   return joinedTaskId !== '' && (joined === undefined || !isRunnable(joined))
 }
 
-const isDrained = (node: Node): boolean => node.spec?.availability === NodeAvailability.DRAIN
+/** While a drain waits for its volumes, the node is ACTIVE, but some services already leave it. */
+export function isDrained({ serviceId }: Task, node: Node | undefined): boolean {
+  if (node?.spec?.availability === NodeAvailability.DRAIN) return true
+  return node?.drain?.failed === false && node.drain.dependentIds.includes(serviceId)
+}
 
 export function mustLeave(task: Task, node: Node): boolean {
-  return isDrained(node) || !satisfies(task.spec?.placement?.constraints ?? [], node)
+  return isDrained(task, node) || !satisfies(task.spec?.placement?.constraints ?? [], node)
 }
 
 /** Whether a global service's new revision excludes the node, and serves on another one. */
@@ -83,7 +87,7 @@ function hasNowhereToGo(task: Task, others: readonly Task[], node: Node): boolea
   if (task.spec?.restart?.condition === RestartCondition.NONE && others.every(isPending))
     return true
   return (
-    isDrained(node) &&
+    isDrained(task, node) &&
     others.some(other => isPending(other) && (runsAlone(task) || runsAlone(other)))
   )
 }
