@@ -31,18 +31,15 @@ import { namesText } from '../../../services/format/counted.ts'
 import { sharedFileChange } from '../rollout/returning-files.ts'
 import { areConnected, neighborsOf } from '../rollout/watch/dependencies.ts'
 import { partsOf, stackOf } from './labels.ts'
+import type { ServiceReplacement } from './pipeline/comparison.ts'
 
-export interface ServiceReplacement {
-  /** The spec as the file declares it, without defaults. */
-  readonly requested: ServiceSpec
-  readonly before: Service
-  readonly after: Service
+export interface AdviceInput extends ServiceReplacement {
   /** All services of the stack before the deploy. */
   readonly stored: readonly Service[]
 }
 
 /** Returns the risk and the line that removes it, or nothing. */
-type Adviser = (tx: ReadTx, change: ServiceReplacement) => readonly string[]
+type Adviser = (tx: ReadTx, change: AdviceInput) => readonly string[]
 
 const ADVISERS: readonly Adviser[] = [
   lostPeerTexts,
@@ -60,7 +57,7 @@ const ADVISERS: readonly Adviser[] = [
 ]
 
 /** Call this once all services of the stack have been written to `tx`. */
-export function adviceFor(tx: ReadTx, change: ServiceReplacement): readonly string[] {
+export function adviceFor(tx: ReadTx, change: AdviceInput): readonly string[] {
   return ADVISERS.flatMap(advise => advise(tx, change))
 }
 

@@ -4,7 +4,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { writableCopies } from '../../../services/model/carried-files.ts'
 import { normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { desiredReplicas, isJob } from '../../../services/model/service.ts'
+import { desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import {
   type DataMount,
@@ -16,26 +16,57 @@ import {
 import { leftVolumesText } from '../../data/left-volumes.ts'
 import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
-import type { Tx } from '../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { reap } from '../orchestrator/reaper.ts'
 import { perSlotWarnings } from '../../data/volumes/replica-copies.ts'
-import { isGlobal } from '../../../services/model/service.ts'
+import type { ServicesBefore } from './pipeline/comparison.ts'
 
 /**
- * Checks a deploy whose services have been written to `tx`, and returns warnings for its plan.
+ * Rejects a rename that would leave the old service running on the same data.
  * @param earlier all services of the stack before the deploy
- * @param declared the declared services as they were before the deploy, by ID
- * @throws StatusError FailedPrecondition if a service was renamed and the old one would stay
+ * @throws StatusError FailedPrecondition
  */
-export function checkData(
+export function checkLeftOverWriters(
+  tx: ReadTx,
+  earlier: readonly Service[],
+  declared: ServicesBefore,
+): void {
+  const added = addedServices(tx, declared)
+  for (const old of earlier.filter(({ id }) => !declared.has(id) && isKept(tx, id)))
+    for (const service of added) {
+      const [text] = leftOverTexts(old, service)
+      if (text && isRenamed(old, service)) throw new StatusError('FailedPrecondition', text)
+    }
+}
+
+/** Stops the tasks of the deleted services whose data a new service writes to. */
+export function stopReplacedWriters(
   tx: Tx,
   earlier: readonly Service[],
-  declared: ReadonlyMap<string, Service | undefined>,
+  declared: ServicesBefore,
   nowMs: number,
+): void {
+  const added = addedServices(tx, declared)
+  for (const old of earlier.filter(({ id }) => !tx.get('service', id)))
+    if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
+}
+
+function addedServices(tx: ReadTx, declared: ServicesBefore): readonly Service[] {
+  return [...declared].flatMap(([id, before]) => (before ? [] : (tx.get('service', id) ?? [])))
+}
+
+function isKept(tx: ReadTx, id: string): boolean {
+  const service = tx.get('service', id)
+  return service !== undefined && !service.retiring
+}
+
+/** @param earlier all services of the stack before the deploy */
+export function dataWarnings(
+  tx: ReadTx,
+  earlier: readonly Service[],
+  declared: ServicesBefore,
 ): readonly string[] {
-  const added = [...declared].flatMap(([id, before]) =>
-    before ? [] : (tx.get('service', id) ?? []),
-  )
+  const added = addedServices(tx, declared)
   const missed = [...declared].flatMap(([id, before]) => {
     const service = tx.get('service', id)
     return service ? perSlotWarnings(tx, service, before) : []
@@ -43,10 +74,7 @@ export function checkData(
   const changed = earlier.flatMap(old => {
     if (declared.has(old.id))
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
-    const current = tx.get('service', old.id)
-    if (current && !current.retiring) return added.flatMap(service => checkLeftOver(old, service))
-    if (!current && added.some(service => sharedData(old, service).length > 0))
-      stopTasks(tx, old, nowMs)
+    if (isKept(tx, old.id)) return added.flatMap(service => leftOverTexts(old, service))
     const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
     if (left === '') return []
     const renamed = added.filter(service => hasSameRepository(old, service))
@@ -62,7 +90,7 @@ export function checkData(
 }
 
 /** A service that is renamed together with its volume shares nothing with the old one. */
-function emptySuccessorWarnings(tx: Tx, old: Service, added: Service): readonly string[] {
+function emptySuccessorWarnings(tx: ReadTx, old: Service, added: Service): readonly string[] {
   if (!hasSameRepository(old, added)) return []
   const isEmptied = ({ mount, location }: DataMount): boolean =>
     dataMounts(added.spec).some(
@@ -80,13 +108,12 @@ function emptySuccessorWarnings(tx: Tx, old: Service, added: Service): readonly 
 }
 
 /** A service that a profile leaves out, or another file declares, may share data on purpose. */
-function checkLeftOver(old: Service, added: Service): readonly string[] {
+function leftOverTexts(old: Service, added: Service): readonly string[] {
   if (!isServer(old) || !isServer(added)) return []
-  return sharedData(old, added).map(([, ours]) => {
-    const text = `service ${nameOf(added)}: ${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`
-    if (isRenamed(old, added)) throw new StatusError('FailedPrecondition', text)
-    return text
-  })
+  return sharedData(old, added).map(
+    ([, ours]) =>
+      `service ${nameOf(added)}: ${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`,
+  )
 }
 
 /** Whether the new service writes to the old one's data, with the same image or mount target. */

@@ -11,13 +11,8 @@ import { declaredAddresses } from '../../allocator/held-addresses.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hasSameRepository, isServer } from './data-checks.ts'
-import {
-  hasServingTask,
-  rivalsOf,
-  type ServicesBefore,
-  similarity,
-  successorsOf,
-} from './takeover.ts'
+import { hasServingTask, rivalsOf, similarity, successorsOf } from './takeover.ts'
+import type { ServicesBefore } from './pipeline/comparison.ts'
 
 /**
  * Returns why a pruned service cannot keep running while its replacement is prepared, if it cannot.

@@ -1,17 +1,12 @@
-import {
-  type Service,
-  type ServiceSpec,
-  StackChange,
-  type StackStep,
-  type Task,
-} from '../../../proto/index.ts'
+import { type Service, type ServiceSpec, StackChange, type Task } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { dependsOn } from '../../gate/dependents.ts'
 import { isOn, networksOf, releasedVirtualIps } from './attachments.ts'
-import type { ServicesBefore } from './takeover.ts'
+import type { ServicesBefore } from './pipeline/comparison.ts'
+import type { StackPlanBuilder } from './pipeline/plan.ts'
 
 /** Returns a force-update counter that replaces every task, even one of a reverted update. */
 export function nextForceUpdate(service: Service, tasks: readonly Task[]): number {
@@ -22,26 +17,24 @@ export function nextForceUpdate(service: Service, tasks: readonly Task[]): numbe
 /**
  * Restarts the dependents of services whose tasks were replaced by the deploy, if their
  * `depends_on` entry sets `restart: true`, or if they may have cached an address that is released.
- * Returns the plan steps, updated with these restarts.
  */
 export function restartDependents(
   tx: Tx,
-  steps: readonly StackStep[],
+  plan: StackPlanBuilder,
   declared: ServicesBefore,
   update: (service: Service, spec: ServiceSpec) => Service | undefined,
-): readonly StackStep[] {
+): void {
   const ids = [...declared.keys()]
   const moved = [...declared].flatMap(([id, old]) => {
     const next = tx.get('service', id)
     return old && next && releasedVirtualIps(old.spec, next.spec).length > 0 ? { old, next } : []
   })
-  const changed = new Map(steps.map(step => [`${step.kind} ${step.name}`, step]))
   const isReplaced = (name: string): boolean =>
-    changed.get(`service ${name}`)?.replacesTasks === true
+    plan.step({ kind: 'service', name })?.replacesTasks === true
   const restart = (service: Service): boolean => {
     const { spec } = service
     const name = specName(spec)
-    const step = changed.get(`service ${name}`)
+    const step = plan.step({ kind: 'service', name })
     if (!spec?.task || !step || step.change === StackChange.ADD || step.replacesTasks) return false
     const server = moved.find(
       ({ old, next }) => dependsOn(service, next) && mayCacheAddress(service, old, next),
@@ -53,17 +46,17 @@ export function restartDependents(
     const task = { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 }
     const next = update(service, { ...spec, task })
     if (next) tx.update('service', next, { spec: true })
-    changed.set(`service ${name}`, {
-      ...step,
+    plan.add({
+      kind: 'service',
+      name,
       change: StackChange.CHANGE,
-      details: [...step.details, `restarts after ${cause}`],
+      details: [`restarts after ${cause}`],
       replacesTasks: true,
     })
     return true
   }
   // Repeat until nothing changes, because each restart may trigger restarts of further dependents.
   while (ids.filter(id => restart(tx.get('service', id) as Service)).length > 0) continue
-  return [...changed.values()]
 }
 
 /**

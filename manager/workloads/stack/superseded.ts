@@ -10,7 +10,7 @@ import { type PartKind, partsOf, sourceOf } from './labels.ts'
 export function supersededPayloads(
   tx: ReadTx,
   { name: stack, secrets, configs }: DeclaredStack,
-  kept: Readonly<Record<PartKind, readonly string[]>>,
+  kept: Readonly<Record<PartKind, ReadonlySet<string>>>,
 ): ReadonlySet<string> {
   const sources = {
     secret: new Set(secrets.map(({ name }) => name)),
@@ -19,7 +19,7 @@ export function supersededPayloads(
   return new Set(
     (['secret', 'config'] as const).flatMap(kind =>
       partsOf(tx, kind, stack)
-        .filter(each => sources[kind].has(sourceOf(each)) && !kept[kind].includes(each.id))
+        .filter(each => sources[kind].has(sourceOf(each)) && !kept[kind].has(each.id))
         .map(each => each.id),
     ),
   )

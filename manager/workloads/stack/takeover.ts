@@ -26,9 +26,7 @@ import {
   NAME_GRACE_MS,
   stillDependsOn,
 } from './name-users.ts'
-
-/** The declared services as they were before the deploy, by ID. */
-export type ServicesBefore = ReadonlyMap<string, Service | undefined>
+import type { ServicesBefore } from './pipeline/comparison.ts'
 
 export function hasServingTask(tx: ReadTx, { id, spec }: Service): boolean {
   return spec !== null && !isJob(spec) && tx.tasksOfService(id).some(takesRequests)

@@ -1,0 +1,38 @@
+// Adds the consequences of the staged changes to the plan. It only reads, and rejects nothing.
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { autoscaleWarnings } from '../../admission/autoscale.ts'
+import { failoverWarnings } from '../../failover/policy.ts'
+import { destinationWarnings } from '../../failover/readiness.ts'
+import { adviceFor } from '../advice.ts'
+import { groupWarnings, quorumWarnings } from '../group-checks.ts'
+import { groupSteps } from '../group-steps.ts'
+import { volumesOfDeploy, volumesWithPolicy } from '../volumes.ts'
+import type { StackComparison } from './comparison.ts'
+import type { StackPlanBuilder } from './plan.ts'
+
+export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
+  const { declared, stored, earlier, groups, before, replaced } = comparison
+  for (const change of replaced) {
+    const details = adviceFor(tx, { ...change, stored })
+    plan.add({ kind: 'service', name: nameOf(change.after), details })
+  }
+  for (const step of groupSteps(tx, declared.name)) plan.add(step)
+  if (!declared.isRollback) plan.warn(groupWarnings(tx, declared.name, groups))
+  plan.warn(quorumWarnings(tx, earlier))
+  for (const [id, old] of before) {
+    const texts = autoscaleWarnings(old, tx.get('service', id))
+    plan.warn(texts.map(text => `service ${nameOf(old)}: ${text}`))
+  }
+  plan.warn(backupWarnings(tx, comparison))
+}
+
+function backupWarnings(tx: ReadTx, { declared, specs }: StackComparison): readonly string[] {
+  const managed = volumesWithPolicy(tx, declared.name)
+  return [
+    ...managed.flatMap(volume => failoverWarnings(tx, volume)),
+    ...managed.flatMap(volume => holderWarnings(tx, volume)),
+    ...destinationWarnings(tx, volumesOfDeploy(tx, declared.name, specs), declared.nowMs),
+  ]
+}

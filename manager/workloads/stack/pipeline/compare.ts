@@ -1,0 +1,108 @@
+// Compares the declared stack with the stored one, and stages every difference in the transaction.
+// The later phases of a deploy therefore see the stack as it will be.
+import { ErrorCollector } from '../../../../runtime/error-collector.ts'
+import { mapBackups } from '../../../../services/model/backup-destinations.ts'
+import { groupsOf } from '../../../../services/model/group.ts'
+import { isChange } from '../../../../services/model/stack-steps.ts'
+import { admitAddedReplicas } from '../../../data/volumes/added-replicas.ts'
+import { resolveRoutes } from '../../../nodes/routes/entries.ts'
+import type { Tx } from '../../../state/store/types.ts'
+import { admitServiceUpdate } from '../../admission/service.ts'
+import { keepAnonymousVolumes } from '../anonymous-volumes.ts'
+import { dataWarnings, stopReplacedWriters } from '../data-checks.ts'
+import type { DeclaredStack } from '../declared.ts'
+import { deployKeptVolumes } from '../kept-volumes.ts'
+import { partsOf } from '../labels.ts'
+import { deployIgnoredErrors } from '../migration-errors.ts'
+import { recordMovedRoutes } from '../moved-routes.ts'
+import { deployRenames } from '../renames.ts'
+import { reserveNames } from '../reserved-names.ts'
+import { restartDependents } from '../restarts.ts'
+import { retiringWarning } from '../retiring.ts'
+import { type ApplyBackupSettings, deployVolume } from '../volumes.ts'
+import type { StackComparison } from './comparison.ts'
+import { StackParts } from './parts.ts'
+import type { StackPlanBuilder } from './plan.ts'
+
+/** @throws StatusError if a declared object is invalid, or belongs to another stack */
+export function compare(
+  tx: Tx,
+  declared: DeclaredStack,
+  plan: StackPlanBuilder,
+  applySettings: ApplyBackupSettings,
+): StackComparison {
+  const { name, nowMs } = declared
+  const parts = new StackParts(tx, declared, plan)
+  const { before, replaced, updates } = parts
+  stageResources(parts, declared)
+
+  const stored = partsOf(tx, 'service', name)
+  const earlier = stored.filter(({ retiring }) => !retiring)
+  const groups = groupsOf(stored, tx.list('volume'))
+  const served = resolveRoutes(tx)
+  // Removals come first, so that a new service can use a removed service's port.
+  const leaving = parts.takeOutUndeclared()
+  stageServices(tx, parts, declared, plan)
+  plan.warn(recordMovedRoutes(tx, partsOf(tx, 'service', name), served, nowMs))
+  const retiring = deployRenames(tx, declared, stored, before, groups)
+  plan.warn(retiring.map(retiringWarning))
+  stopReplacedWriters(tx, earlier, before, nowMs)
+  plan.warn(reserveNames(tx, name, stored, declared.isRollback))
+  stageVolumes(tx, parts, declared, plan, applySettings)
+  parts.stack([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
+  restartDependents(tx, plan, before, (service, spec) =>
+    updates.changed(service, spec, admitServiceUpdate),
+  )
+  plan.warn(deployIgnoredErrors(tx, declared, [...before.keys()]))
+  plan.warn(dataWarnings(tx, earlier, before))
+
+  const specs = [...before.keys()].flatMap(id => tx.get('service', id)?.spec ?? [])
+  const changes = plan.steps().filter(isChange)
+  return { declared, stored, earlier, groups, before, replaced, specs, changes }
+}
+
+/** These errors are reported alone, because services that use the resources would add more. */
+function stageResources(parts: StackParts, { networks, secrets, configs }: DeclaredStack): void {
+  const errors = new ErrorCollector()
+  for (const network of networks) errors.run(() => parts.network(network))
+  for (const secret of secrets) errors.run(() => parts.payload('secret', secret))
+  for (const config of configs) errors.run(() => parts.payload('config', config))
+  errors.throwAny()
+}
+
+function stageServices(
+  tx: Tx,
+  parts: StackParts,
+  declared: DeclaredStack,
+  plan: StackPlanBuilder,
+): void {
+  const { services, warnings } = keepAnonymousVolumes(tx, declared.services, (stored, requested) =>
+    parts.updates.replaces(stored, requested),
+  )
+  const errors = new ErrorCollector()
+  for (const service of services) errors.run(() => parts.service(service))
+  errors.throwAny()
+  plan.warn(warnings)
+}
+
+function stageVolumes(
+  tx: Tx,
+  { versions, before }: StackParts,
+  declared: DeclaredStack,
+  plan: StackPlanBuilder,
+  applySettings: ApplyBackupSettings,
+): void {
+  const errors = new ErrorCollector()
+  for (const { volume, newId } of declared.volumes) {
+    const versioned = mapBackups(volume, backup => ({
+      ...backup,
+      secret: versions.secret.get(backup.secret) ?? backup.secret,
+    }))
+    const deploy = { stack: declared.name, newId, applySettings }
+    const step = errors.run(() => deployVolume(tx, versioned, deploy))
+    if (step) plan.add(step)
+  }
+  errors.throwAny()
+  admitAddedReplicas(tx, before, declared)
+  plan.warn(deployKeptVolumes(tx, declared, before))
+}

@@ -1,0 +1,194 @@
+// Stages the objects that belong to a stack: its networks, secrets, configs and services.
+import { make } from '../../../../proto/codec.ts'
+import {
+  type ConfigSpec,
+  type NetworkSpec,
+  type SecretSpec,
+  type Service,
+  type Stack,
+  StackChange,
+  type StackPart,
+  v1,
+} from '../../../../proto/index.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { displayName, nameOf, specName } from '../../../../services/model/object-names.ts'
+import { phaseTexts } from '../../../../services/model/rollout.ts'
+import type { Tables, Tx } from '../../../state/store/types.ts'
+import { withLogins } from '../../admission/logins.ts'
+import { admitNewService } from '../../admission/service.ts'
+import { changeStep, newPortTexts } from '../change-step.ts'
+import type { DeclaredResource, DeclaredService, DeclaredStack } from '../declared.ts'
+import { PART_KINDS, type PartKind, partsOf, stackOf } from '../labels.ts'
+import { deployNetwork } from '../networks.ts'
+import { requireExternalExists, requireOwnedByStack } from '../ownership.ts'
+import { deployPayload, type PayloadKind, withVersions } from '../payloads.ts'
+import { reinstate, takeOutService } from '../retiring.ts'
+import { changedFileTargets } from '../seeded-files.ts'
+import { StackServiceUpdates } from '../service-updates.ts'
+import { supersededPayloads } from '../superseded.ts'
+import type { ServiceReplacement } from './comparison.ts'
+import type { StackPlanBuilder } from './plan.ts'
+
+/** Writes each object to the transaction, and adds its step to the plan. */
+export class StackParts {
+  /** The declared services as they were before the deploy, by ID. */
+  readonly before = new Map<string, Service | undefined>()
+  readonly replaced: ServiceReplacement[] = []
+  /** Maps each declared secret or config name to the name of the version that services use. */
+  readonly versions = { secret: new Map<string, string>(), config: new Map<string, string>() }
+  readonly updates: StackServiceUpdates
+  readonly #tx: Tx
+  readonly #declared: DeclaredStack
+  readonly #plan: StackPlanBuilder
+  /** IDs of the resources that belong to the stack after the deploy, by kind. */
+  readonly #kept: Record<PartKind, Set<string>> = {
+    network: new Set(),
+    secret: new Set(),
+    config: new Set(),
+    service: new Set(),
+  }
+
+  constructor(tx: Tx, declared: DeclaredStack, plan: StackPlanBuilder) {
+    this.#tx = tx
+    this.#declared = declared
+    this.#plan = plan
+    this.updates = new StackServiceUpdates(tx, declared, this.versions)
+  }
+
+  network(part: DeclaredResource<NetworkSpec>): void {
+    const deployed = deployNetwork(this.#tx, this.#declared.name, part)
+    if (!deployed) return
+    const { id, change, details } = deployed
+    this.#kept.network.add(id)
+    this.#plan.add({ kind: 'network', change, name: part.name, details })
+  }
+
+  payload(kind: PayloadKind, part: DeclaredResource<SecretSpec | ConfigSpec>): void {
+    const { name, spec } = part
+    if (spec === undefined) {
+      const [found] = this.#tx.byName(kind, name)
+      this.versions[kind].set(name, name)
+      // An exported Compose file declares the stack's own secrets and configs as external.
+      if (found && this.#isCurrentPart(found)) {
+        this.#kept[kind].add(found.id)
+        this.#plan.add({ kind, change: StackChange.KEEP, name })
+      }
+      return requireExternalExists(kind, name, found)
+    }
+    const deployed = deployPayload(this.#tx, this.#declared.name, kind, { ...part, spec })
+    const { id, version, change, details } = deployed
+    this.#kept[kind].add(id)
+    this.versions[kind].set(name, version)
+    this.#plan.add({ kind, change, name, versionName: version === name ? '' : version, details })
+  }
+
+  service(declared: DeclaredService): void {
+    const [found] = this.#tx.byName('service', specName(declared.spec))
+    const id = found?.id ?? declared.newId
+    this.before.set(id, found)
+    this.#kept.service.add(id)
+    if (found) this.#update(found, declared)
+    else this.#create(declared)
+  }
+
+  /**
+   * Removes resources that are no longer declared. Services are removed unless they may have a
+   * successor, and other resources once they are unused.
+   * @returns the resources whose removal is deferred
+   */
+  takeOutUndeclared(): readonly StackPart[] {
+    const { prune, services, nowMs } = this.#declared
+    const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
+    const earlier = new Set(this.#stack()?.leaving.map(({ id }) => id))
+    const declared = new Set(services.map(({ spec }) => spec.annotations?.name.toLowerCase()))
+    const leaving: StackPart[] = []
+    for (const kind of PART_KINDS) {
+      for (const object of partsOf(this.#tx, kind, this.#declared.name)) {
+        const name = displayName(object)
+        if (this.#kept[kind].has(object.id)) continue
+        // A hook's job is removed together with its service.
+        if ('rollout' in object && object.rollout?.hookOf) continue
+        if (kind === 'service' && declared.has(name.toLowerCase())) continue
+        const shouldRemove = prune || superseded.has(object.id) || earlier.has(object.id)
+        if (shouldRemove && kind === 'service') takeOutService(this.#tx, object.id, nowMs)
+        else if (shouldRemove) leaving.push({ kind, id: object.id })
+        else this.#kept[kind].add(object.id)
+        if (superseded.has(object.id) || earlier.has(object.id)) continue
+        const change = shouldRemove ? StackChange.TAKE_OUT : StackChange.LEFT_OVER
+        this.#plan.add({ kind, change, name })
+      }
+    }
+    return leaving
+  }
+
+  /**
+   * Writes the stack object itself, which lists its parts.
+   * @param stored all services of the stack before the deploy
+   */
+  stack(leaving: readonly StackPart[], stored: readonly Service[]): void {
+    const { name, newId } = this.#declared
+    const before = this.#stack()
+    const names = (kind: PartKind): string[] =>
+      [...this.#kept[kind]].map(id => nameOf(this.#tx.get(kind, id))).toSorted()
+    const spec = {
+      annotations: before?.spec?.annotations ?? { name, labels: {} },
+      services: names('service'),
+      networks: names('network'),
+      secrets: names('secret'),
+      configs: names('config'),
+    }
+    const services = [...stored, ...partsOf(this.#tx, 'service', name)]
+    const known = withLogins(this.#tx, before ?? make(v1.Stack, { id: newId }), services)
+    const atomic = this.#declared.declaresAtomic ?? known.atomic
+    const recreated = known.removing && { recreatedAtMs: this.#declared.nowMs }
+    const after = { ...known, ...recreated, spec, removing: false, leaving, atomic }
+    if (before && before.atomic !== atomic) {
+      const details = [`atomic: ${!atomic} → ${atomic}`]
+      this.#plan.add({ kind: 'stack', change: StackChange.CHANGE, name, details })
+    }
+    if (before === undefined) this.#tx.create('stack', after)
+    else if (!equal({ ...before, meta: null }, { ...after, meta: null }))
+      this.#tx.update('stack', after, { spec: true })
+  }
+
+  #create({ spec, newId }: DeclaredService): void {
+    const versioned = withVersions(spec, this.versions)
+    const fresh = admitNewService(this.#tx, newId, versioned, this.updates.origin(spec))
+    const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
+    this.#tx.create('service', service)
+    const details = [...newPortTexts(null, spec), ...phaseTexts(service.rollout && spec.rollout)]
+    this.#plan.add({ kind: 'service', change: StackChange.ADD, name: specName(spec), details })
+  }
+
+  #update(found: Service, declared: DeclaredService): void {
+    const tx = this.#tx
+    requireOwnedByStack(this.#declared.name, 'service', found)
+    const next = this.updates.updated(found, declared)
+    if (next) tx.update('service', next, { spec: true })
+    if (found.retiring) reinstate(tx, found.id)
+    if (!next) {
+      const change = found.retiring ? StackChange.ADD : StackChange.KEEP
+      return this.#plan.add({ kind: 'service', change, name: specName(declared.spec) })
+    }
+    const isRollout =
+      !this.#declared.isRollback &&
+      next.rollout !== found.rollout &&
+      next.rollout?.startedAtMs === this.#declared.nowMs
+    const step = changeStep(found, next, isRollout, this.#declared.hidesValues)
+    const causes = changedFileTargets(tx, this.#declared, found).map(
+      target => `restarts because ${target} changes`,
+    )
+    if (step.replacesTasks)
+      this.replaced.push({ requested: declared.spec, before: found, after: next })
+    this.#plan.add({ ...step, details: [...causes, ...step.details] })
+  }
+
+  #isCurrentPart(object: Tables[PartKind]): boolean {
+    const isLeaving = this.#stack()?.leaving.some(({ id }) => id === object.id) ?? false
+    return stackOf(object) === this.#declared.name && !isLeaving
+  }
+
+  #stack(): Stack | undefined {
+    return this.#tx.byName('stack', this.#declared.name)[0]
+  }
+}

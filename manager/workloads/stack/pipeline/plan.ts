@@ -1,0 +1,43 @@
+import { make } from '../../../../proto/codec.ts'
+import { type StackStep, v1 } from '../../../../proto/index.ts'
+
+/** What a deploy does. The CLI, the console and Git links all print this object. */
+export interface StackPlan {
+  readonly steps: readonly StackStep[]
+  readonly warnings: readonly string[]
+}
+
+/** Identifies the object that a step is about. */
+export type StepSubject = Pick<StackStep, 'kind' | 'name'>
+
+/** Collects a plan. It has one step for each object, in the order in which they were added. */
+export class StackPlanBuilder {
+  readonly #steps = new Map<string, StackStep>()
+  readonly #warnings: string[] = []
+
+  /** If the object has a step already, adds the details and marks to it, and sets the other fields. */
+  add(step: StepSubject & Partial<StackStep>): void {
+    const earlier = this.step(step)
+    const details = [...(earlier?.details ?? []), ...(step.details ?? [])]
+    const marks = [...(earlier?.marks ?? []), ...(step.marks ?? [])]
+    this.#steps.set(keyOf(step), make(v1.StackStep, { ...earlier, ...step, details, marks }))
+  }
+
+  step(subject: StepSubject): StackStep | undefined {
+    return this.#steps.get(keyOf(subject))
+  }
+
+  steps(): readonly StackStep[] {
+    return [...this.#steps.values()]
+  }
+
+  warn(warnings: readonly string[]): void {
+    for (const warning of warnings) this.#warnings.push(warning)
+  }
+
+  build(): StackPlan {
+    return { steps: this.steps(), warnings: this.#warnings }
+  }
+}
+
+const keyOf = ({ kind, name }: StepSubject): string => `${kind} ${name}`

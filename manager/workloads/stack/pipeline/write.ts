@@ -1,0 +1,36 @@
+// Records a deploy in the history of the stack and its services.
+import type { Tx } from '../../../state/store/types.ts'
+import { recordRevision } from '../../revisions/history.ts'
+import { recordStackRevision } from '../history.ts'
+import { checkSize, fits } from '../size.ts'
+import { recordSource } from '../source.ts'
+import type { StackComparison } from './comparison.ts'
+import type { StackPlanBuilder } from './plan.ts'
+
+/**
+ * The records are written in order of importance, because those that do not fit are left out.
+ * @param withNewFiles the names of the services whose files have changed
+ * @returns the number of the stack's new revision, or 0 if none was recorded
+ * @throws StatusError ResourceExhausted if the deploy is too large even without them
+ */
+export function write(
+  tx: Tx,
+  { declared, before, changes }: StackComparison,
+  withNewFiles: readonly string[],
+  plan: StackPlanBuilder,
+): number {
+  const { name, author } = declared
+  const isChanged = changes.length + withNewFiles.length > 0
+  const changed = changes.filter(({ kind }) => kind === 'service').map(step => step.name)
+  checkSize(tx, name, author)
+  const [stack] = tx.byName('stack', name)
+  const history =
+    isChanged && stack
+      ? recordStackRevision(tx, stack, declared, [...changed, ...withNewFiles])
+      : { revision: 0, warnings: [] }
+  plan.warn(history.warnings)
+  const revisions = [...before.keys()].flatMap(id => recordRevision(tx, id, author))
+  if (!fits(tx, author)) for (const id of revisions) tx.delete('revision', id)
+  plan.warn(recordSource(tx, declared, isChanged))
+  return history.revision
+}
