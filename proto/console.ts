@@ -57,6 +57,8 @@ export interface ConsoleTaskRow {
   readonly iteration: number
   /** The reason why the task is being moved to another node. Empty if it is not being moved. */
   readonly moves: string
+  /** Why the task has no node yet, or has to keep running. */
+  readonly waitsFor?: string
   /** The ID of the node whose data a pending task is waiting for. */
   readonly awaitsDataFrom?: string
   /** Set only for a standalone container. */
@@ -91,6 +93,8 @@ export interface ConsoleServiceRow extends Omit<Service, 'previousSpec'> {
   readonly nextRunAtMs: number
   /** What holds up the rollout, or ''. The manager formats it, to keep the first page small. */
   readonly waitsFor: string
+  /** Why the job's queued runs have not started. */
+  readonly queueWaitsFor?: string
 }
 
 /**

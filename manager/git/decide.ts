@@ -13,7 +13,7 @@ import { isHalted, isPinPending, isUnserved, withAttempt } from './attempt.ts'
 import type { GitCheckout } from './runner.ts'
 
 /** How long a new commit waits for the previous commit's rollout. */
-const ROLLOUT_WAIT_MS = 600_000
+export const ROLLOUT_WAIT_MS = 600_000
 const DEFAULT_FILES = ['compose', 'docker-compose'].flatMap(base =>
   ['yaml', 'yml', 'override.yaml', 'override.yml'].map(suffix => `${base}.${suffix}`),
 )

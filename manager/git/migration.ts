@@ -1,10 +1,18 @@
 // Finds the work of a rollout that a Git deploy must not interrupt.
-import { DeployState, type GitLink, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
+import {
+  DeployState,
+  type GitLink,
+  type Service,
+  TaskState,
+  type Wait,
+  WaitReason,
+} from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isJobTask, isRunnable, observedState } from '../../services/model/task.ts'
 import { migrationFinding } from '../../services/status/git.ts'
 import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
+import { phaseWait } from '../../services/status/waits.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
@@ -40,11 +48,20 @@ export function runningMigration(tx: ReadTx, name: string, nowMs: number): Wait 
       return state === TaskState.STARTING || (state === TaskState.RUNNING && runsOnce)
     })
     if (migrating.length === 0) continue
-    const deadlineMs = rollout?.hookOf ? 0 : Math.max(...migrating.map(migrationDeadlineMs))
+    const deadlineMs = rollout?.hookOf
+      ? hookDeadlineMs(tx, service)
+      : Math.max(...migrating.map(migrationDeadlineMs))
     const facts = { subject: nameOf(service), service: name, deadlineMs }
     return waitOf(WaitReason.WAIT_GIT_MIGRATION, facts)
   }
   return undefined
+}
+
+/** Returns 0 for the hook of an earlier revision, whose timeout is no longer stored. */
+function hookDeadlineMs(tx: ReadTx, hook: Service): number {
+  const owner = tx.get('service', hook.rollout?.hookOf ?? '')
+  const wait = owner && phaseWait(owner)
+  return wait?.reason === WaitReason.WAIT_HOOK ? wait.deadlineMs : 0
 }
 
 /**

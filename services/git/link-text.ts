@@ -7,7 +7,7 @@ import {
   WaitReason,
 } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
-import { waitCause, waitOf, waitText } from '../model/wait.ts'
+import { waitOf, waitText } from '../model/wait.ts'
 import { queueWait } from './waits.ts'
 
 export const GIT_STATES = {
@@ -65,7 +65,7 @@ export function attemptResult({ state, revision, message }: GitAttempt): string 
 }
 
 /** Lists the reasons why the stack may not be running the newest commit, and other failures. */
-export function linkFindings(status: GitLinkStatus): readonly string[] {
+export function linkFindings(status: GitLinkStatus, nowMs?: number): readonly string[] {
   const { link, changed } = status
   if (!link) return []
   const { paused, checkError, attempt, head, skippedCommit, reportError } = link
@@ -77,7 +77,7 @@ export function linkFindings(status: GitLinkStatus): readonly string[] {
     checkError && `cannot read the repository: ${checkError}`,
     attempt?.message && `commit ${shortCommit(attempt.commit)} ${attemptResult(attempt)}`,
     head === skippedCommit && head && skipReason(status),
-    !paused && syncAdvice(status),
+    !paused && syncAdvice(status, nowMs),
     changed.length > 0 && `changed by hand until the next deploy: ${namesText(changed)}`,
     reportError && `the commit status was not accepted: ${reportError}`,
   ].filter((text): text is string => Boolean(text))
@@ -90,13 +90,17 @@ function skipReason(status: GitLinkStatus): string {
   return `stays at commit ${shortCommit(status.commit)} until the next push; the newest commit is not deployed; to try it, run: skein git sync ${linkedStack(status)}`
 }
 
-function syncAdvice(status: GitLinkStatus): string {
+function syncAdvice(status: GitLinkStatus, nowMs: number | undefined): string {
   const { attempt, head = '' } = status.link ?? {}
   const sync = `run: skein git sync ${linkedStack(status)}`
-  if (status.migrating)
-    return `the next deploy is ${waitCause(waitOf(WaitReason.WAIT_GIT_MIGRATION, { subject: status.migrating }))}`
-  const queued = status.link && queueWait(status.link)
-  if (queued) return `commit ${shortCommit(head)} is ${waitText(queued)}`
+  if (status.migrating) {
+    // A 0.5 manager sends only the service's name.
+    const facts = { subject: status.migrating, service: linkedStack(status) }
+    const wait = status.wait ?? waitOf(WaitReason.WAIT_GIT_MIGRATION, facts)
+    return `the next deploy is ${waitText(wait, nowMs)}`
+  }
+  const queued = queueWait(status)
+  if (queued) return `commit ${shortCommit(head)} is ${waitText(queued, nowMs)}`
   if (attempt?.state === GitState.GIT_SUCCEEDED && ![attempt.commit, ''].includes(status.commit))
     return `rolled back to commit ${shortCommit(status.commit)}; to deploy the newest commit again, ${sync}`
   return ''

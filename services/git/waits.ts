@@ -1,5 +1,11 @@
-// The waits of a Git link that follow from the link alone.
-import { type GitLink, GitState, type Wait, WaitReason } from '../../proto/index.ts'
+// The waits of a Git link that a client can derive.
+import {
+  type GitLink,
+  type GitLinkStatus,
+  GitState,
+  type Wait,
+  WaitReason,
+} from '../../proto/index.ts'
 import { nameOf } from '../model/object-names.ts'
 import { waitOf } from '../model/wait.ts'
 
@@ -13,11 +19,16 @@ export function retryWait(link: GitLink): Wait | undefined {
 }
 
 /** Returns why the newest commit has not been tried yet. */
-export function queueWait(link: GitLink): Wait | undefined {
+export function queueWait({ link, queuedUntilMs }: GitLinkStatus): Wait | undefined {
+  if (!link) return undefined
   const { attempt, head, skippedCommit } = link
   if (['', attempt?.commit, skippedCommit].includes(head)) return undefined
   const isBuilding = attempt?.state === GitState.GIT_DEPLOYING
   if (!isBuilding && attempt?.state !== GitState.GIT_ROLLING_OUT) return undefined
   const detail = isBuilding ? 'build' : 'rollout'
-  return waitOf(WaitReason.WAIT_GIT_QUEUE, { subject: nameOf(link), detail })
+  return waitOf(WaitReason.WAIT_GIT_QUEUE, {
+    subject: nameOf(link),
+    detail,
+    deadlineMs: queuedUntilMs ?? 0,
+  })
 }

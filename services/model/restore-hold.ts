@@ -2,10 +2,8 @@
 // such work elsewhere. The restored managers would stop it, so they wait for the user's consent.
 import { type Node, type Wait, WaitReason } from '../../proto/index.ts'
 import { nodeName } from './object-names.ts'
-import { waitCause, waitOf } from './wait.ts'
-
-/** The leader adds this label to a node that it holds. The user removes it to release the node. */
-export const RESTORE_HOLD_LABEL = 'skein.restore-hold'
+import { waitCause, waitOf, waitText } from './wait.ts'
+import { RESTORE_HOLD_LABEL } from './wait-reasons.ts'
 
 export function isHeldByRestore({ spec, status }: Node): boolean {
   return status?.leftBehind === true && spec?.annotations?.labels[RESTORE_HOLD_LABEL] !== undefined
@@ -34,8 +32,9 @@ export function withoutRestoreHold(node: Node): Node {
   return { ...node, spec: { ...spec, annotations: { ...spec.annotations, labels } } }
 }
 
-export function restoreHoldRemedy(reference: string): string {
-  return `deploy again what has changed since the backup; then, to let the node connect and stop its newer containers, run on a manager: skein node update --label-rm ${RESTORE_HOLD_LABEL} ${reference}`
+/** @param subject the node's name or ID */
+export function restoreHoldWait(subject: string): Wait {
+  return waitOf(WaitReason.WAIT_RESTORE_HOLD, { subject })
 }
 
 const MAX_LISTED_PEERS = 3
@@ -53,5 +52,5 @@ function survivorWait(subject: string): Wait {
 }
 
 export function restoreHoldRejection({ id }: Node): string {
-  return `the cluster was restored from a backup, and holds this node because it may run or use newer containers; ${restoreHoldRemedy(id)}; if this is a rejoin, repeat it afterwards`
+  return `the cluster was restored from a backup, and this node is ${waitText(restoreHoldWait(id))}; if this is a rejoin, repeat it afterwards`
 }

@@ -12,7 +12,11 @@ export const ORDER_LIMIT_MS = 120_000
 /** Returns why the tasks of a stopped service have not been told to stop yet. */
 export function stopOrderWait(service: Service, tasks: readonly Task[]): Wait | undefined {
   if (!service.stopped || !tasks.some(isRunnable)) return undefined
-  return waitOf(WaitReason.WAIT_STOP_ORDER, { subject: nameOf(service) })
+  // The deadline depends on other services, so the orchestrator stores it.
+  const stored = tasks.find(
+    task => isRunnable(task) && task.wait?.reason === WaitReason.WAIT_STOP_ORDER,
+  )
+  return stored?.wait ?? waitOf(WaitReason.WAIT_STOP_ORDER, { subject: nameOf(service) })
 }
 
 /** Returns why a service has no task, although its stack has been started again. */

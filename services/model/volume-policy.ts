@@ -67,16 +67,6 @@ function describeBackup(backup: VolumeBackup): string {
   return parts.filter(part => part !== false).join(', ')
 }
 
-/**
- * Returns a suffix for the status message of a task that is waiting because the node that stores
- * its volume is down or has been removed.
- */
-export function failoverNote(volume: Volume | undefined): string {
-  if (!volume?.failover || volume.move) return ''
-  if (volume.failoverObstacle !== '') return `; it cannot fail over: ${volume.failoverObstacle}`
-  return `; it will fail over once the node has been lost for ${formatDuration(volume.failover.afterMs)}`
-}
-
 export function describeLoss({ capturedAtMs, lostMs }: VolumeFailover): string {
   const lost = formatDuration(Math.ceil(lostMs / 1_000) * 1_000)
   return `restored the backup from ${new Date(capturedAtMs).toISOString()}; up to ${lost} of writes were lost, plus any that the old node accepted while it was down`

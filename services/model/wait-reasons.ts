@@ -18,7 +18,7 @@ export interface WaitDescription {
   /** The manual's description of what waits, and for what. */
   readonly meaning: string
   /** The manual's placeholder for the subject. */
-  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'VOLUME' | 'STACK' | 'NETWORK'
+  readonly subject: 'TASK' | 'SERVICE' | 'NODE' | 'VOLUME' | 'STACK' | 'NETWORK' | 'DOMAIN'
   /** The manual's description of the deadline. Unset if the wait never expires. */
   readonly limit?: string
   /** Set if every change waits like this, so that the wait is no problem in itself. */
@@ -42,6 +42,9 @@ const agentText = (w: Wait): string => `waiting for node ${w.subject} to start $
 const oldTaskText = (w: Wait): string =>
   `waiting for the old task on ${w.subject} to stop ${w.detail}`
 const migrationText = (w: Wait): string => `waiting for ${w.subject}, which may be migrating data`
+
+/** The leader adds this label to a node that it holds. The user removes it to release the node. */
+export const RESTORE_HOLD_LABEL = 'skein.restore-hold'
 
 /** Begins the text of every wait of a pruned service. `Retirement.waits_for` has the rest. */
 export const KEEPS_SERVING = 'keeps serving until '
@@ -608,6 +611,36 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     text: w => `waiting for ${w.subject} to rejoin the restored cluster`,
     override: () =>
       'surviving nodes that share a network keep serving, and connect together once each has rejoined, runs its daemon and is not held',
+  },
+  [WaitReason.WAIT_RESTORE_HOLD]: {
+    code: 'restore-hold',
+    meaning: 'After a cluster restore, a node with newer work connects once a user releases it.',
+    subject: 'NODE',
+    text: () => 'held because it may run or use containers that are newer than the restored backup',
+    override: a =>
+      `deploy again what has changed since the backup; then, to let the node connect and stop its newer containers, run on a manager: skein node update --label-rm ${RESTORE_HOLD_LABEL} ${a.subject}`,
+  },
+  [WaitReason.WAIT_FAILOVER]: {
+    code: 'failover',
+    meaning: 'A volume with a failover policy is restored on another node after a delay.',
+    subject: 'VOLUME',
+    limit: "the policy's `after` (2 minutes), and that of `fence`",
+    text: w => `volume ${w.subject} will fail over once the node has been lost for ${w.detail}`,
+    override: a => `to fail over sooner, run: skein volume failover ${a.subject}`,
+  },
+  [WaitReason.WAIT_BLOCKED_FAILOVER]: {
+    code: 'blocked-failover',
+    meaning: 'A failover is due, but is impossible or could lose more than its policy allows.',
+    subject: 'VOLUME',
+    text: w => `volume ${w.subject} cannot fail over: ${w.detail}`,
+    override: a => `restore the node, or see: skein volume inspect ${a.subject}`,
+  },
+  [WaitReason.WAIT_CERTIFICATE_ORDER]: {
+    code: 'certificate-order',
+    meaning: 'A certificate is ordered once the cluster is below its limit of recent orders.',
+    subject: 'DOMAIN',
+    text: w => `waiting to be ordered: ${w.detail}`,
+    override: () => 'to serve the name sooner, give its route a certificate from a secret',
   },
   [WaitReason.WAIT_OTHER]: {
     code: 'other',

@@ -3,6 +3,7 @@ import type { Node, Volume, VolumeBackup } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { backupsOf, destinationName } from '../model/backup-destinations.ts'
 import { pausesIfNeeded, TORN_BACKUP } from '../model/backup-mode.ts'
+import { blockedFailoverWait } from '../model/failover-wait.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
@@ -20,7 +21,8 @@ export function volumeFindings(
   groupWaitOf: (volume: Volume) => string,
   nowMs: number,
 ): readonly (Finding | false)[] {
-  const { move, failoverObstacle } = volume
+  const { move } = volume
+  const failover = blockedFailoverWait(volume)
   const name = shellQuote(displayName(volume))
   const backups = backupsOf(volume)
   const exposed = backups.flatMap(({ copiesError, copyingSinceMs = -Infinity, damage }) => [
@@ -39,11 +41,11 @@ export function volumeFindings(
       remedy: `run skein volume rm ${name} and restore the backup again`,
       output: [move?.error ?? ''],
     },
-    failoverObstacle !== '' && {
+    failover !== undefined && {
       code: 'failover-blocked',
       message: 'is on a lost node and cannot fail over',
-      remedy: `restore the node, or see: skein volume inspect ${name}`,
-      output: [failoverObstacle],
+      remedy: failover.override,
+      output: [failover.detail],
     },
     ...backupFindings(backups, commandFor, () => groupWaitOf(volume)),
     (exposed.length > 0 || isTorn) && {

@@ -9,6 +9,7 @@ import {
 import { shellQuote } from '../../runtime/text.ts'
 import { dueText } from '../format/route-status.ts'
 import { certificateStatus, isExpiring } from '../routes/certificate-status.ts'
+import { storedOrderWait } from '../routes/order-limit.ts'
 import type { Finding, StatusState } from './problem.ts'
 
 /** The exit codes of a container that was asked to stop, or was then killed. */
@@ -66,7 +67,10 @@ export function certificateFinding(
     listing.wantedIssuer === CertificateIssuer.ISSUER_SECRET
       ? 'store a valid certificate in a new secret, and update the route'
       : `fix the cause, then run: skein certificate renew ${shellQuote(id)}`
-  const details = { remedy, output: [error] }
+  const details = {
+    remedy: storedOrderWait(listing.certificate)?.override ?? remedy,
+    output: [error],
+  }
   if (status === 'failed')
     return { code: 'certificate-invalid', message: 'has no certificate', ...details }
   if (status === 'expired')

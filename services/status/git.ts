@@ -34,16 +34,15 @@ export function linkFinding(link: GitLink): Finding | undefined {
 export function retryFinding(link: GitLink, nowMs: number): Finding | undefined {
   const { attempt, checkError } = link
   if (!attempt || attempt.state >= GitState.GIT_ROLLING_OUT || checkError !== '') return undefined
-  const { state, commit, message, startedAtMs } = attempt
-  const [lacksImage, wait] = [state === GitState.GIT_AWAITING_IMAGE, retryWait(link)]
+  const { commit, startedAtMs } = attempt
+  const wait = retryWait(link)
   if (!wait || nowMs - startedAtMs < REPORT_AFTER_MS) return undefined
   return {
     code: 'git-deploy-waiting',
-    message: `is waiting ${lacksImage ? 'for an image ' : ''}to deploy commit ${commit.slice(0, 7)}`,
-    remedy: lacksImage
-      ? wait.override
-      : `for details, run: skein git logs ${shellQuote(nameOf(link))}`,
-    output: message.split('\n').slice(0, 4),
+    message: `is waiting to deploy commit ${commit.slice(0, 7)}`,
+    remedy: wait.override,
+    // The wait's detail is a command's output, which not every user may read.
+    output: waitCause(wait).split('\n').slice(0, 4),
     sinceMs: startedAtMs,
   }
 }

@@ -25,9 +25,10 @@ import { shortageFinding } from './memory.ts'
 import {
   isAbsentSurvivor,
   isHeldByRestore,
-  restoreHoldRemedy,
+  restoreHoldWait,
   SURVIVOR_REMEDY,
 } from '../model/restore-hold.ts'
+import { waitCause } from '../model/wait.ts'
 
 const REJOIN_HINT =
   '; if the managers have new addresses, run on it: skein swarm join --rejoin --token TOKEN ADDRESS'
@@ -78,8 +79,9 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
   // A drained worker may be shut down for maintenance.
   if (node.spec?.availability === NodeAvailability.DRAIN && tasks === 0 && !node.manager && !isHeld)
     return undefined
+  const hold = restoreHoldWait(nodeReference(node, state.byName('node', nodeName(node))))
   const remedy = isHeld
-    ? restoreHoldRemedy(name)
+    ? hold.override
     : isAbsentSurvivor(node)
       ? SURVIVOR_REMEDY
       : `start the host and its daemon (systemctl start skein)${node.status?.leftBehind ? REJOIN_HINT : ''}`
@@ -92,7 +94,7 @@ function absenceFinding(state: StatusState, node: Node, name: string): Finding |
   return {
     code: 'node-down',
     message: isHeld
-      ? 'is held because it may run or use containers that are newer than the restored backup; its containers keep running, cut off from the connected nodes, and the surviving nodes on its networks wait for it'
+      ? `is ${waitCause(hold)}; its containers keep running, cut off from the connected nodes, and the surviving nodes on its networks wait for it`
       : `is down${message && `: ${message}`}${left}`,
     remedy: `${remedy}; if it is gone for good, run: ${demote}skein node rm ${name}`,
     sinceMs,

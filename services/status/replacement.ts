@@ -1,5 +1,5 @@
 // Replacements that make no progress, although the new task has a node.
-import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
 import { crashText, hasCrashed } from '../model/crash.ts'
 import { nodeNameOf } from '../model/object-names.ts'
 import { longGraceText } from '../model/task-shutdown.ts'
@@ -12,15 +12,14 @@ import {
   isSameSlot,
   isVacating,
   observedState,
-  taskLabel,
 } from '../model/task.ts'
 import { demandOf } from '../resource/demand.ts'
 import { fits } from '../resource/resource.ts'
 import { formatDuration } from '../resource/parse.ts'
 import type { Finding, StatusState } from './problem.ts'
 import type { NodesById } from './replicas.ts'
-import { waitText } from '../model/wait.ts'
-import { oldTaskWait } from './waits.ts'
+import { waitOf, waitText } from '../model/wait.ts'
+import { oldTaskWait, preparationWait, taskFacts } from './waits.ts'
 import { retirementWait } from '../model/stored-waits.ts'
 
 const STALL_MS = 20_000
@@ -33,23 +32,23 @@ export function stalledReplacement(
   slot: readonly Task[],
   nodes: NodesById,
   nowMs: number,
-): { readonly reason: string; readonly output?: string } | undefined {
+): { readonly wait: Wait; readonly output?: string } | undefined {
   const next = slot.findLast(isDesired)
   const old = slot.find(task => task !== next && holdsResources(task))
   if (!next || !old) return undefined
-  const name = taskLabel(old, nodes.get(old.nodeId))
+  const failed = (detail: string): Wait =>
+    waitOf(WaitReason.WAIT_NEW_TASK, { ...taskFacts(old, nodes), detail })
   if (isRunnable(old) && hasCrashed(next))
-    return { reason: `${name} keeps running, because its new task failed`, output: crashText(next) }
+    return { wait: failed('it failed, and the old task keeps running'), output: crashText(next) }
   if (isRunnable(old) && next.crashCount > old.crashCount && !next.status?.runningAtMs)
-    return { reason: `${name} keeps running, because its new task failed and is being tried again` }
+    return { wait: failed('it failed and is being tried again, and the old task keeps running') }
   if (!holdsResources(next) || nowMs - createdAtMs(next) < STALL_MS) return undefined
-  if (observedState(next) < TaskState.READY && next.status?.error)
-    return { reason: `the new task of ${name} cannot be prepared: ${next.status.error}` }
+  const unprepared = observedState(next) < TaskState.READY && preparationWait(next, nodes)
+  if (unprepared) return { wait: unprepared }
   if (isDesired(old) || next.desiredState !== TaskState.READY) return undefined
   const signalledMs = Math.max(stopDeadlineMs(old), createdAtMs(next))
   if (nowMs < signalledMs + (old.spec?.container?.stopGraceMs ?? 0) + STALL_MS) return undefined
-  const cause = old.status?.error || 'its node has not reported that it has stopped'
-  return { reason: `the new task of ${name} is waiting for the old one: ${cause}` }
+  return { wait: oldTaskWait(old, nodes) }
 }
 
 /** Explains why a pruned service still runs. Returns '' for any other service. */

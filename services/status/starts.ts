@@ -12,9 +12,11 @@ import {
   isTerminal,
   observedState,
 } from '../model/task.ts'
-import { formatDuration } from '../resource/parse.ts'
+import { waitCause, waitText } from '../model/wait.ts'
 import { routePortsOf } from '../routes/servers.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
+import type { NodesById } from './replicas.ts'
+import { oldTaskWait, phaseWait } from './waits.ts'
 
 /** How long a replacement may take to start while a service without routes has no running task. */
 const OUTAGE_MS = 45_000
@@ -63,6 +65,7 @@ export function slowStartFinding(
 export function outageFinding(
   service: Service,
   slots: readonly (readonly Task[])[],
+  nodes: NodesById,
   remedy: string,
   nowMs: number,
 ): Finding | undefined {
@@ -75,8 +78,9 @@ export function outageFinding(
       : slots.some(slot => hasLateReplacement(slot, nowMs))
   const old = slots.map(awaitedTask).find(Boolean)
   if (old && nowMs - sinceMs >= REPORT_AFTER_MS) {
-    const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
-    const message = `has no running task: waiting for the old task to stop (its stop grace period is ${grace})`
+    // The task's error may quote its health check, which not every user may read.
+    const status = old.status && { ...old.status, error: '' }
+    const message = `has no running task: ${waitCause(oldTaskWait({ ...old, status }, nodes))}`
     const severity = isDue ? 'critical' : 'warning'
     return { code: 'replicas-missing', severity, message, remedy, sinceMs }
   }
@@ -85,7 +89,8 @@ export function outageFinding(
   const held = isRolloutHeld(service) ? service.rollout : null
   const cause = task ? unreadyCause(task) : held && 'its rollout has not started any yet'
   const message = `has no running task${cause ? `: ${cause}` : ''}`
-  const output = held ? [held.message] : []
+  const wait = phaseWait(service)
+  const output = held ? [wait ? waitText(wait) : held.message] : []
   return { code: 'replicas-missing', severity: 'critical', message, remedy, sinceMs, output }
 }
 

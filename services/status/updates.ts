@@ -1,5 +1,5 @@
 // The problems of updates that have failed, are paused or cannot proceed.
-import { RolloutCode, type Service, type Task } from '../../proto/index.ts'
+import { type Service, type Task, WaitReason } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
 import { hasCrashed } from '../model/crash.ts'
@@ -21,14 +21,16 @@ import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
 import { waitCause, waitText } from '../model/wait.ts'
 import { retirementWait, updateWait } from '../model/stored-waits.ts'
+import { phaseWait } from './waits.ts'
 
 /** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
 export const ROLLED_BACK_MS = 3_600_000
 
-const PHASE_WAITS: Partial<Readonly<Record<RolloutCode, string>>> = {
-  [RolloutCode.DEPENDENCIES_UNMET]: 'its dependencies',
-  [RolloutCode.HOOK_QUEUED]: 'the hook of an earlier revision',
-}
+/** The phases that wait for something other than the revision's own work. */
+const REPORTED_PHASES: readonly WaitReason[] = [
+  WaitReason.WAIT_DEPENDENCY,
+  WaitReason.WAIT_EARLIER_HOOK,
+]
 
 const quotedName = (service: Service): string => shellQuote(displayName(service))
 
@@ -121,12 +123,12 @@ export function waitFinding(
 ): Finding | undefined {
   const { rollout } = service
   if (!rollout) return undefined
-  const { reason, sinceMs, updateStartedAtMs } = rollout
+  const { sinceMs, updateStartedAtMs } = rollout
   const remedy = `skein why ${quotedName(service)}`
-  const awaited = rollout.open && reason && PHASE_WAITS[reason.code]
-  if (awaited && nowMs - sinceMs >= REPORT_AFTER_MS) {
-    const message = `has a new revision that is waiting for ${awaited}`
-    return { code: 'update-waiting', message, remedy, sinceMs, output: [rollout.message] }
+  const phase = phaseWait(service)
+  if (phase && REPORTED_PHASES.includes(phase.reason) && nowMs - sinceMs >= REPORT_AFTER_MS) {
+    const message = 'has a new revision that is waiting'
+    return { code: 'update-waiting', message, remedy, sinceMs, output: [waitText(phase)] }
   }
   const wait = updateWait(service)
   if (!wait || isRolloutHeld(service)) return undefined

@@ -2,6 +2,7 @@
 // derived when they are read, and cost no writes.
 // @see docs/design/waits.md
 import {
+  NodeState,
   RolloutCode,
   type Service,
   type Task,
@@ -31,7 +32,7 @@ import { formatDuration } from '../resource/parse.ts'
 import type { NodesById } from './replicas.ts'
 import { startOrderWait, stopOrderWait } from '../model/stack-order.ts'
 import { watchLimitMs } from '../routes/moving.ts'
-import { hasExclusiveVolume } from '../model/fencing.ts'
+import { FENCED_AFTER_MS, hasExclusiveVolume, outlivesLease } from '../model/fencing.ts'
 import { isLostNode } from '../model/node.ts'
 import { awaitsPorts } from '../model/listening.ts'
 import type { Reason } from '../../runtime/errors.ts'
@@ -101,9 +102,14 @@ export function backgroundWaits(service: Service, nowMs: number): readonly Wait[
   const isScaled = Boolean(service.spec?.autoscale) && detail !== ''
   return [
     watchWait(service, nowMs),
-    service.runs?.queued.length ? waitOf(WaitReason.WAIT_EARLIER_RUN, { subject }) : undefined,
+    queuedRunWait(service),
     isScaled ? waitOf(WaitReason.WAIT_AUTOSCALING, { subject, detail }) : undefined,
   ].filter(wait => wait !== undefined)
+}
+
+export function queuedRunWait(service: Service): Wait | undefined {
+  if (!service.runs?.queued.length) return undefined
+  return waitOf(WaitReason.WAIT_EARLIER_RUN, { subject: nameOf(service) })
 }
 
 export function watchWait(service: Service, nowMs: number): Wait | undefined {
@@ -138,15 +144,12 @@ export function slotWait(
   const [newest] = desired
   if (!newest) return undefined
   const node = nodes.get(newest.nodeId)
-  const facts = { subject: taskLabel(newest, node), service: nameOf(service) }
+  const facts = taskFacts(newest, nodes)
   if (observedState(newest) >= TaskState.RUNNING) {
     const isNext = isUpdating(service) && !isPaused(service) && !isRolloutHeld(service)
     return isNext && isDirty(newest, service, node) ? turnWait(service, facts) : undefined
   }
-  const wait =
-    fenceWait(newest, slot, nodes) ??
-    placementWait(newest, service, facts) ??
-    preparationWait(newest, nodes, facts)
+  const wait = pendingWait(newest, slot, nodes, service.blockedBy) ?? preparationWait(newest, nodes)
   if (wait) return wait
   if (newest.desiredState === TaskState.READY) {
     if (newest.awaitsMove !== '') return waitOf(WaitReason.WAIT_VOLUME_MOVE, facts)
@@ -175,6 +178,23 @@ function verdictDeadlineMs(service: Service, tasks: readonly Task[], nodes: Node
   return starts.length > 0 ? Math.min(...starts) + VERDICT_WAIT_MS : 0
 }
 
+/**
+ * Returns why a task has no node yet.
+ * @param blockedBy see `Service.blockedBy`
+ */
+export function pendingWait(
+  task: Task,
+  slot: readonly Task[],
+  nodes: NodeLookup,
+  blockedBy = '',
+): Wait | undefined {
+  return fenceWait(task, slot, nodes) ?? placementWait(task, blockedBy, taskFacts(task, nodes))
+}
+
+export function taskFacts(task: Task, nodes: NodeLookup): WaitFacts {
+  return { subject: taskLabel(task, nodes.get(task.nodeId)), service: task.serviceName }
+}
+
 /** Returns the lost node that may still be using the exclusive volume of a pending task. */
 function fenceWait(next: Task, slot: readonly Task[], nodes: NodeLookup): Wait | undefined {
   const detail = next.explanation?.summary
@@ -183,14 +203,17 @@ function fenceWait(next: Task, slot: readonly Task[], nodes: NodeLookup): Wait |
     .filter(task => hasExclusiveVolume(task) && holdsResources(task))
     .map(task => nodes.get(task.nodeId))
     .find(each => each && isLostNode(each) && !each.status?.fenced)
-  return node && waitOf(WaitReason.WAIT_FENCE, { subject: nodeName(node), detail })
+  if (!node?.status) return undefined
+  const expires = node.status.state === NodeState.DOWN && !outlivesLease(node)
+  const deadlineMs = expires ? node.status.sinceMs + FENCED_AFTER_MS : 0
+  return waitOf(WaitReason.WAIT_FENCE, { subject: nodeName(node), detail, deadlineMs })
 }
 
 /** Returns why the allocator or the scheduler has not passed the task on. */
-function placementWait(task: Task, service: Service, facts: WaitFacts): Wait | undefined {
+function placementWait(task: Task, blockedBy: string, facts: WaitFacts): Wait | undefined {
   const { storage, status, explanation } = task
   if (observedState(task) === TaskState.NEW) {
-    const detail = status?.error || service.blockedBy
+    const detail = status?.error || blockedBy
     return detail === '' ? undefined : waitOf(WaitReason.WAIT_ALLOCATION, { ...facts, detail })
   }
   if (observedState(task) !== TaskState.PENDING) return undefined
@@ -203,9 +226,10 @@ function placementWait(task: Task, service: Service, facts: WaitFacts): Wait | u
 }
 
 /** Returns the error that an agent keeps retrying, such as a failed pull. */
-function preparationWait(task: Task, nodes: NodeLookup, facts: WaitFacts): Wait | undefined {
+export function preparationWait(task: Task, nodes: NodeLookup): Wait | undefined {
   const [detail, node] = [task.status?.error, nodes.get(task.nodeId)]
   if (!detail || !node) return undefined
+  const facts = taskFacts(task, nodes)
   if (awaitsPorts(task)) return waitOf(WaitReason.WAIT_PORTS, { ...facts, detail })
   const reason = AGENT_REASONS[task.status?.reason as Reason] ?? WaitReason.WAIT_AGENT
   return waitOf(reason, {

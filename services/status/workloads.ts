@@ -47,6 +47,7 @@ import { isDataOnItsWay } from '../model/drain.ts'
 import { lackedData } from '../model/missing-data.ts'
 import { waitCause, waitOf, waitText } from '../model/wait.ts'
 import { stopWait } from '../model/stored-waits.ts'
+import { pendingWait } from './waits.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -118,8 +119,9 @@ function specificFinding(
   }
   if (stuck[0]) {
     const subject = stuck.length === 1 ? 'a pending task' : `${stuck.length} pending tasks`
-    const reason = stuck[0].explanation?.summary || stuck[0].status?.error || ''
-    const message = `has ${subject}${reason && `: ${reason}`}`
+    const [first] = stuck
+    const pending = pendingWait(first, slots.find(slot => slot.includes(first)) ?? [], nodes)
+    const message = `has ${subject}${pending ? `: ${waitCause(pending)}` : ''}`
     const sinceMs = createdAtMs(stuck[0])
     const fields = { ...counts, tasks: stuck.length }
     return { code: 'tasks-pending', severity, message, remedy, sinceMs, ...fields }
@@ -129,7 +131,7 @@ function specificFinding(
     return {
       code: 'blocked',
       severity: severity ?? 'warning',
-      message: `is stuck: ${stalled.reason}`,
+      message: `is stuck: ${waitCause(stalled.wait)}`,
       output: [stalled.output ?? ''],
       remedy,
       ...counts,
@@ -143,20 +145,22 @@ function specificFinding(
     const output = [unhealthy[0].status?.error ?? '']
     return { code: 'unhealthy', message, remedy, output, tasks: unhealthy.length, ...counts }
   }
-  if (awaitsEligibleNode(service, tasks, nodes))
+  if (awaitsEligibleNode(service, tasks, nodes)) {
+    const eligible = waitOf(WaitReason.WAIT_CONSTRAINTS, { subject: displayName(service) })
     return {
       code: 'blocked',
       severity: severity ?? 'warning',
-      message: `is stuck: its update is ${waitCause(waitOf(WaitReason.WAIT_CONSTRAINTS, { subject: name }))}`,
-      remedy: `correct the constraints, or run: skein service rollback ${name}`,
+      message: `is stuck: its update is ${waitCause(eligible)}`,
+      remedy: eligible.override,
       ...counts,
     }
+  }
   // Tasks on an unreachable node are part of that node's problem, unless no other task is running.
   const missing =
     running === 0 && unknown > 0 ? desired : missingTasks(service, slots, nodes, nowMs)
   if (missing <= 0) {
     const isDown = running === 0 && !volumesOf(state, spec.task).some(isStoppedForBackup)
-    const outage = isDown && outageFinding(service, slots, remedy, nowMs)
+    const outage = isDown && outageFinding(service, slots, nodes, remedy, nowMs)
     if (outage) return { ...outage, tasks: desired, ...counts }
     const delay =
       waitFinding(service, tasks, nowMs) ??

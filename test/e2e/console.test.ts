@@ -59,7 +59,7 @@ t.test('deploys a stack from the editor and promotes a new revision', async t =>
   await page.getByText('skein/tools:1').waitFor()
   await deploy(FILE(2))
   await page.getByRole('link', { name: 'demo_clock' }).click()
-  await page.getByText('waiting for you to promote or revert it').waitFor()
+  await page.getByText(/Running without failures .* waiting to be promoted or reverted/).waitFor()
   await press('Promote…')
   await press('Promote')
   await page.getByRole('list', { name: 'Phases' }).waitFor({ state: 'detached' })

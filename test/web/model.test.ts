@@ -118,7 +118,7 @@ t.test('a rollout shows its completed and remaining phases', async t => {
   ])
   const starting = { code: RolloutCode.CANARY_STARTING, canary: counts, count: 1 }
   t.match(at({ ...canary, runningAtMs: 60_000, reason: starting })[2], {
-    text: '1 new task (alongside 3 old), 1 not running',
+    text: /1 new task \(alongside 3 old\), 1 not running; .*skein service promote web$/,
   })
   const passed = ['before: migrate done in 2s']
   const released = at({ phase: RolloutPhase.ROLLOUT_CANARY, message: 'canary: 1 new task', passed })
@@ -279,14 +279,20 @@ t.test('a job shows its runs, the latest first, each with its result', async t =
     current: run(3, { endedAtMs: 0 }),
     queued: [make(v1.JobRun, { dueAtMs: 5 })],
   })
-  const task = { iteration: 3, state: TaskState.RUNNING, desired: TaskState.COMPLETE, note: '' }
-  const unplaced = { ...task, state: TaskState.PENDING, note: 'no suitable node' }
+  const task = { iteration: 3, state: TaskState.RUNNING, desired: TaskState.COMPLETE }
+  const job = aService('job', {}, { runs })
+  const pending = aTask(job, {
+    nodeId: '',
+    status: { state: TaskState.PENDING, error: 'it is full' },
+  })
+  const { waitsFor = '' } = rowOf('task', pending)
+  const unplaced = { ...task, state: TaskState.PENDING, waitsFor }
   t.same(resultOf(run(3, { endedAtMs: 0 }), [unplaced, { ...task, iteration: 2 }]), {
     look: 'waiting',
-    text: 'Waiting for a node: no suitable node',
+    text: 'Waiting for a node for job.1: it is full',
   })
   t.same(
-    runsOf({ runs }).map(each => resultOf(each, [task])),
+    runsOf({ runs }).map(each => resultOf(each, [task], rowOf('service', job).queueWaitsFor)),
     [
       { look: 'waiting', text: 'Waiting for the current run to finish' },
       { look: 'running', text: 'Running' },

@@ -31,7 +31,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/services/shop_web', 'Roll back…'],
     [`/services/${idOf('shop_worker')}`, 'does not exist', 'services-shop_worker'],
     ['/services/infra_nightly', 'Run now…'],
-    ['/services/till_cash', 'waiting for you to promote or revert it'],
+    ['/services/till_cash', 'Running without failures for'],
     [`/tasks/${taskOf('shop_db')}`, 'Container', 'task'],
     ['/stacks', 'infra'],
     ['/stacks/new', 'Compose file'],

@@ -39,8 +39,10 @@ export function phasesOf(service: ConsoleServiceRow, nowMs: number): readonly Ph
     if (stage > present) return { look: 'waiting', name, text: '' }
     if (stage < present)
       return { look: 'done', name, text: detail(reports.find(each => each.stage === stage)) }
-    const waits = reason && !pause ? detail(reason) : capitalize(message)
-    return { look: 'starting', name, text: canaryLeft(rollout, nowMs) || waits }
+    const progress = reason && !pause ? detail(reason) : capitalize(message)
+    const waits = pause ? '' : service.waitsFor
+    const text = canaryLeft(rollout, waits, nowMs) || capitalize(waits) || progress
+    return { look: 'starting', name, text }
   })
   // Reports written by an earlier release do not identify their phase.
   const others = reports.filter(({ code }) => code === RolloutCode.REASON_TEXT)
@@ -65,11 +67,11 @@ function planned(config: RolloutConfig | null): readonly { stage: RolloutStage; 
  * Describes how long the canary has been running and how much time remains. Empty until the canary
  * is running.
  */
-function canaryLeft({ reason, runningAtMs }: Rollout, nowMs: number): string {
+function canaryLeft({ reason, runningAtMs }: Rollout, waitsFor: string, nowMs: number): string {
   const ranMs = Math.max(0, nowMs - runningAtMs)
   const ran = `Running without failures for ${span(ranMs)}`
   if (reason?.code === RolloutCode.CANARY_AWAITING_PROMOTION)
-    return `${ran}; waiting for you to promote or revert it${responsesText(reason)}`
+    return waitsFor && `${ran}. ${capitalize(waitsFor)}`
   if (reason?.code !== RolloutCode.CANARY_BAKING) return ''
   const leftMs = reason.durationMs - ranMs
   return `${ran}${leftMs > 0 ? `, ${span(leftMs)} remaining` : ''}${responsesText(reason)}`

@@ -1,5 +1,6 @@
 import type { ConsoleTaskRow } from '../../proto/console.ts'
 import { JobResult, type JobRun, type Service, TaskState } from '../../proto/index.ts'
+import { capitalize } from '../../services/model/enum-names.ts'
 import type { DisplayState } from './display-state.ts'
 
 /** Returns a job's runs, newest first: queued runs, the current run, then finished runs. */
@@ -15,7 +16,7 @@ const RESULTS: Readonly<Record<number, readonly [DisplayState, string]>> = {
   [JobResult.RUN_REPLACED]: ['off', 'Replaced by the next run'],
 }
 
-type RunTask = Pick<ConsoleTaskRow, 'iteration' | 'state' | 'desired' | 'note'>
+type RunTask = Pick<ConsoleTaskRow, 'iteration' | 'state' | 'desired' | 'waitsFor'>
 
 interface RunStatus {
   readonly look: DisplayState
@@ -25,10 +26,14 @@ interface RunStatus {
 /**
  * Returns the status of a run, including why it failed or is waiting.
  * @param tasks the job's tasks
+ * @param queueWaitsFor see ConsoleServiceRow
  */
-export function resultOf(run: JobRun, tasks: readonly RunTask[]): RunStatus {
-  if (run.startedAtMs === 0)
-    return { look: 'waiting', text: 'Waiting for the current run to finish' }
+export function resultOf(
+  run: JobRun,
+  tasks: readonly RunTask[],
+  queueWaitsFor = 'waiting',
+): RunStatus {
+  if (run.startedAtMs === 0) return { look: 'waiting', text: capitalize(queueWaitsFor) }
   if (run.endedAtMs === 0) return progressOf(tasks.filter(task => task.iteration === run.iteration))
   const [look, text] = RESULTS[run.result] ?? ['off', 'Ended']
   return { look, text: run.error === '' ? text : `${text}: ${run.error}` }
@@ -44,7 +49,7 @@ function progressOf(tasks: readonly RunTask[]): RunStatus {
     return { look: 'waiting', text: going.length > 0 ? 'Stopping' : 'Waiting' }
   if (active.some(each => each.state >= TaskState.ASSIGNED))
     return { look: 'waiting', text: 'Starting' }
-  return { look: 'waiting', text: `Waiting for a node${task.note === '' ? '' : `: ${task.note}`}` }
+  return { look: 'waiting', text: capitalize(task.waitsFor ?? 'waiting') }
 }
 
 /**

@@ -31,7 +31,7 @@ export function command(context: CommandContext): Command {
         context.stdout.write(renderList(links, fields, flags))
         if (flags.format !== undefined || flags.quiet) return
         for (const status of links)
-          for (const finding of linkFindings(status))
+          for (const finding of linkFindings(status, context.clock.now()))
             context.stdout.write(`${linkedStack(status)}: ${sanitizeLine(finding)}\n`)
       }),
     )

@@ -15,11 +15,13 @@ import { isStandalone, observedState, taskName } from '../../../services/model/t
 import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import { containerFields } from './container-row.ts'
 import { fingerprint } from './fingerprint.ts'
-import { waitText } from '../../../services/model/wait.ts'
+import { waitCause, waitText } from '../../../services/model/wait.ts'
 import { stopWait, updateWait } from '../../../services/model/stored-waits.ts'
-import { phaseWait } from '../../../services/status/waits.ts'
+import { pendingWait, phaseWait, queuedRunWait } from '../../../services/status/waits.ts'
 
 const NO_BYTES = new Uint8Array()
+/** A row depends only on its own object. */
+const NO_NODES = new Map<string, never>()
 
 const ROWS: { readonly [K in RowKind]: (object: StoreTables[K]) => ConsoleRows[K] } = {
   cluster: unchanged,
@@ -48,6 +50,8 @@ function unchanged<T>(object: T): T {
 function taskRow(task: Task): ConsoleTaskRow {
   const { status, meta } = task
   const container = status?.container
+  const [held, pending] = [stopWait(task), pendingWait(task, [task], NO_NODES)]
+  const waitsFor = held ? waitText(held) : pending && waitCause(pending)
   return {
     id: task.id,
     version: meta?.version ?? 0,
@@ -72,6 +76,7 @@ function taskRow(task: Task): ConsoleTaskRow {
     startAfterMs: task.startAfterMs,
     iteration: task.jobIteration,
     moves: isMoving(task) ? (task.move?.reason ?? '') : '',
+    ...(waitsFor && { waitsFor: sanitize(waitsFor) }),
     ...(task.storage?.awaitsDataFrom && { awaitsDataFrom: task.storage.awaitsDataFrom }),
     ...(isStandalone(task) && containerFields(task)),
   }
@@ -86,6 +91,7 @@ function noteOf(task: Task): string {
 
 function serviceRow(service: Service): ConsoleServiceRow {
   const wait = phaseWait(service) ?? updateWait(service)
+  const queued = queuedRunWait(service)
   return {
     ...service,
     previousSpec: null,
@@ -93,6 +99,7 @@ function serviceRow(service: Service): ConsoleServiceRow {
     fingerprint: fingerprintOf(service.spec?.task ?? null),
     nextRunAtMs: nextRunMs(service) ?? 0,
     waitsFor: wait ? sanitize(waitText(wait)) : '',
+    ...(queued && { queueWaitsFor: waitCause(queued) }),
   }
 }
 

@@ -4,7 +4,7 @@ import { NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { publicAttempt } from '../../git/attempt.ts'
-import { willFetch } from '../../git/decide.ts'
+import { ROLLOUT_WAIT_MS, willFetch } from '../../git/decide.ts'
 import { runningMigration } from '../../git/migration.ts'
 import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -36,7 +36,10 @@ export function linkStatus(
   }
   const migration = willFetch(link) && runningMigration(tx, nameOf(link), clock.now())
   const wait = migration || linkWait(tx, link, clock.now())
+  const rollout = revisions.find(({ number }) => number === link.attempt?.revision)
+  const isQueued = willFetch(link) && rollout?.outcome?.state === DeployState.DEPLOY_IN_PROGRESS
   return {
+    ...(isQueued && { queuedUntilMs: rollout.atMs + ROLLOUT_WAIT_MS }),
     ...(migration && { migrating: migration.subject }),
     ...(wait && { wait }),
     link: redact('link', { ...link, attempt }),

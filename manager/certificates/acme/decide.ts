@@ -7,10 +7,8 @@ import {
   type SiteCertificate,
 } from '../../../proto/index.ts'
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
+import { ORDER_LIMIT } from '../../../services/routes/order-limit.ts'
 
-/** Let's Encrypt allows an account 300 orders in three hours. The rest is a margin for delays. */
-export const ORDER_LIMIT = { most: 280, periodMs: 3 * 3_600_000 } as const
-export const ORDER_LIMIT_ERROR = `waiting to be ordered: the cluster places at most ${ORDER_LIMIT.most} orders in 3 hours, to stay within the authority's limits`
 /** After this time, the checks that precede an order are repeated if it has not been placed. */
 const INTENT_TTL_MS = 10 * 60_000
 

@@ -15,7 +15,8 @@ import { accountOperation } from './account-operation.ts'
 import { begin } from './begin.ts'
 import { AcmeClient } from './client.ts'
 import type { AcmeDeps, AcmeStepContext, CertificateEdit } from './context.ts'
-import { type AcmeState, type AcmeStep, decide, ORDER_LIMIT_ERROR } from './decide.ts'
+import { type AcmeState, type AcmeStep, decide } from './decide.ts'
+import { withOrderWait } from '../../../services/routes/order-limit.ts'
 import { cleanUp, present } from './dns-challenge.ts'
 import { DnsHookRunner } from './dns-hook.ts'
 import { afterFailure, isProblem } from './failure.ts'
@@ -106,7 +107,7 @@ class StepOperations {
     const { settings, account } = state
     const local = { ...operation, deps: this.#deps, certificate }
     if (kind === 'clean-up') return cleanUp(local, this.#hook)
-    if (kind === 'hold') return Promise.resolve(stored => ({ ...stored, error: ORDER_LIMIT_ERROR }))
+    if (kind === 'hold') return Promise.resolve(withOrderWait)
     if (kind === 'withdraw' || !settings) return Promise.resolve(withdraw)
     const context: AcmeStepContext = {
       ...local,

@@ -268,6 +268,11 @@ export class PlanDraft {
       this.#put({ ...this.latest(task), wait, groupWait })
   }
 
+  /** Stores a routine wait for its deadline. Without a text, nothing reports it as a problem. */
+  setRoutineWait(task: Task, wait: Wait): void {
+    if (!equal(task.wait, wait)) this.#put({ ...this.latest(task), wait, groupWait: '' })
+  }
+
   setStorage(task: Task, change: Partial<TaskStorage>): void {
     this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, ...change }) })
   }

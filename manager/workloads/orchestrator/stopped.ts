@@ -1,7 +1,7 @@
 // Stops and starts the tasks of a stack's services in dependency order. A stopped slot keeps its
 // last task, so it starts again with the same number, node-bound data and log history.
 // @see docs/design/stacks.md#stop-start-and-restart
-import { type Node, RolloutStage, type Service } from '../../../proto/index.ts'
+import { type Node, RolloutStage, type Service, WaitReason } from '../../../proto/index.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
@@ -27,7 +27,14 @@ export function stopSlots(draft: PlanDraft): void {
   if (slots.length === 0) return
   const stopMs = draft.situation.dependentsStopMs
   const isEarly = slots.some(slot => awaitsVolumeReport(draft, slot)) || stopMs !== undefined
-  if (isEarly && waitsForTurn(draft, stopMs)) return
+  if (isEarly && waitsForTurn(draft, stopMs)) {
+    const deadlineMs = (draft.service.meta?.updatedAtMs ?? 0) + ORDER_LIMIT_MS + (stopMs ?? 0)
+    const wait = draft.waitFor(WaitReason.WAIT_STOP_ORDER, { deadlineMs })
+    // One task is enough, because the service waits as a whole.
+    const first = slots[0]?.tasks.find(isRunnable)
+    if (first) draft.setRoutineWait(first, wait)
+    return
+  }
   for (const slot of slots) {
     for (const task of slot.tasks.filter(isRunnable)) draft.stop(task, { cause: 'request' })
     for (const task of slot.tasks)

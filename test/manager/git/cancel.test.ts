@@ -95,6 +95,7 @@ for (const [kind, services, busy, done] of [
       await s.run(150 * SECOND)
       t.equal(migration().length, 1)
       t.match(linkFindings(await s.status()).join(), /waiting for shop_\S+, which may be migrating/)
+      t.ok(((await s.status()).wait?.deadlineMs ?? 0) > s.w.clock.now(), 'the wait has a deadline')
       t.same(await s.problems(), ['update-waiting'])
       agent.outcome = usual
       agent.hangs = false

@@ -129,3 +129,21 @@ services:
   await s.run(MINUTE)
   t.same(versions(), before)
 })
+
+t.test("a stopped service waits until its dependents' time is up", async t => {
+  const s = await aCluster(t)
+  await s.deploy(`services:
+  db: { image: db }
+  worker: { image: worker, depends_on: [db], stop_grace_period: 10m }`)
+  for (const agent of s.w.agents.values()) agent.report = () => undefined
+  await s.call(ROOT, 'stopStack', { name: 'shop' })
+  await s.run(5 * SECOND)
+  const [wait] = s.waits('shop_db')
+  t.equal(wait?.reason, WaitReason.WAIT_STOP_ORDER)
+  const leftMs = (wait?.deadlineMs ?? 0) - s.clock.now()
+  t.ok(leftMs > 700 * SECOND, `${leftMs} ms are left`)
+  await s.run(leftMs - SECOND, leftMs - SECOND)
+  t.match(s.waits('shop_db'), [wait])
+  await s.run(2 * SECOND)
+  t.notMatch(s.waits('shop_db'), [{ reason: WaitReason.WAIT_STOP_ORDER }])
+})

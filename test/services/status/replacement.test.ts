@@ -1,7 +1,7 @@
 // Goal: a replacement that cannot finish has a reason, and one that takes its course has none.
 // Method: describe hand-built slots at different times.
 import t from 'tap'
-import { type Task, TaskState } from '../../../proto/index.ts'
+import { type Task, TaskState, WaitReason } from '../../../proto/index.ts'
 import { stalledReplacement } from '../../../services/status/replacement.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../manager/world.ts'
 
@@ -14,18 +14,18 @@ const stalled = (slot: readonly Task[], nowMs: number) => stalledReplacement(slo
 t.test('reports a successor that has failed or cannot be prepared', async t => {
   const old = aTask(DB)
   t.match(stalled([old, next(TaskState.REJECTED, 'no image')], 0), {
-    reason: /failed$/,
+    wait: { reason: WaitReason.WAIT_NEW_TASK },
     output: 'no image',
   })
-  t.match(stalled([{ ...old, slot: 0 }, next(TaskState.FAILED)], 0)?.reason, /^db\.alpha /)
+  t.match(stalled([{ ...old, slot: 0 }, next(TaskState.FAILED)], 0)?.wait.subject, 'db.alpha')
   const limited = [old, next(TaskState.PREPARING, 'rate limit')]
   t.equal(stalled(limited, 5_000), undefined)
-  t.match(stalled(limited, 25_000)?.reason, /cannot be prepared: rate limit/)
+  t.match(stalled(limited, 25_000)?.wait, { subject: 'alpha', detail: /rate limit/ })
   t.equal(stalled([old, next(TaskState.PREPARING)], 300_000), undefined, 'a long pull')
 })
 
 t.test('reports a predecessor only once it has outlasted its grace period', async t => {
   const slot = [aTask(DB, { desiredState: TaskState.SHUTDOWN }), next(TaskState.READY)]
   t.equal(stalled(slot, 180_000), undefined)
-  t.match(stalled(slot, 205_000)?.reason, /waiting for the old one/)
+  t.equal(stalled(slot, 205_000)?.wait.reason, WaitReason.WAIT_OLD_TASK)
 })

@@ -82,6 +82,13 @@ t.test('a task waits for the fencing of the node that has its exclusive volume',
   ]
   t.match(waits(db, slot(db)), [{ reason: WaitReason.WAIT_FENCE, subject: 'host-lost' }])
   t.match(waits(web, slot(web)), [{ reason: WaitReason.WAIT_PLACEMENT }])
+  const deadline = (unattended: boolean): number | undefined => {
+    const status = { state: NodeState.DOWN, sinceMs: 5_000, unattended }
+    const lost = make(v1.Node, { id: 'lost', status })
+    return serviceWaits(db, slot(db), byId([lost]), 6_000)[0]?.deadlineMs
+  }
+  t.equal(deadline(false), 65_000)
+  t.equal(deadline(true), 0, 'a host that runs without its daemon is never fenced')
 })
 
 t.test('a stored record counts only while it matches the text that 0.5 maintains', async t => {

@@ -10,6 +10,7 @@ import {
 import { capitalize } from '../../../services/model/enum-names.ts'
 import type { GitLinksQuery } from '../../live/git-links.ts'
 import { may } from '../../live/permissions.ts'
+import { now } from '../../live/store.ts'
 import { Alert } from '../../parts/alert.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Facts } from '../../parts/facts.tsx'
@@ -38,7 +39,7 @@ export function LinkSection({ links: [status] = [], error, reload }: GitLinksQue
       actions={may('deploy', stack) && <LinkActions status={status} reload={reload} />}
     >
       {error !== '' && <Alert text={capitalize(error)} />}
-      {linkFindings(status).map(finding => (
+      {linkFindings(status, now.value).map(finding => (
         <p key={finding} class="notice wait">
           {capitalize(finding)}
         </p>

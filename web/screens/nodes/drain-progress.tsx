@@ -1,4 +1,5 @@
 // The progress of a drain, and what it has left on the node.
+import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import { type Node, NodeAvailability, TaskState } from '../../../proto/index.ts'
 import { nodeName, specName } from '../../../services/model/object-names.ts'
 import { control } from '../../live/call.ts'
@@ -44,11 +45,7 @@ export function DrainProgress({ node }: { readonly node: Node }) {
             <Shape look="waiting" />
             <p>
               <a href={`#/tasks/${task.id}`}>{taskTitle(task)}</a>{' '}
-              {isWanted(task)
-                ? task.note !== ''
-                  ? `cannot move yet: ${task.note}`
-                  : `is waiting for its replacement${replacementNote(task.serviceId, task.slot)}`
-                : 'is stopping'}
+              {isWanted(task) ? progressText(task) : 'is stopping'}
             </p>
           </li>
         ))}
@@ -73,11 +70,13 @@ function headline({ drain }: Node, hasTasks: boolean, hasVolumes: boolean): stri
     : 'No service tasks are left on this node.'
 }
 
-function replacementNote(serviceId: string, slot: number): string {
-  for (const task of tasksByNode.value.get('') ?? [])
-    if (task.serviceId === serviceId && task.slot === slot && isWanted(task) && task.note !== '')
-      return `: ${task.note}`
-  return ''
+/** The task waits either itself, or for a replacement that has no node. */
+function progressText(task: ConsoleTaskRow): string {
+  const replacements = (tasksByNode.value.get('') ?? []).filter(
+    each => each.serviceId === task.serviceId && each.slot === task.slot && isWanted(each),
+  )
+  const text = [task, ...replacements].find(each => each.waitsFor)?.waitsFor ?? task.note
+  return text === '' ? 'is being replaced' : `cannot move yet: ${text}`
 }
 
 function Volumes({

@@ -46,7 +46,7 @@ export function Runs({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
       )}
       <Table
         label="Runs"
-        columns={columnsOf(tasksByService.value.get(id) ?? [])}
+        columns={columnsOf(tasksByService.value.get(id) ?? [], service.queueWaitsFor)}
         rows={runsOf(service)}
         keyOf={run => `${run.iteration} ${run.dueAtMs}`}
         empty="This job has not run yet."
@@ -55,7 +55,10 @@ export function Runs({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
   )
 }
 
-const columnsOf = (tasks: readonly ConsoleTaskRow[]): readonly Column<JobRun>[] => [
+const columnsOf = (
+  tasks: readonly ConsoleTaskRow[],
+  queueWaitsFor: string | undefined,
+): readonly Column<JobRun>[] => [
   {
     head: 'Due',
     cell: ({ dueAtMs }) => (dueAtMs === 0 ? 'manual' : <Ago atMs={dueAtMs} />),
@@ -68,7 +71,7 @@ const columnsOf = (tasks: readonly ConsoleTaskRow[]): readonly Column<JobRun>[] 
   {
     head: 'Result',
     cell: run => {
-      const { look, text } = resultOf(run, tasks)
+      const { look, text } = resultOf(run, tasks, queueWaitsFor)
       return <Status look={look} text={text} />
     },
     className: 'words',

@@ -1,7 +1,8 @@
 import { FixKind, NodeState, type Task, type Volume } from '../../../../proto/index.ts'
 import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
 import { duplicateHostnameHint, isLostNode } from '../../../../services/model/node.ts'
-import { failoverNote } from '../../../../services/model/volume-policy.ts'
+import { failoverWait } from '../../../../services/model/failover-wait.ts'
+import { waitText } from '../../../../services/model/wait.ts'
 import { nodeStateName } from '../../../../services/model/enum-names.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
 import {
@@ -180,6 +181,11 @@ function describeLocation(
   const word = state === NodeState.NODE_READY ? 'not available' : nodeStateName(state)
   const note = isOutOfService(info.node) ? failoverNote(view.volumes.volume(name)) : ''
   return `${what} is on node ${info.hostname}, which is ${word}${duplicateHostnameHint(info.node, nodes)}${note}`
+}
+
+function failoverNote(volume: Volume | undefined): string {
+  const wait = failoverWait(volume)
+  return wait ? `; ${waitText(wait)}` : ''
 }
 
 /**

@@ -168,9 +168,12 @@ t.test('a pending task reports when its volume will fail over, or why it cannot'
     spec: service?.spec?.task ?? null,
   }
   const why = (): string => store.view(tx => JSON.stringify(explain(task, tx, 0)))
-  t.match(why(), 'which is down; it will fail over once the node has been lost for 2m0s')
+  t.match(
+    why(),
+    /is down; volume shop_data will fail over .* for 2m0s; .*volume failover shop_data/,
+  )
   await store.update(tx => tx.update('volume', { ...stored(manager), failoverObstacle: 'too old' }))
-  t.match(why(), 'which is down; it cannot fail over: too old')
+  t.match(why(), 'which is down; volume shop_data cannot fail over: too old')
 })
 
 t.test('all settings are exported, and backups follow a new version of their secret', async t => {
