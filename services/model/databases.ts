@@ -135,8 +135,17 @@ export function isPerTask({ source, volumeSubpath }: Mount): boolean {
   return `${source}${volumeSubpath}`.includes('.Task.')
 }
 
+/** Whether a node has found exactly one database in the data, which all replicas there would open. */
+export function hasSoleDatabase(mount: Mount, records: DataRecords): boolean {
+  return records.marksOf(mount).some(mark => directoriesOf(mark).length === 1)
+}
+
+function directoriesOf({ databases }: DataMark): readonly string[] {
+  return databases ? databases.split('\n') : []
+}
+
 function hasDatabaseFiles(mount: Mount, records: DataRecords): boolean {
-  const paths = records.marksOf(mount).flatMap(({ databases }) => databases?.split('\n') ?? [])
+  const paths = records.marksOf(mount).flatMap(directoriesOf)
   if (paths.includes(WHOLE_DATA)) return true
   const volume = volumeOfMount(mount)
   if (!volume || paths.length === 0) return false
