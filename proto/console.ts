@@ -217,6 +217,8 @@ export interface ComposeDeployRequest {
   readonly dryRun: boolean
   /** If true, registries are not asked for newer images with the same name. */
   readonly keepImages?: boolean
+  /** If true, a migration or hook that exits with an error does not fail the deploy. */
+  readonly ignoreMigrationErrors?: boolean
 }
 
 /** The body of `POST /api/containers`. */

@@ -35,6 +35,7 @@ function parseDeployRequest(body: unknown): ComposeDeployRequest {
     variables: text('variables'),
     prune: given['prune'] === true,
     keepImages: given['keepImages'] === true,
+    ignoreMigrationErrors: given['ignoreMigrationErrors'] === true,
     // Default to a dry run unless the request explicitly disables it.
     dryRun: given['dryRun'] !== false,
   }

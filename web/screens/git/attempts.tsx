@@ -97,6 +97,7 @@ function AttemptAction({
 }: AttemptsProps & { readonly attempt: GitAttempt }) {
   const stack = linkedStack(status)
   const { number, commit, state } = attempt
+  const [ignoresErrors, setIgnoresErrors] = useState(false)
   if (state < GitState.GIT_ROLLING_OUT)
     return (
       <Action
@@ -121,15 +122,28 @@ function AttemptAction({
       key="deploy"
       label="Deploy this commit…"
       title={`Deploy ${attemptTitle(attempt)}`}
-      command={`skein git sync --commit ${shortCommit(commit)} ${shellQuote(stack)}`}
+      command={`skein git sync --commit ${shortCommit(commit)} ${ignoresErrors ? '--ignore-migration-errors ' : ''}${shellQuote(stack)}`}
       run={async () => {
         requireCommitSync(status)
-        await control.syncGit({ stack, commit })
+        await control.syncGit({
+          stack,
+          commit,
+          ...(ignoresErrors && { ignoreMigrationErrors: true }),
+        })
+        setIgnoresErrors(false)
         reload()
         return `${stack}: deploying commit ${shortCommit(commit)}`
       }}
     >
       <p>The commit is deployed with the link’s current variables. A build in progress ends.</p>
+      <label class="check">
+        <input
+          type="checkbox"
+          checked={ignoresErrors}
+          onChange={() => setIgnoresErrors(!ignoresErrors)}
+        />
+        Continue if a migration or hook fails
+      </label>
     </Action>
   )
 }

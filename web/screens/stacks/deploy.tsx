@@ -70,6 +70,16 @@ export function Deploy({
           />
           Remove objects that are no longer in the file
         </label>
+        {!isNew && (
+          <label class="check">
+            <input
+              type="checkbox"
+              checked={edit.ignoreMigrationErrors === true}
+              onChange={() => change({ ignoreMigrationErrors: !edit.ignoreMigrationErrors })}
+            />
+            Continue if a migration or hook fails
+          </label>
+        )}
         <div class="buttons">
           <Button
             icon={ListChecks}

@@ -11,6 +11,7 @@ export interface StackEdit {
   readonly text: string
   readonly variables: string
   readonly prune: boolean
+  readonly ignoreMigrationErrors?: boolean
 }
 
 export type UploadedPart = 'text' | 'variables'
@@ -32,8 +33,12 @@ export function withDraft(saved: StackEdit, draft: string): StackEdit {
   return { ...saved, ...Object.fromEntries(texts.map(key => [key, fields[key]])) }
 }
 
-export function deployCommand({ name, prune }: StackEdit): string {
-  const flags = [name.trim() !== '' && `--name ${shellQuote(name.trim())}`, prune && '--prune']
+export function deployCommand({ name, prune, ignoreMigrationErrors }: StackEdit): string {
+  const flags = [
+    name.trim() !== '' && `--name ${shellQuote(name.trim())}`,
+    prune && '--prune',
+    ignoreMigrationErrors && '--ignore-migration-errors',
+  ]
   return ['skein deploy', ...flags.filter(Boolean), 'compose.yaml'].join(' ')
 }
 

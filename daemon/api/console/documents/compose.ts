@@ -21,7 +21,7 @@ export async function planText(
   input: ComposeJobInput,
   queries: PlanQueries,
 ): Promise<{ readonly plan: DeployPlan; readonly fileWarnings: readonly string[] }> {
-  const { text, variables, prune, keepImages, storedNames } = input
+  const { text, variables, prune, keepImages, ignoreMigrationErrors, storedNames } = input
   requirePlaintext(input)
   const options = standaloneOptions(input, ({ stack, kind, name }) =>
     storedNames.get(`${stack} ${kind} ${name}`),
@@ -30,7 +30,12 @@ export async function planText(
   const plan = await planDeploy(
     loadProject({ files: [{ fileName: options.fileName, text }], options, variables }),
     // After a rollback, a tag still refers to the bad image, which the console cannot rebuild.
-    { prune, avoidEarlierImages: true, resolveImage: keepImages ? 'never' : undefined },
+    {
+      prune,
+      avoidEarlierImages: true,
+      resolveImage: keepImages ? 'never' : undefined,
+      ...(ignoreMigrationErrors && { ignoreMigrationErrors }),
+    },
     { queries, warn: warnings => (fileWarnings = warnings) },
   )
   return { plan, fileWarnings }
