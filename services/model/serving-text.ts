@@ -21,7 +21,7 @@ export function servingText(service: Service, tasks: readonly Task[]): string {
   // Its tasks may run, but the route that they took over has returned to its previous service.
   if (service.watch && !service.workingSpec) return 'it has no working revision to return to'
   const own = tasks.filter(task => task.serviceId === service.id)
-  const [serving, obstacle] = [servingRevisions(service, own), dataObstacle(service, own)]
+  const [serving, obstacle] = [servingRevisions(service, own), rollbackRisk(service, own)]
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service)}`
 }
 
@@ -58,6 +58,17 @@ export function dataObstacle(service: Service, tasks: readonly Task[]): string {
   return tasks.some(isStartingOnData)
     ? `${workingName(service)} is not restored automatically, because a new task is still starting on its data`
     : ''
+}
+
+/**
+ * Returns why the working revision may not fit the data, or '' if nothing suggests that. A rollback
+ * skips a revision that never worked, such as a maintenance page behind which a migration has run.
+ */
+export function rollbackRisk(service: Service, tasks: readonly Task[]): string {
+  const obstacle = dataObstacle(service, tasks)
+  if (obstacle !== '' || !service.rollbackVersion || !service.watch?.hookRan) return obstacle
+  if (tasks.some(task => isDesired(task) && runsWorking(service, task))) return ''
+  return `a rollback restores ${workingName(service)}, but a migration may have changed the data since`
 }
 
 export function rollbackAdvice(service: Service): string {

@@ -10,6 +10,7 @@ import {
   dataObstacle,
   failedTask,
   rollbackAdvice,
+  rollbackRisk,
   runsWorking,
   servingRevisions,
 } from '../model/serving-text.ts'
@@ -51,7 +52,7 @@ export function pauseFinding(service: Service, tasks: readonly Task[]): Finding 
   const message = `has ${isRollback(service) ? 'a rollback' : 'an update'} ${paused}; ${servingRevisions(service, tasks)}`
   if (service.watch && !service.watch.workingVersion)
     return { code, message: `has a revision ${paused}`, remedy: `${retry} ${resume}`, output }
-  const obstacle = dataObstacle(service, tasks)
+  const obstacle = rollbackRisk(service, tasks)
   return obstacle === ''
     ? { code, message, remedy: `${retry} skein service rollback ${name}`, output }
     : { code, message: `${message}; ${obstacle}`, remedy: dataRemedy(service), output }
