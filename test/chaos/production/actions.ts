@@ -2,6 +2,7 @@
 // the user asked for, because the promises have exceptions for that.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { autoscale, evict } from './capacity-actions.ts'
+import { forceHook, scaleUnshared } from './database-actions.ts'
 import { deployGroup } from './group-actions.ts'
 import { deployDuringMigration } from './migration-actions.ts'
 import { renameNetworks } from './network-actions.ts'
@@ -211,6 +212,8 @@ const HANDLERS: {
   'split-path': splitPath,
 
   'scale-database': scaleDatabase,
+  'scale-unshared': scaleUnshared,
+  'force-hook': forceHook,
 
   'remove-label': removeLabel,
 

@@ -77,6 +77,8 @@ const PARAMETERS: {
   'split-path': app => app.hasRoute && app.program === 'web' && hasData(app) && {},
   'move-route': app => app.hasRoute && !hasData(app) && {},
   'scale-database': ({ program }) => program === 'postgres' && {},
+  'scale-unshared': () => ({}),
+  'force-hook': () => ({}),
   'remove-label': app => (app.storage === 'volume' || !hasData(app)) && {},
   autoscale: ({ storage, config, hasRoute }) =>
     hasRoute && storage === 'none' && config !== 'writable' && {},

@@ -69,6 +69,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'move-route': {},
   'split-path': {},
   'scale-database': {},
+  'scale-unshared': {},
+  'force-hook': {},
   'remove-label': {},
   autoscale: {},
   evict: {},

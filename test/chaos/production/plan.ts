@@ -87,6 +87,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'move-route' }
   | { readonly do: 'split-path' }
   | { readonly do: 'scale-database' }
+  | { readonly do: 'scale-unshared' }
+  | { readonly do: 'force-hook' }
   | { readonly do: 'remove-label' }
   | { readonly do: 'autoscale' }
   | { readonly do: 'evict' }
