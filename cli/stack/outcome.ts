@@ -46,7 +46,7 @@ export async function atomicFailures(
     flags.waitWatch === true ||
     all.some(each => each instanceof RevisionWaitFailure && each.exit === Exit.PAUSED)
   const waits = new WaitReporter(context, flags.quiet)
-  const awaited = { name, number: revision, awaitsWatch, waits }
+  const awaited = { name, number: revision, awaitsWatch, failing: [...failures.keys()], waits }
   let outcome = await outcomeWithin(context, api, awaited, waitMs)
   if (outcome?.awaitedMigration && !all.some(({ exit }) => exit === Exit.TIMEOUT))
     outcome = (await outcomeWithin(context, api, awaited, limitMs - waitMs)) ?? outcome
@@ -92,6 +92,8 @@ interface AwaitedRevision {
   readonly name: string
   readonly number: number
   readonly awaitsWatch?: boolean
+  /** The services that the client has seen fail. An unchanged one may yet fail the deploy. */
+  readonly failing?: readonly string[]
   readonly waits: WaitReporter
 }
 
@@ -99,7 +101,7 @@ interface AwaitedRevision {
 async function outcomeWithin(
   { clock, interrupt, scope }: CommandContext,
   api: Api,
-  { name, number, awaitsWatch, waits }: AwaitedRevision,
+  { name, number, awaitsWatch, failing = [], waits }: AwaitedRevision,
   limitMs: number,
 ): Promise<DeployOutcome | undefined> {
   const endMs = clock.monotonic() + limitMs
@@ -108,7 +110,8 @@ async function outcomeWithin(
     try {
       const { revisions } = await api.control.listStackRevisions({ name })
       const outcome = revisions.find(each => each.number === number)?.outcome ?? undefined
-      const isWatched = awaitsWatch && isProvisional(outcome)
+      const awaitsVerdict = failing.some(each => outcome?.unchanged?.services.includes(each))
+      const isWatched = (awaitsWatch || awaitsVerdict) && isProvisional(outcome)
       if (outcome?.state !== DeployState.DEPLOY_IN_PROGRESS && !isWatched) return outcome
       waiting = outcome?.awaitedMigration ? outcome : undefined
       const reason = isWatched ? WaitReason.WAIT_WATCH : WaitReason.WAIT_STACK_OUTCOME

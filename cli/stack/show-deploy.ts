@@ -1,7 +1,7 @@
 import { type DeployStackResponse, type Service, StackChange } from '../../proto/index.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
-import { countdown, failuresOfAll, waitForAll, type WaitFlags } from '../commands/wait.ts'
+import { countdown, failuresOfAll, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
@@ -16,11 +16,14 @@ import { stepLines, stepReports } from './steps.ts'
 import { isChange } from '../../services/model/stack-steps.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
-import { isRollback } from '../../services/model/update.ts'
+import { isPausedManually, isRollback } from '../../services/model/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
 import { waitForFiles } from './seed/reverts.ts'
 import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
 import { isWatchOpen } from '../../services/model/working-revision.ts'
+import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
+
+const IS_UP = 'is up'
 
 export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
@@ -80,13 +83,27 @@ export async function showDeploy(
       actionOf,
     )
   const isAdvised = advisesIgnoring && (await hasFailedMigration(api, services, failures))
-  const all =
-    atomic && revision && flags.detach !== true
-      ? await atomicFailures(context, api, { name, revision }, failures, left())
-      : [...failures.values()]
+  const unchanged = services.filter(service => actionOf(service) === 'keep')
+  const isAtomic = atomic && revision && flags.detach !== true
+  const conclude = async (seen: ReadonlyMap<string, Failure>): Promise<readonly Failure[]> => {
+    const all = isAtomic
+      ? await atomicFailures(context, api, { name, revision }, seen, left())
+      : [...seen.values()]
+    const down = unchanged.filter(service =>
+      all.some(failure => failure === seen.get(displayName(service)) && isOutage(failure)),
+    )
+    if (!hasChanges || down.length === 0 || down.length < all.length) return all
+    const isHeld = services.some(service => isPausedManually(service) || service.stopped)
+    if (isHeld || (await stateOf(api, name, revision ?? 0, services)) !== IS_UP) return all
+    // A service may have recovered while the leader was deciding the outcome.
+    const lasting = isAtomic ? await failuresOfAll(context, api, down, left(), 'keep') : seen
+    return withChangesInEffect(name, lasting)
+  }
+  const all = await conclude(failures)
   throwLast(context, isAdvised ? withMigrationAdvice(all) : all)
-  if (flags.detach !== true)
-    await waitForAll(context, api, await relapsedServices(api, services), left(), 'keep')
+  const relapsed = flags.detach === true ? [] : await relapsedServices(api, services)
+  const late = await failuresOfAll(context, api, relapsed, left(), 'keep')
+  if (late.size > 0) throwLast(context, await conclude(late))
   const state =
     flags.detach === true ? 'is being deployed' : await stateOf(api, name, revision ?? 0, services)
   context.stdout.write(
@@ -112,5 +129,5 @@ async function stateOf(
   const current = await Promise.all(ids.map(id => api.control.getService({ id })))
   return current.some(({ service }) => service && isRolloutHeld(service))
     ? 'is awaiting promotion'
-    : 'is up'
+    : IS_UP
 }

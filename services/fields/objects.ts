@@ -240,7 +240,7 @@ export const REVISION = message<P.Revision>({
   }),
   outcome: message<P.DeployOutcome>({
     ...status('state services atomic restoredRevision obstacle obstacleDetail'),
-    ...status('awaitedMigration rollback overtaken'),
+    ...status('awaitedMigration rollback overtaken unchanged'),
     credentialId: secret(''),
   }),
 })

@@ -46,15 +46,14 @@ export function isFailure({ result }: ServiceOutcome): boolean {
 }
 
 /** Whether the deploy is still rolling out. */
-export function isUndecided({ state }: DeployOutcome): boolean {
+export function isUndecided({ state }: Pick<DeployOutcome, 'state'>): boolean {
   return state <= DeployState.DEPLOY_AWAITING_PROMOTION
 }
 
-/** Whether the deploy has succeeded, but fails if a revision that is still watched does. */
+/** Whether the deploy has succeeded, but fails if a service that is still watched does. */
 export function isProvisional(outcome: DeployOutcome | null | undefined): boolean {
-  return (
-    outcome?.state === DeployState.DEPLOY_SUCCEEDED && outcome.services.some(each => each.watched)
-  )
+  if (outcome?.state !== DeployState.DEPLOY_SUCCEEDED) return false
+  return Boolean(outcome.unchanged) || outcome.services.some(each => each.watched)
 }
 
 /**

@@ -22,6 +22,7 @@ import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
+import { isWorking } from './unchanged-watch.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { isOn } from './attachments.ts'
 import { fits } from './size.ts'
@@ -68,11 +69,15 @@ export function recordStackRevision(
   const content = contentOf(tx, stack)
   // Nothing in a rollback waits for its migrations, which may reject a newer schema.
   const ignored = migrationNames(isRollback ? content.services : [])
+  const names = changed ? awaited(tx, content, changed, kept.at(-1)) : []
+  const target = atomic && rollbackTarget(kept, number)
+  const working = (target ? servicesOf(tx, content.name) : [])
+    .filter(service => !names.includes(nameOf(service)) && isWorking(tx, service, nowMs))
+    .map(nameOf)
   const outcome = changed
     ? make(v1.DeployOutcome, {
-        services: awaited(tx, content, changed, kept.at(-1))
-          .filter(name => !ignored.has(name))
-          .map(name => ({ name })),
+        services: names.filter(name => !ignored.has(name)).map(name => ({ name })),
+        ...(working.length > 0 && { unchanged: { services: working } }),
         ...(isRollback && { rollback: true }),
         atomic: atomic !== undefined,
         ...atomic,
@@ -98,7 +103,6 @@ export function recordStackRevision(
     return { revision: 0, warnings: [problem] }
   }
   const limit = cluster?.spec?.revisionLimit || REVISION_LIMIT
-  const target = atomic && rollbackTarget(kept, number)
   // A target that is still watched can fail together with this deploy.
   const proven =
     atomic &&
@@ -115,7 +119,8 @@ export function recordStackRevision(
 
 /**
  * Returns the services to wait for: the changed services, plus any services that the previous
- * deploy reverted or left unfinished, or that are still watched.
+ * deploy reverted or left unfinished, or that are still watched. An automatic rollback also waits
+ * for the unchanged services that caused it.
  */
 function awaited(
   tx: ReadTx,
@@ -126,10 +131,13 @@ function awaited(
   const inherited = (before?.outcome?.services ?? [])
     .filter(each => isUnfinished(each) || each.result === ServiceResult.SERVICE_REVERTED)
     .map(({ name }) => name)
+  const broken = (before?.outcome?.restoredRevision ? before.outcome.services : [])
+    .filter(each => each.unchanged)
+    .map(({ name }) => name)
   const watched = (before?.outcome?.services ?? [])
     .filter(each => each.watched && tx.byName('service', each.name)[0]?.watch)
     .map(({ name }) => name)
-  const names = new Set([...changed, ...inherited, ...watched])
+  const names = new Set([...changed, ...inherited, ...broken, ...watched])
   return services.map(specName).filter(name => names.has(name))
 }
 

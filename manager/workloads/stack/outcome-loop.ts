@@ -39,7 +39,7 @@ export function deployOutcomes(
    * ignored.
    */
   let watched = new Set<string>()
-  /** Those of them that are not deployed yet, so that their tasks matter too. */
+  /** Those of them whose tasks matter too, such as the ones that are not deployed yet. */
   let unfinished = new Set<string>()
 
   /**
@@ -101,6 +101,7 @@ export function deployOutcomes(
       unfinished = new Set([
         ...results.filter(isUnfinished).map(({ name }) => name),
         ...open.flatMap(({ outcome }) => outcome?.awaitedMigration ?? []),
+        ...open.flatMap(({ outcome }) => outcome?.unchanged?.services ?? []),
       ])
       watched = new Set([
         ...unfinished,

@@ -3,14 +3,13 @@ import { make } from '../../../proto/codec.ts'
 import { type DeployOutcome, DeployState, type Revision, v1 } from '../../../proto/index.ts'
 import { isProvisional, rollbackTarget } from '../../../services/model/deploy-outcome.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hookName } from '../rollout/hook.ts'
 import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
 import { excusesOf } from './outcome-blame.ts'
-import { decideOutcome, differs, type StackService } from './outcome.ts'
+import { decideOutcome, hasChanged, type StackService } from './outcome.ts'
 
 export function outcomeNow(
   tx: ReadTx,
@@ -67,12 +66,8 @@ export function repeatedOutcome(
 
 /** Returns the names of the services that were added, changed, scaled or removed since. */
 export function changedServices(tx: ReadTx, { stack, atMs }: Revision): readonly string[] {
-  const isScaled = ({ deployedSpec, currentSpec }: StackService): boolean =>
-    !!deployedSpec &&
-    !!currentSpec &&
-    desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
   return [...stackServices(tx, stack, atMs)]
-    .filter(([, each]) => !each.service?.oneOff && (differs(each) || isScaled(each)))
+    .filter(([, each]) => hasChanged(each))
     .map(([name]) => name)
 }
 

@@ -55,6 +55,7 @@ import {
 } from '../../../services/model/migrations.ts'
 import { hasFailedRevision, isWatchOpen } from '../../../services/model/working-revision.ts'
 import { isInFirstMinute, lateCrashText } from './added-watch.ts'
+import { followUnchanged, type UnchangedVerdict } from './unchanged-watch.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
@@ -91,17 +92,24 @@ export interface DeployOutcomeInput {
  */
 export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   const { target } = input
-  const { awaitedMigration: _awaited, ...outcome } = input.outcome
+  const { awaitedMigration: _awaited, unchanged: _unchanged, ...outcome } = input.outcome
   if (!input.isNewest && !isProvisional(outcome))
     return isUndecided(outcome) ? { ...outcome, state: DeployState.DEPLOY_SUPERSEDED } : outcome
-  const services = failStuckServices(
+  const results = failStuckServices(
     input,
     outcome.services.map(each =>
       isUnfinished(each) ? evaluateService(input, each) : followWatch(input, each),
     ),
   )
-  const next = { ...outcome, services, state: stateOf(services) }
-  const wasOpen = input.isNewest && (isUndecided(outcome) || isProvisional(outcome))
+  const { failures, watch } = judgeUnchanged(input, stateOf(results))
+  const services = [...results, ...failures]
+  const next = {
+    ...outcome,
+    services,
+    state: stateOf(services),
+    ...(watch && { unchanged: watch }),
+  }
+  const wasOpen = input.isNewest && (isUndecided(outcome) || isProvisional(input.outcome))
   if (next.state !== DeployState.DEPLOY_FAILED || !outcome.atomic || !wasOpen) return next
   if (target === undefined) return { ...next, obstacle: RollbackObstacle.OBSTACLE_NO_REVISION }
   const isReverted = (name: string): boolean =>
@@ -116,6 +124,16 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   const awaitedMigration = runningMigration(input)
   if (awaitedMigration) return { ...next, state: DeployState.DEPLOY_IN_PROGRESS, awaitedMigration }
   return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
+}
+
+/** Once a user has changed the stack again, a failure says nothing about this deploy. */
+function judgeUnchanged(input: DeployOutcomeInput, state: DeployState): UnchangedVerdict {
+  const watch = input.outcome.unchanged
+  const isTouched = (each: StackService): boolean => hasChanged(each) || !!each.service?.stopped
+  if (!watch || !input.isNewest || [...input.services.values()].some(isTouched))
+    return { failures: [] }
+  if (state === DeployState.DEPLOY_SUCCEEDED) return followUnchanged(input, watch)
+  return isUndecided({ state }) ? { failures: [], watch } : { failures: [] }
 }
 
 /** Returns a service of the deploy whose run a rollback would cut short or overtake. */
@@ -236,6 +254,14 @@ export function differs({ deployedSpec, currentSpec }: StackService): boolean {
     [deployedSpec?.task, deployedSpec?.endpoint, deployedSpec?.routes],
     [currentSpec?.task, currentSpec?.endpoint, currentSpec?.routes],
   )
+}
+
+/** Like differs(), but scaling counts, and one-off commands do not. */
+export function hasChanged(each: StackService): boolean {
+  const { service, deployedSpec, currentSpec } = each
+  if (service?.oneOff) return false
+  if (!deployedSpec || !currentSpec) return differs(each)
+  return differs(each) || desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
 }
 
 /**

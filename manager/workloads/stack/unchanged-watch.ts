@@ -1,0 +1,122 @@
+// An atomic deploy connects all services of its stack, so it also fails if it breaks one that it
+// did not change. @see docs/design/stacks.md#deploy-outcome
+import {
+  type Node,
+  RolloutCode,
+  type Service,
+  type ServiceOutcome,
+  ServiceResult,
+  type Task,
+  TaskState,
+  type UnchangedWatch,
+} from '../../../proto/index.ts'
+import { groupBy } from '../../../runtime/collections.ts'
+import { crashText, hasCrashed } from '../../../services/model/crash.ts'
+import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { abandonedTask } from '../../../services/model/restart.ts'
+import { reasonOf } from '../../../services/model/rollout-text.ts'
+import { isJob } from '../../../services/model/service.ts'
+import {
+  appliedAtMs,
+  byAge,
+  isDesired,
+  observedState,
+  taskName,
+} from '../../../services/model/task.ts'
+import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { isWatchOpen, WATCH_MS } from '../../../services/model/working-revision.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { EXCUSE_MAX_MS } from '../rollout/watch/dependencies.ts'
+import type { DeployOutcomeInput, StackService } from './outcome.ts'
+
+export interface UnchangedVerdict {
+  /** The services that the deploy has broken. */
+  readonly failures: readonly ServiceOutcome[]
+  /** Set if the watch continues. */
+  readonly watch?: UnchangedWatch
+}
+
+/** Whether a later failure of the service would be news, which a deploy may have caused. */
+export function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean {
+  if (!service.spec || isJob(service.spec) || service.stopped) return false
+  if (isUpdating(service) || isPaused(service) || isWatchOpen(service)) return false
+  const isSteady = (task: Task): boolean =>
+    isServing(task, tx.get('node', task.nodeId)) &&
+    !isMonitored(task) &&
+    (task.crashCount === 0 || nowMs >= (task.status?.runningAtMs ?? 0) + WATCH_MS)
+  const tasks = tx.tasksOfService(service.id).filter(isDesired)
+  return tasks.length > 0 && tasks.every(isSteady)
+}
+
+/**
+ * Call this once the changed services are up. The watch lasts for a minute from then, and longer
+ * for a service whose next attempt has yet to show whether it recovers.
+ */
+export function followUnchanged(
+  input: DeployOutcomeInput,
+  watch: UnchangedWatch,
+): UnchangedVerdict {
+  const { services, nowMs } = input
+  const sinceMs = watch.sinceMs || nowMs
+  const blamable = isNodeAwaited(input) ? [] : watch.services
+  const failures = blamable.flatMap(name => {
+    const detail = failureText(input, services.get(name), sinceMs)
+    if (detail === undefined) return []
+    const reason = reasonOf(RolloutCode.REASON_TEXT, {
+      detail: `the deploy did not change this service, but ${detail}`,
+    })
+    return { name, result: ServiceResult.SERVICE_FAILED, reason, unchanged: true }
+  })
+  if (failures.length > 0 || nowMs >= sinceMs + EXCUSE_MAX_MS) return { failures }
+  const open =
+    nowMs < sinceMs + WATCH_MS
+      ? watch.services
+      : blamable.filter(name => services.get(name)?.tasks.some(task => isRecovering(task, nowMs)))
+  return { failures, ...(open.length > 0 && { watch: { services: [...open], sinceMs } }) }
+}
+
+/**
+ * A client often crashes while its server restarts, so a slot must still be crashing some time
+ * after its first crash since the changed services came up.
+ */
+function failureText(
+  { nodes }: DeployOutcomeInput,
+  found: StackService | undefined,
+  sinceMs: number,
+): string | undefined {
+  const { service, tasks = [], excuses } = found ?? {}
+  if (!service) return undefined
+  for (const slot of groupBy(tasks.toSorted(byAge), taskName).values()) {
+    const crashed = slot.filter(task => hasCrashed(task) && appliedAtMs(task) >= sinceMs)
+    const [first, last] = [crashed[0], crashed.at(-1)]
+    if (!first || !last || excuses?.isExcused(last)) continue
+    if (abandonedTask(service, slot, nodes))
+      return `${taskName(last)} stopped and will not be restarted: ${crashText(last)}`
+    if (appliedAtMs(last) - appliedAtMs(first) >= RECOVERY_MS)
+      return `${taskName(last)} keeps crashing: ${crashText(last)}`
+  }
+  return undefined
+}
+
+/** Any service may need the one that went down with its node, even if the file does not say so. */
+function isNodeAwaited({ services, nodes }: DeployOutcomeInput): boolean {
+  const isDown = (task: Task): boolean =>
+    isDesired(task) && (task.nodeId === '' || !isEngineUp(nodes.get(task.nodeId)))
+  return [...services.values()].some(
+    ({ tasks, excuses }) => tasks.some(isDown) && excuses?.awaitsNode(),
+  )
+}
+
+function isRecovering(task: Task, nowMs: number): boolean {
+  if (!isDesired(task)) return false
+  if (isUnhealthy(task)) return true
+  const runningAtMs = observedState(task) === TaskState.RUNNING && task.status?.runningAtMs
+  return task.crashCount > 0 && (!runningAtMs || nowMs < runningAtMs + RECOVERY_MS)
+}
+
+function isServing(task: Task, node: Node | undefined): boolean {
+  return observedState(task) === TaskState.RUNNING && !isUnhealthy(task) && isEngineUp(node)
+}
+
+const isUnhealthy = ({ status }: Task): boolean => status?.container?.health === 'unhealthy'
