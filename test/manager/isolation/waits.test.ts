@@ -76,8 +76,8 @@ t.test("an unhealthy group does not keep other stacks' tasks on a draining node"
   t.same(await placesWith('slow:1'), ['n2', 'n2', 'n1'], 'only the member is still waiting')
 })
 
-/** Drains n1 for five minutes, during which the copy of the shop's volume does not end. */
-async function duringLongCopy(t: Test, bank: string, keys = '') {
+/** Drains n1 for some minutes, during which the copy of the shop's volume does not end. */
+async function duringLongCopy(t: Test, bank: string, keys = '', minutes = 5) {
   const s = await aLeader(t, ['n1', 'n2'])
   await s.setAvailability('n2', NodeAvailability.PAUSE)
   await s.deploy(ROOT, 'bank', bank)
@@ -98,7 +98,7 @@ services:
   }
   await s.call(ROOT, 'drainNode', { id: 'n1', moveData: true })
   await s.run(3 * MINUTE, 2 * SECOND)
-  await s.run(2 * MINUTE, 10 * SECOND)
+  await s.run((minutes - 3) * MINUTE, 10 * SECOND)
   const endCopy = async (): Promise<void> => {
     agent.onStream = serve
     for (const request of held.slice(-1)) serve(request)
@@ -119,6 +119,19 @@ t.test("a long copy does not keep other stacks' tasks on a draining node", async
   if (busy) report(busy, TaskState.SHUTDOWN)
   await s.run(30 * SECOND, 500)
   t.same(s.places('shop_worker', 'shop_db'), ['n2', 'n2'])
+})
+
+t.test('a stack whose data arrives during the drain is not sent away from it', async t => {
+  const bank = 'services: {web: {image: "web:1", deploy: {replicas: 4}}}'
+  const s = await duringLongCopy(t, bank, '', 3)
+  const late = 'volumes: {data: {}}\nservices: {db: {image: "db:1", volumes: ["data:/data"]}}'
+  await s.deploy(ROOT, 'late', late)
+  await s.run(20 * SECOND, 500)
+  t.same(s.places('late_db'), ['n1'], 'the draining node has the fewest tasks')
+  for (const task of s.running('late_db')) s.w.agent('n1').report(task, TaskState.FAILED)
+  await s.run(20 * SECOND, 500)
+  t.same(s.places('late_db'), ['n1'], 'the database restarts beside its data')
+  t.equal(s.w.store.view(tx => tx.get('node', 'n1'))?.drain?.failed, false, 'the drain goes on')
 })
 
 t.test('a stack that leaves early does not take the room that a moving task needs', async t => {

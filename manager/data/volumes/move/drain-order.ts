@@ -52,7 +52,9 @@ export function withLeavingServices(
 
   const usersOf = (some: readonly Volume[]): readonly Service[] =>
     servicesOf(tx, tasksUsingAny(tx, some.map(nameOf), nodeId))
-  const finished = isOverdue ? finishedServices(tx, nodeId, volumes) : []
+  // The node is still active, so a deploy or a failover may have added volumes since the request.
+  const left = tx.list('volume').filter(each => isOn(each, nodeId) && !each.directory?.backupOnly)
+  const finished = isOverdue ? finishedServices(tx, nodeId, left) : []
   const busyStacks = new Set(usersOf(unprepared).map(stackOf))
   const prepared = usersOf(moving).filter(each => !busyStacks.has(stackOf(each)))
   // Each is passed on its own, because a dependent may be one of these services too.
@@ -64,7 +66,9 @@ export function withLeavingServices(
 
   // These leave with their volumes or with the task that they join, or end on the node.
   const joining = tx.tasksOnNode(nodeId).filter(task => task.joinedTaskId !== '')
-  const bound = new Set([...usersOf(volumes), ...servicesOf(tx, joining)].map(({ id }) => id))
+  const bound = new Set(
+    [...usersOf([...volumes, ...left]), ...servicesOf(tx, joining)].map(({ id }) => id),
+  )
   const leaves = (each: Service): boolean =>
     finished.some(({ id }) => id === each.id) ||
     (!bound.has(each.id) && each.spec?.mode !== 'globalJob')
@@ -104,13 +108,8 @@ function stackOf({ spec }: Service): string {
   return labelledStack(spec?.annotations) ?? ''
 }
 
-/** Returns the node's services whose stacks have none of the drain's volumes left on the node. */
-function finishedServices(
-  tx: ReadTx,
-  nodeId: string,
-  volumes: readonly Volume[],
-): readonly Service[] {
-  const left = volumes.filter(volume => isOn(volume, nodeId))
+/** Returns the node's services whose stacks have none of the volumes that are left on it. */
+function finishedServices(tx: ReadTx, nodeId: string, left: readonly Volume[]): readonly Service[] {
   const users = servicesOf(tx, tasksUsingAny(tx, left.map(nameOf), nodeId))
   const waiting = new Set([...left, ...users].map(storedOwner))
   return servicesOf(tx, tx.tasksOnNode(nodeId).filter(isDesired)).filter(
