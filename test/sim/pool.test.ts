@@ -6,9 +6,10 @@ import t from 'tap'
 import { runSeeds, seedRange } from './pool.ts'
 
 const WORKER = `process.on('message', ({ seed }) => {
+  const rssBytes = seed === 12 ? 2 ** 31 : 2 ** 28
   if (seed === 4) process.exit(7)
   if (seed === 2) process.send({ counts: {}, failure: 'broken' })
-  else if (seed !== 1000) process.send({ counts: { seeds: 1, ['pid ' + process.pid]: 1 } })
+  else if (seed !== 1000) process.send({ counts: { seeds: 1, ['pid ' + process.pid]: 1 }, rssBytes })
 })`
 const program = join(t.testdir({ 'worker.mjs': WORKER }), 'worker.mjs')
 
@@ -31,11 +32,11 @@ t.test('stops when the failure limit is reached', async t => {
   t.equal(totals['seeds'], 1)
 })
 
-t.test('replaces a worker after 100 seeds', async t => {
-  const { totals } = await runSeeds(program, seedRange(10, 250), { jobs: 1 })
+t.test('replaces a worker that has grown too large', async t => {
+  const { totals } = await runSeeds(program, seedRange(10, 8), { jobs: 1 })
   const byWorker = Object.entries(totals).filter(([key]) => key.startsWith('pid'))
   t.strictSame(
     byWorker.map(([, seeds]) => seeds),
-    [100, 100, 50],
+    [3, 5],
   )
 })

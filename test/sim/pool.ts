@@ -41,8 +41,11 @@ const MALLOC = {
   MALLOC_MMAP_THRESHOLD_: String(32 * 2 ** 20),
   MALLOC_TRIM_THRESHOLD_: String(512 * 2 ** 20),
 }
-/** Workers are replaced after this many seeds, which bounds their memory in a run of any length. */
-const SEEDS_PER_WORKER = 100
+/**
+ * A worker that ends a seed above this size is replaced. Seeds leave memory behind, and those with
+ * large specs leave hundreds of megabytes.
+ */
+const WORKER_BYTES_MAX = 2 ** 30
 /** A seed normally takes seconds. It runs on idle CPU time, of which labs can leave none. */
 const SEED_TIMEOUT_MS = 1_800_000
 /** The year runs on idle CPU time, so it may take almost as long as the whole slow tier. */
@@ -102,7 +105,6 @@ class SeedWorker {
   readonly #program: string
   readonly #flags: readonly string[]
   #child: ChildProcess | undefined
-  #seeds = 0
 
   constructor(program: string, flags: readonly string[]) {
     this.#program = program
@@ -116,16 +118,15 @@ class SeedWorker {
       env: { ...process.env, ...MALLOC, NODE_OPTIONS: '' },
     }))
     const result = await request(child, run, timeoutMs)
-    this.#seeds += 1
+    const isTooLarge = (result.rssBytes ?? 0) > WORKER_BYTES_MAX
     // A failed run may have left pending work that would interfere with the next run.
-    if (result.failure !== undefined || this.#seeds >= SEEDS_PER_WORKER) this.stop()
+    if (result.failure !== undefined || isTooLarge) this.stop()
     return result
   }
 
   stop(): void {
     this.#child?.kill('SIGKILL')
     this.#child = undefined
-    this.#seeds = 0
   }
 }
 

@@ -22,6 +22,8 @@ export interface SeedResult {
   readonly failure?: string
   /** The measurements from the year-long scenario, as lines of a table. */
   readonly table?: readonly string[]
+  /** The worker's resident memory after the run. */
+  readonly rssBytes?: number
 }
 
 // Errors are routine during fault injection, and stack traces are expensive. A replay with --seed
@@ -50,4 +52,7 @@ async function run(request: SeedRun): Promise<SeedResult> {
 }
 
 process.on('disconnect', () => process.exit())
-for await (const [request] of on(process, 'message')) process.send?.(await run(request as SeedRun))
+for await (const [request] of on(process, 'message')) {
+  const result = await run(request as SeedRun)
+  process.send?.({ ...result, rssBytes: process.memoryUsage.rss() })
+}
