@@ -41,7 +41,7 @@ export function retryFinding(link: GitLink, nowMs: number): Finding | undefined 
     code: 'git-deploy-waiting',
     message: `is waiting to deploy commit ${commit.slice(0, 7)}`,
     remedy: wait.override,
-    // The wait's detail is a command's output, which not every user may read.
+    // The wait's detail is a command's output, which may contain secrets.
     output: waitCause(wait).split('\n').slice(0, 4),
     sinceMs: startedAtMs,
   }

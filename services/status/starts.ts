@@ -78,7 +78,7 @@ export function outageFinding(
       : slots.some(slot => hasLateReplacement(slot, nowMs))
   const old = slots.map(awaitedTask).find(Boolean)
   if (old && nowMs - sinceMs >= REPORT_AFTER_MS) {
-    // The task's error may quote its health check, which not every user may read.
+    // The task's error may quote its health check, whose output may contain secrets.
     const status = old.status && { ...old.status, error: '' }
     const message = `has no running task: ${waitCause(oldTaskWait({ ...old, status }, nodes))}`
     const severity = isDue ? 'critical' : 'warning'

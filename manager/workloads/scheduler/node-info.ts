@@ -14,7 +14,7 @@ import { subtractGeneric } from '../../../services/resource/generic.ts'
 import { NO_RESOURCES } from '../../../services/resource/resource.ts'
 import type { Amount } from '../../state/store/load-reports.ts'
 import { fullness, TASK_CPUS, TASK_MEMORY } from './fullness.ts'
-import { boundPorts } from './host-ports.ts'
+import { boundPorts } from '../../../services/model/host-ports.ts'
 import { Capacities } from './capacities.ts'
 
 /** A node ranks lower if tasks have failed on it within this time window. */

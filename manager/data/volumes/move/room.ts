@@ -11,7 +11,7 @@ import {
   subtractResources,
 } from '../../../../services/resource/resource.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { boundPorts } from '../../../workloads/scheduler/host-ports.ts'
+import { boundPorts } from '../../../../services/model/host-ports.ts'
 import { tasksUsingAny } from '../users.ts'
 
 /**

@@ -2,7 +2,7 @@
 // for `depends_on`. Claims exist only in the leader's memory and never prevent a task from running.
 import type { Task } from '../../../../proto/index.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
-import { boundPorts } from '../host-ports.ts'
+import { boundPorts } from '../../../../services/model/host-ports.ts'
 import type { DataGroupMember } from './member.ts'
 
 /**

@@ -7,7 +7,7 @@ import { joinedService } from '../../../../services/model/joined.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { isGlobal, isJob, maxReplicas } from '../../../../services/model/service.ts'
 import { literalVolumes } from '../../../data/volumes/mounted.ts'
-import { boundPorts } from '../host-ports.ts'
+import { boundPorts } from '../../../../services/model/host-ports.ts'
 
 export interface DataGroupMember {
   readonly id: string

@@ -10,7 +10,7 @@ import { insufficientResources } from '../../../../services/resource/resource.ts
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { filtersFor } from '../filters.ts'
-import { boundPorts } from '../host-ports.ts'
+import { boundPorts } from '../../../../services/model/host-ports.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import { slotKey } from './place.ts'
 import { CAPACITY_FILTERS } from './plan.ts'

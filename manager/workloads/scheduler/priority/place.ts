@@ -28,7 +28,7 @@ import {
   resourcesBeyond,
 } from '../../../../services/resource/resource.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { boundPorts } from '../host-ports.ts'
+import { boundPorts } from '../../../../services/model/host-ports.ts'
 import { canComeBack } from './victims.ts'
 import { isStandbyFor } from '../../../../services/model/standby.ts'
 import { trialOf, trialState } from './trial.ts'

@@ -1,5 +1,5 @@
-import { PublishMode, type Task } from '../../../proto/index.ts'
-import { portKey } from '../../../services/model/port.ts'
+import { PublishMode, type Task } from '../../proto/index.ts'
+import { portKey } from './port.ts'
 
 const NO_PORTS: readonly string[] = []
 
