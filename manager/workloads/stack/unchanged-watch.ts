@@ -14,6 +14,7 @@ import { groupBy } from '../../../runtime/collections.ts'
 import { crashText, hasCrashed } from '../../../services/model/crash.ts'
 import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
+import type { FailureExcuses } from '../../../services/model/permanent-failure.ts'
 import { abandonedTask } from '../../../services/model/restart.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { isJob } from '../../../services/model/service.ts'
@@ -28,7 +29,19 @@ import { isPaused, isUpdating } from '../../../services/model/update.ts'
 import { isWatchOpen, WATCH_MS } from '../../../services/model/working-revision.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { EXCUSE_MAX_MS } from '../rollout/watch/dependencies.ts'
-import type { DeployOutcomeInput, StackService } from './outcome.ts'
+
+interface WatchedService {
+  readonly service: Service | undefined
+  readonly tasks: readonly Task[]
+  readonly excuses?: FailureExcuses | undefined
+}
+
+interface UnchangedInput {
+  /** All services of the stack, by name. */
+  readonly services: ReadonlyMap<string, WatchedService>
+  readonly nodes: ReadonlyMap<string, Node>
+  readonly nowMs: number
+}
 
 export interface UnchangedVerdict {
   /** The services that the deploy has broken. */
@@ -53,10 +66,7 @@ export function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean 
  * Call this once the changed services are up. The watch lasts for a minute from then, and longer
  * for a service whose next attempt has yet to show whether it recovers.
  */
-export function followUnchanged(
-  input: DeployOutcomeInput,
-  watch: UnchangedWatch,
-): UnchangedVerdict {
+export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): UnchangedVerdict {
   const { services, nowMs } = input
   const sinceMs = watch.sinceMs || nowMs
   const blamable = isNodeAwaited(input) ? [] : watch.services
@@ -81,8 +91,8 @@ export function followUnchanged(
  * after its first crash since the changed services came up.
  */
 function failureText(
-  { nodes }: DeployOutcomeInput,
-  found: StackService | undefined,
+  { nodes }: UnchangedInput,
+  found: WatchedService | undefined,
   sinceMs: number,
 ): string | undefined {
   const { service, tasks = [], excuses } = found ?? {}
@@ -100,7 +110,7 @@ function failureText(
 }
 
 /** Any service may need the one that went down with its node, even if the file does not say so. */
-function isNodeAwaited({ services, nodes }: DeployOutcomeInput): boolean {
+function isNodeAwaited({ services, nodes }: UnchangedInput): boolean {
   const isDown = (task: Task): boolean =>
     isDesired(task) && (task.nodeId === '' || !isEngineUp(nodes.get(task.nodeId)))
   return [...services.values()].some(
