@@ -29,6 +29,9 @@ t.test('only the gate sets a desired state that can stop a task', async t => {
     'manager/workloads/containers/recreate.ts',
     // Tasks that exist only in the scheduler's view.
     'manager/workloads/drain/replacements.ts',
+    // The first desired state of a new task.
+    'manager/workloads/orchestrator/new-task.ts',
+    // Tasks that exist only in the scheduler's view.
     'manager/workloads/scheduler/priority/held-places.ts',
     'manager/workloads/scheduler/priority/trial-recorder.ts',
     // Copies a task.
