@@ -83,7 +83,7 @@ export function pathSubjects(
   return [...sorted.filter(({ key }) => key > self), ...sorted.filter(({ key }) => key < self)]
 }
 
-/** Returns the offered endpoints that are unverified or have one of the given addresses. */
+/** Returns the endpoints that are unverified, or may get traffic and have one of the given addresses. */
 export function endpointSubjects(
   tables: AgentEndpointTables,
   self: string,
@@ -91,7 +91,7 @@ export function endpointSubjects(
 ): readonly ProbeSubject[] {
   return joinedTables(tables, self).flatMap(([table, source]) =>
     table.endpoints
-      .filter(row => isUnverified(row) || (isOffered(row) && addresses.has(row.address)))
+      .filter(row => isUnverified(row) || (mayGetTraffic(row) && addresses.has(row.address)))
       .map(row => ({
         key: endpointKey(table, row),
         via: pathKey(table, row),
@@ -103,6 +103,11 @@ export function endpointSubjects(
         hasUnconfirmed: isUnverified(row),
       })),
   )
+}
+
+/** An UNREPLACED endpoint is not offered, but stands in for unreachable ones. */
+function mayGetTraffic(row: EndpointEntry): boolean {
+  return isOffered(row) || row.state === EndpointState.ENDPOINT_UNREPLACED
 }
 
 /** Returns each table with this node's address on it. The ingress network comes first. */

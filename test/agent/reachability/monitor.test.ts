@@ -311,6 +311,18 @@ t.test('prefers an unreplaced task to unreachable ones, even with a session', as
   t.strictSame(await used(), ['t2', 't2'])
 })
 
+t.test('avoids an unreplaced task that has exited without its node reporting it', async t => {
+  const unreplaced = { state: EndpointState.ENDPOINT_UNREPLACED }
+  const node = new ProbingNode().assign({ 1: unreplaced, 3: unreplaced }).use()
+  node.cut(2)
+  await node.run(3_000)
+  t.equal(node.balanced(), 't1,t3')
+  node.dropped.add(task(3))
+  node.traffic = { ...node.traffic, retried: new Set([task(3)]) }
+  await node.run(3_000)
+  t.strictSame([node.balanced(), readyIn(node.proxy?.endpoints)], ['t1', 't1'])
+})
+
 t.test('a restarted agent steers its proxy without the managers', async t => {
   const fs = new MemoryFs()
   await new ProbingNode(3, fs).assign().run(2_000)
