@@ -83,7 +83,7 @@ export function pathSubjects(
   return [...sorted.filter(({ key }) => key > self), ...sorted.filter(({ key }) => key < self)]
 }
 
-/** Returns the endpoints that are unverified, or may get traffic and have one of the given addresses. */
+/** Returns the endpoints that are unverified, or may get traffic at one of the addresses. */
 export function endpointSubjects(
   tables: AgentEndpointTables,
   self: string,
