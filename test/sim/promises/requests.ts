@@ -1,7 +1,7 @@
 // Requests are served. Once a second, this follows every virtual IP, published port and route of
 // every host to the containers behind it. traffic.ts checks that planned changes fail no requests,
 // and astray.ts checks that new replicas receive requests.
-import { TaskState } from '../../../proto/index.ts'
+import { NodeState, TaskState } from '../../../proto/index.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
@@ -55,7 +55,7 @@ export class RequestsAreServed {
         )
         // A DOWN host cannot receive a new replica, even if it has listed the address before.
         const isKnown = (replica: Replica): boolean =>
-          wasServing(replica) || world.invariants.works(host.id)
+          wasServing(replica) || !world.invariants.wasRecently(host.id, NodeState.DOWN)
         this.#serving.set(key, serving.filter(isKnown))
         const reachable = serving.filter(replica => reaches(world, host, replica.host))
         const canServe = (replica: Replica): boolean =>
