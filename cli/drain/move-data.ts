@@ -74,6 +74,10 @@ export async function waitForVolumes(
     const { drain, spec } = (await api.control.getNode({ id: node.id })).node ?? {}
     if (drain?.failed === false)
       return { wait: waitOf(WaitReason.WAIT_DRAIN_START, { subject: nodeReference(node, nodes) }) }
+    if (drain)
+      throw new Failure(`failed to drain ${nodeName(node)}: it has received more volumes since`, {
+        next: [`skein node drain --move-data ${nodeReference(node, nodes)}`],
+      })
     return { result: spec?.availability === NodeAvailability.DRAIN }
   })
   if (!isDrained) throw new Failure(`the drain of ${nodeName(node)} was cancelled`)

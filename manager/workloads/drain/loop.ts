@@ -2,11 +2,13 @@ import { isOn } from '../../data/volumes/together.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { Node } from '../../../proto/index.ts'
-import type { Tx } from '../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { drained } from './plan.ts'
 import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
 import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { moveObstacle, beginMove } from '../../data/volumes/move/request.ts'
+import { mountedVolumes } from '../../data/volumes/mounted.ts'
+import { createdAtMs, isDesired } from '../../../services/model/task.ts'
 import { newId } from '../../../runtime/random.ts'
 
 /**
@@ -66,7 +68,22 @@ function finish(tx: Tx, nodeId: string): void {
   const left = node.drain.volumeIds
     .flatMap(id => tx.get('volume', id) ?? [])
     .filter(volume => isOn(volume, nodeId))
-  if (left.length === 0) tx.update('node', drained(node), { spec: true })
+  if (left.length === 0 && !hasNewData(tx, nodeId, node.drain.startedAtMs))
+    tx.update('node', drained(node), { spec: true })
   else if (!left.some(({ move }) => move?.fromNodeId === nodeId && !move.restore))
     tx.update('node', { ...node, drain: { ...node.drain, failed: true } })
+}
+
+/**
+ * The node is active while its volumes move, so a deploy or a failover may bring more data to it.
+ * Finishing the drain would stop those tasks, and the user's permission to move their data has not
+ * been checked.
+ */
+function hasNewData(tx: ReadTx, nodeId: string, sinceMs: number): boolean {
+  return tx
+    .tasksOnNode(nodeId)
+    .filter(task => isDesired(task) && task.slot !== 0 && createdAtMs(task) >= sinceMs)
+    .flatMap(mountedVolumes)
+    .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
+    .some(volume => isOn(volume, nodeId) && !volume.directory?.backupOnly)
 }

@@ -132,6 +132,13 @@ t.test('a stack whose data arrives during the drain is not sent away from it', a
   await s.run(20 * SECOND, 500)
   t.same(s.places('late_db'), ['n1'], 'the database restarts beside its data')
   t.equal(s.w.store.view(tx => tx.get('node', 'n1'))?.drain?.failed, false, 'the drain goes on')
+  await s.endCopy()
+  t.same(s.places('shop_db', 'late_db'), ['n2', 'n1'], 'the end of the drain does not stop it')
+  t.match(
+    s.w.store.view(tx => tx.get('node', 'n1')),
+    { spec: { availability: NodeAvailability.ACTIVE }, drain: { failed: true } },
+    'the drain has to be repeated',
+  )
 })
 
 t.test('a stack that leaves early does not take the room that a moving task needs', async t => {
