@@ -21,6 +21,8 @@ export const Exit = {
   PARTIAL: 8,
   /** The cluster has problems (status). */
   PROBLEMS: 9,
+  /** The plan has a marked step, so nothing was deployed (--fail-on). */
+  MARKED: 10,
   /** Invalid flags or arguments. */
   USAGE: 125,
   /** The command was interrupted with Ctrl-C. */
@@ -41,6 +43,7 @@ Exit codes:
   7    the update and its rollback both failed
   8    some nodes did not respond (--strict)
   9    the cluster has problems (status)
+  10   the plan has a marked step, so nothing was deployed (--fail-on)
   125  invalid flags or arguments
   130  interrupted with Ctrl-C`
 

@@ -11,6 +11,7 @@ import { linesText } from '../output/table.ts'
 import type { ValueFlags } from '../output/values.ts'
 import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
 import type { WaitGoal } from '../wait/outcome.ts'
+import { type FailOnFlags, requireUnmarked } from './fail-on.ts'
 import { atomicFailures } from './outcome.ts'
 import { stepLines, stepReports } from './steps.ts'
 import { isChange } from '../../services/model/stack-steps.ts'
@@ -25,7 +26,7 @@ import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
 
 const IS_UP = 'is up'
 
-export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
+export interface ApplyFlags extends FailOnFlags, ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
   readonly exitCode?: boolean
   readonly message?: string
@@ -34,7 +35,8 @@ export interface ApplyFlags extends ReportFlags, ValueFlags, WaitFlags {
 /**
  * Prints the steps of a deploy or dry run, and waits until the services have converged.
  * @param advisesIgnoring whether the error of a migration lists the option that ignores it
- * @throws Failure with Exit.CHANGES if --exit-code is set and the plan has changes
+ * @throws Failure with Exit.CHANGES if --exit-code is set and the plan has changes, or with
+ * Exit.MARKED if a dry run has a step that --fail-on forbids
  */
 export async function showDeploy(
   context: CommandContext,
@@ -55,6 +57,7 @@ export async function showDeploy(
     context.stdout.write(renderObject(report, flags.format))
   }
   if (isDryRun) {
+    requireUnmarked(steps, flags)
     if (flags.exitCode !== true || !hasChanges) return
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
   }

@@ -1,4 +1,5 @@
 import { StackChange, type StackStep } from '../../proto/index.ts'
+import { MARK_NAMES, markText } from '../../services/model/step-marks.ts'
 import { fieldReport } from '../output/report.ts'
 import { shownChanges, type ValueFlags } from '../output/values.ts'
 
@@ -30,6 +31,7 @@ export function stepLines(steps: readonly StackStep[], flags: ValueFlags = {}): 
     const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
     return [
       text === '' ? head : `${head}   ${text}`,
+      ...step.marks.map(mark => `             ! ${markText(mark)}`),
       ...shownChanges(step.details, flags).map(detail => `               ${detail}`),
     ]
   })
@@ -48,6 +50,7 @@ export function stepReports(steps: readonly StackStep[]): readonly object[] {
       fieldReport({ path, before: JSON.parse(before), after: JSON.parse(after) }),
     ),
     Details: step.details,
+    Marks: step.marks.map(({ kind, text }) => ({ Kind: MARK_NAMES[kind], Text: text })),
   }))
 }
 

@@ -23,7 +23,14 @@ t.test('plans and diffs list the changed fields, with enum values by name', asyn
   files.set('/f.yml', stackFile('start-first', '  db: { image: img:1 }\n'))
   const Fields = [{ Path: 'update.order', Before: 'stop-first', After: 'start-first' }]
   const plan = await skein('deploy', '--dry-run', '--exit-code', '--format', 'json', '/f.yml')
-  const step = { VersionName: '', Location: '', ReplacesTasks: false, Fields: [], Details: [] }
+  const step = {
+    VersionName: '',
+    Location: '',
+    ReplacesTasks: false,
+    Fields: [],
+    Details: [],
+    Marks: [],
+  }
   const Details = ['update.order: stop-first → start-first']
   t.equal(plan.code, 2)
   t.strictSame(json(plan), {

@@ -15,6 +15,7 @@ import { choice } from '../../flags/values.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
+import { applyUnlessMarked, failOnOption, fatalMarks } from '../../stack/fail-on.ts'
 import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
 import { fileListing, overrideWarnings } from '../../stack/file-notes.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
@@ -53,6 +54,7 @@ export function addDeployOptions(command: Command): Command {
   return addReadOptions(addMessageOption(addRolloutWaitOptions(command)))
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
+    .addOption(failOnOption())
     .addOption(formatOption('--dry-run'))
     .addOption(showValuesOption())
     .option(
@@ -100,8 +102,7 @@ export async function deploy(
   name: string | undefined,
   flags: DeployFlags,
 ): Promise<void> {
-  const isDryRun = flags.dryRun === true
-  if (flags.exitCode === true && !isDryRun) throw usage('--exit-code requires --dry-run')
+  if (flags.exitCode === true && !flags.dryRun) throw usage('--exit-code requires --dry-run')
   requirePlanForFormat(flags)
   const files = await composeFiles(projectContext(context), paths, flags)
   const project = readProject(files, name)
@@ -119,15 +120,25 @@ export async function deploy(
     warn: warnings => printWarnings(context, warnings),
   })
   // The output of a build would bury an earlier warning.
-  const response = await applyPlan(plan, api.control, { dryRun: isDryRun }).finally(() =>
-    printWarnings(context, overrideWarnings(context, project)),
-  )
+  const { response, dryRun } = await applyUnlessMarked(flags, dryRun => {
+    changed.length = 0
+    return applyPlan(plan, api.control, { dryRun })
+  }).finally(() => printWarnings(context, overrideWarnings(context, project)))
   const { name: stack, atomic } = plan.request
   try {
-    await showDeploy(context, api, stack, response, flags, !flags.ignoreMigrationErrors)
+    await showDeploy(
+      context,
+      api,
+      stack,
+      response,
+      { ...flags, dryRun },
+      !flags.ignoreMigrationErrors,
+    )
   } catch (error) {
     // An atomic deploy restores the files itself, and a first revision cannot be rolled back.
-    throw atomic || response.revision === 1 ? error : withChangedFiles(error, stack, changed)
+    throw dryRun || atomic || response.revision === 1
+      ? error
+      : withChangedFiles(error, stack, changed)
   }
 }
 
@@ -138,11 +149,13 @@ function deployOptions({
   renewAnonVolumes,
   ignoreMigrationErrors,
   resolveImage,
+  failOn,
 }: DeployFlags): DeployOptions {
   return {
     prune: prune === true,
     message,
     atomic,
+    ...fatalMarks({ failOn }),
     ...(renewAnonVolumes === true && { renewAnonymousVolumes: true }),
     ...(ignoreMigrationErrors === true && { ignoreMigrationErrors }),
     ...(resolveImage !== undefined && {

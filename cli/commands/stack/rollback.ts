@@ -7,6 +7,7 @@ import { revisionNumber } from '../../model/revision-rows.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
+import { applyUnlessMarked, failOnOption, fatalMarks } from '../../stack/fail-on.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 
 /** `stack rollback` redeploys an earlier revision of a stack. */
@@ -20,21 +21,26 @@ export function command(context: CommandContext): Command {
     )
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
+    .addOption(failOnOption())
     .addOption(formatOption('--dry-run'))
     .addOption(showValuesOption())
     .action(async (name: string, flags: ApplyFlags & { readonly to?: string }) => {
       requirePlanForFormat(flags)
+      const fatal = fatalMarks(flags)
       const api = await context.connect()
       const revision = flags.to === undefined ? await previous(api, name) : revisionNumber(flags.to)
       const notes = flags.format === undefined ? context.stdout : context.stderr
       if (flags.to === undefined) notes.write(`Rolling back to revision ${revision}\n`)
-      const response = await api.control.rollBackStack({
-        name,
-        revision,
-        dryRun: flags.dryRun === true,
-        message: flags.message ?? '',
-      })
-      await showDeploy(context, api, name, response, flags)
+      const { response, dryRun } = await applyUnlessMarked(flags, dryRun =>
+        api.control.rollBackStack({
+          name,
+          revision,
+          dryRun,
+          ...fatal,
+          message: flags.message ?? '',
+        }),
+      )
+      await showDeploy(context, api, name, response, { ...flags, dryRun })
     })
 }
 

@@ -10,6 +10,7 @@ import {
   type Stack,
   type StackPart,
   type StackSource,
+  type StackStep,
   type StackSummary,
   v1,
 } from '../../../proto/index.ts'
@@ -18,6 +19,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
+import { type FatalMarks, markedStepTexts } from '../../../services/model/step-marks.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
 import { requirePreviousDeploymentStopped } from '../../workloads/stack/previous-deployment.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
@@ -139,7 +141,7 @@ export async function rollBackStack(
 
 async function applyStack(
   deps: ControlDeps,
-  { name, dryRun }: Pick<DeployStackRequest, 'name' | 'dryRun'>,
+  { name, dryRun, ...fatal }: Pick<DeployStackRequest, 'name' | 'dryRun'> & FatalMarks,
   caller: Caller,
   specs: readonly ServiceSpec[],
   declaredIn: (tx: Tx) => DeclaredStack,
@@ -152,6 +154,7 @@ async function applyStack(
     const { nowMs, isRollback } = declared
     recordOutcomes(tx, name, nowMs)
     const result = deployInto(tx, declared, declaredSettings(caller, nowMs))
+    if (!dryRun) requireUnmarked(result.steps, fatal)
     if (link) recordAttemptDeploy(tx, link, result.revision, nowMs)
     const notices = isRollback
       ? pauseLink(tx, name, 'the stack was rolled back', nowMs)
@@ -183,8 +186,20 @@ async function applyStack(
       ),
     ]
     const services = written.map(service => redact('service', service))
-    return { ...deployed, stack: publicStack(tx, name) ?? null, services, warnings }
+    return {
+      ...deployed,
+      stack: publicStack(tx, name) ?? null,
+      services,
+      warnings,
+      marksSteps: true,
+    }
   })
+}
+
+/** The client has checked a dry run, but the cluster may have changed since then. */
+function requireUnmarked(steps: readonly StackStep[], fatal: FatalMarks): void {
+  const marked = markedStepTexts(steps, fatal)
+  if (marked.length > 0) throw failedPrecondition(marked.join('\n'))
 }
 
 /**

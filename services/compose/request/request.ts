@@ -8,13 +8,14 @@ import {
   type Cluster,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import type { FatalMarks } from '../../model/step-marks.ts'
 import type { DeclaredObject, Stack, VolumeDeclaration } from '../stack.ts'
 import { LIMITS } from '../../spec/limits.ts'
 import { supports } from '../../../proto/log-format.ts'
 
 const requests = codec(v1.DeployStackRequest)
 
-export interface RequestOptions {
+export interface RequestOptions extends FatalMarks {
   readonly prune: boolean
   readonly dryRun: boolean
   readonly message?: string

@@ -1,8 +1,10 @@
 import { type DeployStackResponse, StackChange, type StackStep } from '../../../proto/index.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
+import { markText } from '../../../services/model/step-marks.ts'
 import { Changes } from '../../parts/changes.tsx'
 
 const BADGES = new Map<number, readonly [word: string, look: string]>([
+  [StackChange.KEEP, ['unchanged', '']],
   [StackChange.ADD, ['new', 'good']],
   [StackChange.CHANGE, ['changed', 'wait']],
   [StackChange.NEW_VERSION, ['new content', 'wait']],
@@ -18,11 +20,12 @@ export function differences({ steps }: DeployStackResponse): readonly StackStep[
 export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
   const paths = plan.steps.filter(({ kind }) => kind === 'path' || kind === 'group')
   const changes = differences(plan)
-  const kept = plan.steps.length - paths.length - changes.length
+  const listed = new Set([...changes, ...plan.steps.filter(({ marks }) => marks.length > 0)])
+  const kept = plan.steps.length - new Set([...paths, ...listed]).size
   return (
     <div class="stack-plan">
       <h3>{changes.some(isChange) ? 'Planned changes' : 'No changes'}</h3>
-      <Steps steps={changes} />
+      <Steps steps={[...listed]} />
       {kept > 0 && <p class="soft">{kept} unchanged</p>}
       {paths.map(({ name, location }) => (
         <p key={name}>
@@ -44,7 +47,7 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
   if (steps.length === 0) return null
   return (
     <ul>
-      {steps.map(({ kind, name, change, details, replacesTasks }) => {
+      {steps.map(({ kind, name, change, details, replacesTasks, marks }) => {
         const [word = '', look = ''] = BADGES.get(change) ?? []
         return (
           <li key={`${kind} ${name}`}>
@@ -52,6 +55,11 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
               {kind} <b>{name}</b> <span class={`badge ${look}`}>{word}</span>
               {replacesTasks && <span class="soft"> tasks will be replaced</span>}
             </p>
+            {marks.map(markText).map(text => (
+              <p key={text} class="notice wait">
+                {text}
+              </p>
+            ))}
             <Changes changes={details.map(line => line.replace(/^task\.container\./, ''))} isOpen />
           </li>
         )

@@ -1,0 +1,63 @@
+// `--fail-on` makes the marked steps of a plan fatal.
+import { Option } from 'commander'
+import type { DeployStackResponse, StackStep } from '../../proto/index.ts'
+import { type FatalMarks, MARK_NAMES, markedStepTexts } from '../../services/model/step-marks.ts'
+import { Exit, Failure } from '../failure.ts'
+import { collect } from '../filters.ts'
+import { choice } from '../flags/values.ts'
+
+export interface FailOnFlags {
+  readonly failOn?: readonly string[] | undefined
+}
+
+const CHOICES = [...Object.values(MARK_NAMES), 'any']
+
+export function failOnOption(): Option {
+  return new Option(
+    '--fail-on <mark>',
+    'change nothing and exit with code 10 if a step of the plan has this mark: interruption, data-left-behind or any (repeatable)',
+  ).argParser(collect)
+}
+
+/** @throws Failure with Exit.USAGE if a value is invalid */
+export function fatalMarks({ failOn = [] }: FailOnFlags): FatalMarks {
+  const chosen = failOn.map(value => CHOICES[choice('--fail-on', value, CHOICES)])
+  const has = (name: string): boolean => chosen.includes(name) || chosen.includes('any')
+  return {
+    ...(has('interruption') && { failOnInterruption: true }),
+    ...(has('data-left-behind') && { failOnDataLeftBehind: true }),
+  }
+}
+
+/**
+ * With `--fail-on`, a dry run comes first, because a deploy builds images and copies files before
+ * the leader sees it. If that dry run has a fatal step, it is returned in place of the deploy.
+ * @throws Failure if the leader is too old to mark steps
+ */
+export async function applyUnlessMarked(
+  flags: FailOnFlags & { readonly dryRun?: boolean },
+  apply: (dryRun: boolean) => Promise<DeployStackResponse>,
+): Promise<{ readonly response: DeployStackResponse; readonly dryRun: boolean }> {
+  const dryRun = flags.dryRun === true
+  if (flags.failOn) {
+    const preview = await apply(true)
+    if (!preview.marksSteps)
+      throw new Failure('the cluster does not support --fail-on yet', {
+        next: ['upgrade all managers to 0.6 or later, or deploy without --fail-on'],
+      })
+    if (dryRun || markedStepTexts(preview.steps, fatalMarks(flags)).length > 0)
+      return { response: preview, dryRun: true }
+  }
+  return { response: await apply(dryRun), dryRun }
+}
+
+/** @throws Failure with Exit.MARKED */
+export function requireUnmarked(steps: readonly StackStep[], flags: FailOnFlags): void {
+  const why = markedStepTexts(steps, fatalMarks(flags))
+  if (why.length === 0) return
+  throw new Failure('the plan has steps that --fail-on forbids; nothing was changed', {
+    why,
+    next: ['to accept these steps, run the command without --fail-on'],
+    exit: Exit.MARKED,
+  })
+}
