@@ -1,0 +1,114 @@
+// A cluster in one process, in virtual time. The CLI, the control API and the leader's loops are
+// the real code. Agents, engines and the registry are simulated, and nothing opens a socket.
+// @see docs/contributing/histories.md
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import type { Api } from '../../cli/connection.ts'
+import { make } from '../../proto/codec.ts'
+import { type DeployStackResponse, NodeRole, v1 } from '../../proto/index.ts'
+import { SECOND, World } from '../manager/world.ts'
+import { simulatedApi } from './api.ts'
+import { type CommandResult, runCli } from './client.ts'
+import { writeFile } from './corpus.ts'
+import { Disk } from './disk.ts'
+import { type NodeOptions, SimulatedNode } from './node.ts'
+import { VirtualTime } from './virtual-time.ts'
+
+export const STACK = 'app'
+
+export interface ClusterOptions {
+  /** Whether the client runs on another machine instead of n1. */
+  readonly isRemote?: boolean
+  /** The nodes n1, n2 and so on. The default is three managers. */
+  readonly nodes?: readonly NodeOptions[]
+}
+
+export class SimulatedCluster extends World {
+  /** A real, temporary directory of the client's machine. Output shows it as `/srv`. */
+  readonly root = realpathSync(mkdtempSync(join(tmpdir(), 'skein-cluster-')))
+  readonly project = join(this.root, STACK)
+  readonly clientDisk = new Disk(this.root)
+  readonly nodes: readonly SimulatedNode[]
+  readonly api: Api
+  /** The responses to the deploys that the managers have accepted, oldest first. */
+  readonly accepted: DeployStackResponse[] = []
+  readonly #time = new VirtualTime(this.clock)
+
+  static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
+    const { isRemote = false, nodes = [{}, {}, {}] } = options
+    const cluster = new SimulatedCluster(isRemote, nodes)
+    await cluster.start(cluster.nodes.map(({ id }) => id))
+    await cluster.store.update(tx => {
+      for (const [index, { isWorker, labels = {} }] of nodes.entries()) {
+        const node = tx.resolve('node', `n${index + 1}`)
+        const role = isWorker ? NodeRole.WORKER : NodeRole.MANAGER
+        const annotations = { name: node.id, labels }
+        const spec = make(v1.NodeSpec, { ...node.spec, annotations, role })
+        tx.update('node', { ...node, role, spec })
+      }
+    })
+    await cluster.run(SECOND)
+    return cluster
+  }
+
+  private constructor(isRemote: boolean, nodes: readonly NodeOptions[]) {
+    super()
+    this.nodes = nodes.map((options, index) => {
+      const disk = index === 0 && !isRemote ? this.clientDisk : new Disk()
+      return new SimulatedNode(this, `n${index + 1}`, disk, options)
+    })
+    for (const node of this.nodes) this.agents.set(node.id, node)
+    const onDeployed = (response: DeployStackResponse): void => void this.accepted.push(response)
+    this.api = simulatedApi(this, this.#time, { isRemote, onDeployed })
+  }
+
+  /** Writes files, by their names in the project directory. */
+  write(files: Readonly<Record<string, string>>): void {
+    for (const [name, text] of Object.entries(files)) writeFile(join(this.project, name), text)
+  }
+
+  /** Runs a command. Files must be given by absolute paths below `root`. */
+  async skein(...argv: readonly string[]): Promise<CommandResult> {
+    const machine = { disk: this.clientDisk, api: this.api, clock: this.#time.clientClock() }
+    const { exit, output } = await this.#time.during(runCli(argv, machine))
+    return { exit, output: output.replaceAll(this.root, '/srv') }
+  }
+
+  /** Writes the files, and runs `skein deploy` for the project's compose.yml. */
+  deploy(
+    files: Readonly<Record<string, string>>,
+    ...flags: readonly string[]
+  ): Promise<CommandResult> {
+    this.write(files)
+    return this.skein('deploy', '--name', STACK, '-f', join(this.project, 'compose.yml'), ...flags)
+  }
+
+  /** Lets time pass until `work`, such as a call of `api`, has ended. */
+  during<T>(work: Promise<T>): Promise<T> {
+    return this.#time.during(this.#time.waitFor(work))
+  }
+
+  override connect(id: string): ReturnType<World['connect']> {
+    this.agent(id).connect()
+    return this.agent(id)
+  }
+
+  override run(ms: number): Promise<void> {
+    return this.#time.run(ms)
+  }
+
+  /** Stops the cluster for good, and removes its files. */
+  async close(): Promise<void> {
+    await this.during(this.stop())
+    rmSync(this.root, { recursive: true, force: true })
+  }
+}
+
+/** Starts a cluster, and closes it when the test ends. */
+export async function aCluster(t: Test, options?: ClusterOptions): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start(options)
+  t.teardown(() => cluster.close())
+  return cluster
+}

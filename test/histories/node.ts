@@ -1,0 +1,104 @@
+// A simulated node, on which every container starts at once and stays healthy.
+import { type InitOf, make } from '../../proto/codec.ts'
+import {
+  DependencyCondition,
+  type Mount,
+  MountType,
+  type StreamFrame,
+  type StreamRequest,
+  type Task,
+  TaskState,
+  v1,
+} from '../../proto/index.ts'
+import { LOG_FORMAT } from '../../proto/log-format.ts'
+import { duplexPair } from '../../runtime/duplex.ts'
+import { withUnboundMounts } from '../../services/model/bound-volume.ts'
+import { taskName } from '../../services/model/task.ts'
+import { aDescription, FakeAgent } from '../manager/fake-agent.ts'
+import type { World } from '../manager/world.ts'
+import type { Disk } from './disk.ts'
+import { answer, sha256 } from './node-requests.ts'
+
+export interface NodeOptions {
+  readonly hostname?: string | undefined
+  readonly labels?: Readonly<Record<string, string>>
+  readonly isWorker?: boolean
+  readonly volumeDrivers?: readonly string[]
+}
+
+export const mountsOf = (task: Task): readonly Mount[] =>
+  withUnboundMounts(task).spec?.container?.mounts ?? []
+
+export class SimulatedNode extends FakeAgent {
+  readonly id: string
+  readonly disk: Disk
+  readonly unanswered: string[] = []
+  /** Describes each start that a real engine would have refused. */
+  readonly faults: string[] = []
+  readonly #options: NodeOptions
+
+  constructor(world: World, id: string, disk: Disk, options: NodeOptions) {
+    super(world, id)
+    this.id = id
+    this.disk = disk
+    this.#options = options
+    this.outcome = task => this.#start(task)
+    this.details = (task, state) => (state < TaskState.RUNNING ? {} : this.#anonymousVolumes(task))
+    this.onStream = request => this.#answer(request)
+  }
+
+  override connect(): void {
+    const { hostname = this.id, volumeDrivers = [] } = this.#options
+    const plugins = volumeDrivers.map(name => ({ type: 'Volume', name }))
+    const description = {
+      ...aDescription(this.id),
+      hostname,
+      resources: { nanoCpus: 64e9, memoryBytes: 256 * 2 ** 30 },
+      engine: { version: '28.5.2', apiVersion: '1.51', storageDriver: 'overlay2', plugins },
+      logFormat: LOG_FORMAT,
+    }
+    super.connect({ description })
+  }
+
+  #start(task: Task): TaskState {
+    for (const mount of mountsOf(task)) {
+      const { type, source, bindCreateSource } = mount
+      const mustExist = type === MountType.BIND && !bindCreateSource
+      if (mustExist && !task.newPaths.includes(source) && !this.disk.state(source))
+        this.faults.push(`${taskName(task)} started on ${this.id}, which lacks ${source}`)
+      this.disk.mount(mount)
+    }
+    const completes = task.desiredState === TaskState.COMPLETE || this.#isAwaited(task)
+    return completes ? TaskState.COMPLETE : TaskState.RUNNING
+  }
+
+  /** A service whose completion another one awaits is a script that exits. */
+  #isAwaited({ serviceName }: Task): boolean {
+    return this.world.store
+      .view(tx => tx.list('service'))
+      .some(({ spec }) =>
+        spec?.rollout?.dependsOn.some(
+          ({ service, condition }) =>
+            service === serviceName && condition === DependencyCondition.DEPENDENCY_COMPLETED,
+        ),
+      )
+  }
+
+  #anonymousVolumes(task: Task): InitOf<typeof v1.TaskStatus> {
+    const names: Record<string, string> = {}
+    for (const { type, source, target } of mountsOf(task)) {
+      if (type !== MountType.VOLUME || source !== '') continue
+      const name = task.storage?.inheritedVolumes[target] ?? sha256(`${task.id} ${target}`)
+      this.disk.volume(name).isWritten = true
+      names[target] = name
+    }
+    return task.storage?.keepsVolumes ? { anonymousVolumes: { names } } : {}
+  }
+
+  #answer(request: StreamRequest): void {
+    const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
+    const first = make(v1.StreamFrame, { streamId: request.id })
+    this.world.dispatcher.attachStream({ nodeId: this.id }, first, theirs)
+    ours.send(make(v1.StreamFrame, { ...answer(this, request), streamId: request.id }))
+  }
+}
