@@ -35,10 +35,11 @@ export function localProject(
     pack: (tree, isWritable) => packBundle(tree, isWritable, context.interrupt),
     nodeId: async () =>
       api.dockerHost.startsWith('unix:') ? (await api.local.info({})).nodeId : '',
-    async isOutdated({ name }, located) {
+    async isOutdated({ name }, located, mayBeCurrent) {
       const seed = seedsOf(located, directory).find(each => each.name === name)
       // A volume without a node never receives the client's files.
-      return seed === undefined || (await compareSeed(context, api, seed)) === 'changed'
+      if (seed === undefined) return true
+      return (await compareSeed(context, api, seed, mayBeCurrent)) === 'changed'
     },
     async nameImages(stack) {
       const { readFileSync } = projectContext(context)

@@ -17,10 +17,12 @@ import type { Difference, Snapshot } from './snapshot.ts'
 export class ExistingData {
   readonly #cluster: SimulatedCluster
   readonly #writable: ReadonlyMap<string, readonly string[]>
+  readonly #mounted: readonly Mount[]
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster
     this.#writable = new Map(cluster.nodes.map(({ id, disk }) => [id, [...disk.writable]]))
+    this.#mounted = this.#tasks().flatMap(mountsOf).filter(isData)
   }
 
   /** Returns how existing data explains the difference, or undefined if it does not. */
@@ -41,7 +43,8 @@ export class ExistingData {
       const isSameStorage =
         mount.source === freshSource && mount.volumeSubpath === (freshField('volumeSubpath') ?? '')
       if (isSameStorage && mount.target === path) return undefined
-      if (this.#hasData(task.nodeId, mount.source)) return 'a container could write there'
+      if (this.#hasData(task.nodeId, mount.source) && this.#isInUse(task.nodeId, mount))
+        return 'a container could write there'
       if (PATH_LABEL in mount.volumeLabels && freshSource?.startsWith(this.#root))
         return this.#explainNode(task)
     }
@@ -64,6 +67,17 @@ export class ExistingData {
     return writable.some(other => !isSystemPath(other) && isSameData(other, source))
   }
 
+  /** The client's files take the place of a read-only part of data that nothing mounts any more. */
+  #isInUse(nodeId: string, mount: Mount): boolean {
+    const isWhole = this.#writable.get(nodeId)?.includes(mount.source) && !mount.volumeSubpath
+    if (!mount.readOnly || isWhole) return true
+    return this.#mounted.some(
+      ({ source, volumeSubpath }) =>
+        isSameData(source, mount.source) &&
+        pathsOverlap(`/${volumeSubpath}`, `/${mount.volumeSubpath}`),
+    )
+  }
+
   #explainCopies(source: string): string | undefined {
     const users = this.#tasks().filter(task => mountsOf(task).some(each => each.source === source))
     const isExisting = users.every(({ nodeId }) => this.#hasData(nodeId, source))
@@ -83,12 +97,12 @@ export class ExistingData {
   }
 }
 
+function isData(mount: Mount): boolean {
+  return isOnNode(mount) && !(mount.type === MountType.BIND && isSystemPath(mount.source))
+}
+
 function dataOf(task: Task): readonly string[] {
-  const isData = (mount: Mount): boolean =>
-    isOnNode(mount) && !(mount.type === MountType.BIND && isSystemPath(mount.source))
-  return mountsOf(task)
-    .filter(isData)
-    .map(({ source }) => source)
+  return mountsOf(task).flatMap(mount => (isData(mount) ? mount.source : []))
 }
 
 /** The arguments are volume names or paths. */

@@ -11,6 +11,7 @@ import { SourceFiles } from './walk.ts'
 
 /**
  * Compares all local files, tracked or not, with those that deploys copied to a volume.
+ * @param isEdited whether the path's mounts have changed, which counts like a changed file
  * @returns 'changed' only if they differ and the node confirms that no container has written to
  * the volume
  * @throws Failure, StatusError
@@ -19,6 +20,7 @@ export async function compareSeed(
   context: CommandContext,
   api: Api,
   seed: Seed,
+  isEdited = false,
 ): Promise<'same' | 'changed' | 'written'> {
   const files = SourceFiles.open(seed)
   if (!files) return 'same'
@@ -39,7 +41,7 @@ export async function compareSeed(
         onProgress: (count, hashedBytes) => progress.reading(count, hashedBytes),
       },
     )
-    if (changes.length + withheld.size === 0) return 'same'
+    if (changes.length + withheld.size === 0 && !isEdited) return 'same'
     const searched = await volume.plan({ entries: [], last: false })
     return mayBeWritten(searched.state ?? SeedState.UNKNOWN) ? 'written' : 'changed'
   } catch (error) {

@@ -26,8 +26,11 @@ export interface DeployClient extends ProjectFileSource {
   locatePaths(request: LocatePathsRequest): Promise<LocatePathsResponse>
   /** Returns the deployed services. */
   services?(): Promise<readonly Service[]>
-  /** Whether a path's volume holds nothing but an earlier version of the client's files. */
-  isOutdated?(volume: PathLocation, located: LocatedStack): Promise<boolean>
+  /**
+   * Whether a path's volume holds nothing but an earlier version of the client's files.
+   * @param mayBeCurrent if true, the current version counts too
+   */
+  isOutdated?(volume: PathLocation, located: LocatedStack, mayBeCurrent: boolean): Promise<boolean>
 }
 
 export interface LocatedStack {
@@ -57,7 +60,7 @@ export async function locate(stack: Stack, client: DeployClient): Promise<Classi
   const { files, pack } = client
   const deployed = (await client.services?.()) ?? []
   const classified = classifyPaths(stack, { files, canBundle: pack !== undefined, deployed })
-  const data = await findData(stack, client, classified)
+  const data = await findData(stack, client, classified, deployed)
   const { paths, locations } = data
   const dataReasons = dataReasonsOf(data, classified, deployed)
   const names = new Set(classified.paths.keys())
@@ -81,6 +84,7 @@ async function findData(
   stack: Stack,
   client: DeployClient,
   { paths, inline }: PathClassification,
+  deployed: readonly Service[],
 ): Promise<LocatedData> {
   const open = projectPaths(stack, client.files?.findPath).flatMap(path => {
     const own = paths.get(path.name)
@@ -93,7 +97,7 @@ async function findData(
   })
   const first = await query(stack, client, open)
   const leaving = first.acceptsBundles
-    ? await outdatedPaths(stack, client, first)
+    ? await outdatedPaths(stack, client, first, deployed)
     : filesBeforeUpgrade(first.paths, inline)
   if (leaving.length === 0) return first
   return query(
@@ -126,6 +130,7 @@ async function outdatedPaths(
   stack: Stack,
   client: DeployClient,
   { paths, locations }: LocatedData,
+  deployed: readonly Service[],
 ): Promise<readonly ProjectPath[]> {
   const offered = paths.filter(path => isOffered(path) && isReadOnly(path))
   const outdated: ProjectPath[] = []
@@ -137,7 +142,12 @@ async function outdatedPaths(
     const isMisfit = inside.some(
       ({ name, isFile }) => name === location.name && isFile !== isFileVolume,
     )
-    if (isMisfit || (await client.isOutdated?.(location, { stack, paths, locations })))
+    // The same files convert too, unless that would replace the tasks of an unchanged service.
+    const mounts = deployed
+      .flatMap(({ spec }) => spec?.task?.container?.mounts ?? [])
+      .filter(({ source }) => source === location.volume)
+    const isEdited = mounts.length === 0 || mounts.some(({ readOnly }) => !readOnly)
+    if (isMisfit || (await client.isOutdated?.(location, { stack, paths, locations }, isEdited)))
       outdated.push(...inside)
   }
   return outdated

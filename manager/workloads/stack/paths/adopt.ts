@@ -10,7 +10,11 @@ import {
   type VolumeDirectory,
 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { boundDirectory, directoryOn } from '../../../../services/model/bound-volume.ts'
+import {
+  boundDirectory,
+  directoryOn,
+  volumeOfMount,
+} from '../../../../services/model/bound-volume.ts'
 import { isWithin, normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { projectVolume, FILE_LABEL, PATH_LABEL } from '../../../../services/model/project-path.ts'
@@ -47,9 +51,36 @@ export function adoptablePaths(tx: ReadTx, stack: string): readonly PathLocation
 function isUnclaimed(tx: ReadTx, stack: string, { volume, path, nodeId }: PathLocation): boolean {
   if (tx.byName('volume', volume).length > 0) return false
   const onNode = tx.list('volume').filter(other => directoryOn(other, nodeId) !== undefined)
+  const superseded = new Set(supersededVolumes(tx, stack, { path, nodeId }).map(({ id }) => id))
   return ![...onNode, ...directoriesOf(tx, stack)].some(
-    ({ directory }) => directory && !directory.backupOnly && pathsOverlap(directory.path, path),
+    ({ id, directory }) =>
+      directory &&
+      !directory.backupOnly &&
+      !superseded.has(id) &&
+      pathsOverlap(directory.path, path),
   )
+}
+
+/**
+ * Returns the volumes of the directories inside a path that services now mount only as a part of
+ * it. A volume stays if it records more than where its files are.
+ */
+function supersededVolumes(
+  tx: ReadTx,
+  stack: string,
+  { path, nodeId }: Pick<PathLocation, 'path' | 'nodeId'>,
+): readonly Volume[] {
+  const isMounted = (name: string): boolean =>
+    partsOf(tx, 'service', stack).some(({ spec }) =>
+      spec?.task?.container?.mounts.some(mount => volumeOfMount(mount)?.name === name),
+    )
+  return directoriesOf(tx, stack).filter(volume => {
+    const inner = directoryOn(volume, nodeId)
+    if (inner === undefined || inner === path || !isWithin(inner, path)) return false
+    const { backup, failover, move, lastMove, marks, directory } = volume
+    const isPlain = !backup && !failover && !move && !lastMove && !directory?.formerPaths.length
+    return isPlain && marks.every(({ missing }) => missing === '') && !isMounted(nameOf(volume))
+  })
 }
 
 function isUsedOnOneNode(tx: ReadTx, stack: string, { path, nodeId }: PathLocation): boolean {
@@ -76,6 +107,7 @@ export function adoptDirectory(
   const { path, nodeId } = location
   const spec = projectVolume(stack, { ...location, fileName: isFile ? posix.basename(path) : '' })
   const home = directoryFields(tx, { path, nodeId, backupOnly: false }, nowMs)
+  for (const inner of supersededVolumes(tx, stack, location)) tx.delete('volume', inner.id)
   tx.create('volume', make(v1.Volume, { id, spec, owner: stack, dataId: id, ...home }))
   linkServices(tx, stack)
 }

@@ -17,6 +17,7 @@ import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { serviceVolumes } from '../../../data/volumes/mounted.ts'
 import { rebindDirectory } from './adopt.ts'
+import { recordUnwritten } from './unwritten.ts'
 import { withHostDirectories } from '../../../data/volumes/directories/mounts.ts'
 import { homeVolume } from '../../../data/volumes/record.ts'
 import { describePath, firstTask, pathContextOf } from '../../../data/paths/advice.ts'
@@ -58,6 +59,8 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
     pin(tx, { ...deployed, specs }, location)
     rebindDirectory(tx, stack, location, nowMs)
   }
+  const placed = locations.map(({ location }) => location).filter(({ path }) => paths.has(path))
+  recordUnwritten(tx, stack, placed)
   chooseHomes(tx, deployed.specs, nowMs)
   for (const spec of deployed.specs) requireCurrentMounts(tx, spec)
   const around = pathContextOf(tx)

@@ -21,6 +21,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import { stackOf } from '../labels.ts'
 import { knownLocations, volumeName } from './known-locations.ts'
+import { dispensableLocations } from './unwritten.ts'
 import { requireCurrentFiles } from '../../../data/volumes/directories/release.ts'
 
 const { MISSING, EMPTY } = v1.PathCopy.State
@@ -72,7 +73,7 @@ export function locateProjectPaths(
 
 /**
  * Returns the names of the offered paths that are project files. A path that is stored as data
- * stays data, unless the client overrides this or the services have stopped using that data.
+ * stays data, unless the client overrides this or no application's data would be left behind.
  */
 export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly string[] {
   const offered = request.paths.filter(
@@ -80,8 +81,10 @@ export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly 
   )
   if (offered.length === 0) return []
   const known = knownLocations(tx, request)
+  const isDispensable = dispensableLocations(tx, request, known)
   const isData = (path: ProjectPath): boolean =>
-    locationOf(path.name, known) !== undefined || isOrdinary(tx, path, request.clientNodeId)
+    (locationOf(path.name, known) !== undefined && !isDispensable(path)) ||
+    isOrdinary(tx, path, request.clientNodeId)
   const isDeployed = ({ mounts }: ProjectPath): boolean =>
     mounts.some(({ service, target }) =>
       tx
