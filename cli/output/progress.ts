@@ -48,10 +48,14 @@ export function canRedraw({
   return stderr.isTty && env['TERM'] !== 'dumb' && (env['CI'] ?? '') === ''
 }
 
-/** A display for CI logs, which prints a line only when something has changed. */
+/** A passing state that lasts this long is a wait, such as a slow pull. */
+const PASSING_MS = 10_000
+
+/** A display for CI logs, which prints changes of state, waits and errors. */
 class PlainDisplay implements Display {
   readonly #context: CommandContext
   readonly #last = new Map<string, string>()
+  readonly #seen = new Map<string, { readonly text: string; readonly sinceMs: number }>()
 
   constructor(context: CommandContext) {
     this.#context = context
@@ -61,7 +65,9 @@ class PlainDisplay implements Display {
     const progress = sanitizeProgress(reported)
     if (progress.note !== '') this.#line(`${key}/`, `${progress.name}: ${progress.note}`)
     for (const line of progress.lines) {
-      this.#line(`${key}/${line.name}`, `${line.name} ${line.text}`)
+      const [slot, text] = [`${key}/${line.name}`, `${line.name} ${line.text}`]
+      const ageMs = this.#ageMs(slot, text)
+      if (!line.isPassing || ageMs >= PASSING_MS) this.#line(slot, text)
     }
   }
 
@@ -71,6 +77,15 @@ class PlainDisplay implements Display {
 
   end(): void {
     this.#last.clear()
+    this.#seen.clear()
+  }
+
+  /** Returns how long the slot has been in this state. */
+  #ageMs(slot: string, text: string): number {
+    const [nowMs, seen] = [this.#context.clock.monotonic(), this.#seen.get(slot)]
+    if (seen?.text === text) return nowMs - seen.sinceMs
+    this.#seen.set(slot, { text, sinceMs: nowMs })
+    return 0
   }
 
   #line(key: string, text: string): void {

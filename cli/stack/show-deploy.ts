@@ -23,11 +23,13 @@ import { waitForFiles } from './seed/reverts.ts'
 import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
 import { isWatchOpen } from '../../services/model/working-revision.ts'
 import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
+import { printPlanWarnings } from './warnings.ts'
 
 const IS_UP = 'is up'
 
 export interface ApplyFlags extends FailOnFlags, ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
+  readonly allWarnings?: boolean
   readonly exitCode?: boolean
   readonly message?: string
 }
@@ -42,12 +44,13 @@ export async function showDeploy(
   context: CommandContext,
   api: Api,
   name: string,
-  { steps, services, warnings, atomic, revision }: DeployStackResponse,
+  response: DeployStackResponse,
   flags: ApplyFlags,
   advisesIgnoring = false,
 ): Promise<void> {
   const isDryRun = flags.dryRun === true
-  for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
+  const { steps, services, atomic, revision } = response
+  printPlanWarnings(context, response, flags)
   const title = isDryRun ? `Plan for ${name}` : name
   const hasChanges = steps.some(isChange)
   if (flags.format === undefined)

@@ -1,4 +1,5 @@
-import { StackChange, type StackStep } from '../../proto/index.ts'
+import { type ServiceEffects, StackChange, type StackStep, v1 } from '../../proto/index.ts'
+import { effectLines, stepSummary } from '../../services/format/plan.ts'
 import { MARK_NAMES, markText } from '../../services/model/step-marks.ts'
 import { fieldReport } from '../output/report.ts'
 import { shownChanges, type ValueFlags } from '../output/values.ts'
@@ -27,10 +28,11 @@ const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'grou
  */
 export function stepLines(steps: readonly StackStep[], flags: ValueFlags = {}): readonly string[] {
   return inOrder(steps).flatMap(step => {
-    const text = remark(step)
+    const text = stepSummary(step)
     const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
     return [
       text === '' ? head : `${head}   ${text}`,
+      ...effectLines(step).map(line => `               ${line}`),
       ...step.marks.map(mark => `             ! ${markText(mark)}`),
       ...shownChanges(step.details, flags).map(detail => `               ${detail}`),
     ]
@@ -50,6 +52,7 @@ export function stepReports(steps: readonly StackStep[]): readonly object[] {
       fieldReport({ path, before: JSON.parse(before), after: JSON.parse(after) }),
     ),
     Details: step.details,
+    Effects: step.effects && effectsReport(step.effects),
     Marks: step.marks.map(({ kind, text }) => ({ Kind: MARK_NAMES[kind], Text: text })),
   }))
 }
@@ -58,20 +61,18 @@ function inOrder(steps: readonly StackStep[]): readonly StackStep[] {
   return steps.toSorted((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind))
 }
 
-function remark(step: StackStep): string {
-  if (step.kind === 'path' || step.kind === 'group') return step.location
-  switch (step.change) {
-    case StackChange.NEW_VERSION:
-      return `new content as ${step.versionName}`
-    case StackChange.LEFT_OVER:
-      return 'no longer in the compose file; use --prune to remove it'
-    case StackChange.KEEP:
-      return step.kind === 'service' ? 'unchanged' : ''
-    case StackChange.TAKE_OUT:
-      return step.kind === 'service' ? '' : 'once it is no longer in use'
-    case StackChange.CHANGE:
-      return step.replacesTasks ? 'tasks will be replaced' : ''
-    case StackChange.ADD:
-      return ''
+function effectsReport(effects: ServiceEffects): object {
+  const { Order, OnFailure } = v1.ServiceEffects
+  return {
+    Order: enumName(Order, effects.order),
+    Interrupts: effects.interrupts,
+    OnFailure: enumName(OnFailure, effects.onFailure),
+    Data: effects.data.map(({ kind, name, nodes }) => ({ Kind: kind, Name: name, Nodes: nodes })),
+    UpdatedTag: effects.updatedTag,
   }
+}
+
+function enumName(values: object, value: number): string {
+  const [name = ''] = Object.entries(values).find(([, each]) => each === value) ?? []
+  return name.toLowerCase().replaceAll('_', '-')
 }

@@ -1,4 +1,6 @@
+import type { DeployStackResponse } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
+import { planWarnings, standingCountText } from '../../services/format/plan.ts'
 import type { CommandContext } from '../context.ts'
 
 /**
@@ -13,4 +15,22 @@ export function printWarnings(context: CommandContext, warnings: readonly string
     const more = others.length === 0 ? '' : ` (and ${others.length} more like this)`
     context.stderr.write(`Warning: ${first}${more}\n`)
   }
+}
+
+/** Prints the warnings that a deploy causes, and counts those that the last deploy had too. */
+export function printPlanWarnings(
+  context: CommandContext,
+  response: DeployStackResponse,
+  { allWarnings }: { readonly allWarnings?: boolean },
+): void {
+  const { caused, standing } = planWarnings(response)
+  if (allWarnings) {
+    for (const text of [...caused, ...standing]) context.stderr.write(`Warning: ${text}\n`)
+    return
+  }
+  printWarnings(context, caused)
+  if (standing.length > 0)
+    context.stderr.write(
+      `Not shown: ${standingCountText(standing.length)} (skein deploy --dry-run --all-warnings)\n`,
+    )
 }

@@ -31,7 +31,7 @@ const SERVICE: FlagGroups = {
 
 const DEPLOY: FlagGroups = {
   [DEFAULT_HEADING]:
-    'name file compose-file env-file profile prune dry-run exit-code fail-on format',
+    'name file compose-file env-file profile prune dry-run exit-code fail-on all-warnings format',
   'Image options': 'build push resolve-image with-registry-auth',
   'Rollout options': `atomic ignore-migration-errors message ${WAIT_FLAGS}`,
 }

@@ -28,6 +28,8 @@ export interface SlotProgressLine {
    */
   readonly group?: string
   readonly mark: StatusMark
+  /** Whether the state is a normal step of a start or an update, which usually passes quickly. */
+  readonly isPassing?: boolean
 }
 
 /**
@@ -63,11 +65,12 @@ export function noteOf(
 /** Describes the state of one slot, including the reason if it is failing. */
 export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup): SlotProgressLine {
   const [task] = slot.current
-  if (slot.isSurplus) return { name: slot.name, text: 'to be removed', mark: 'wait' }
+  if (slot.isSurplus)
+    return { name: slot.name, text: 'to be removed', mark: 'wait', isPassing: true }
   if (task === undefined) {
     const old = slot.newest
     const text = old === undefined ? 'waiting' : `${stateName(observedState(old))} (old version)`
-    return { name: slot.name, text, mark: slot.isDone ? 'good' : 'wait' }
+    return { name: slot.name, text, mark: slot.isDone ? 'good' : 'wait', isPassing: !slot.isDone }
   }
   const state = observedState(task)
   const where = task.nodeId === '' ? '' : ` on ${names.of(task.nodeId)}`
@@ -91,6 +94,7 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup):
     text: `${stateName(state)}${where}${detail}`,
     group: `${stateName(state)}${detail}`,
     mark,
+    isPassing: mark === 'busy',
   })
   if (isTerminal(state)) return line(`: ${failureReason(task)}`, 'bad')
   if (names.isLost(task.nodeId)) {

@@ -49,12 +49,15 @@ export interface GateContext {
   gapObstacle(handover: Handover): Wait | undefined
 }
 
+/** The part that decides the order. A deploy's plan can provide it too. */
+export type OrderContext = Pick<GateContext, 'spec' | 'updateConfig' | 'node' | 'awaitsSidecar'>
+
 export type HandoverOrder =
   | { readonly overlaps: true }
   | { readonly overlaps: false; readonly reason: string }
 
 /** Tasks overlap, unless they must not or an update stops the old one first. */
-export function orderOf(handover: Handover, context: GateContext): HandoverOrder {
+export function orderOf(handover: Handover, context: OrderContext): HandoverOrder {
   const { cause, predecessor, successor } = handover
   const conflict = overlapConflict(context.spec, predecessor, successor)
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
@@ -70,7 +73,7 @@ export function orderOf(handover: Handover, context: GateContext): HandoverOrder
 }
 
 /** Returns why an update stops the predecessor first, even if the tasks are able to overlap. */
-function stopFirstReason(handover: Handover, context: GateContext): string | undefined {
+function stopFirstReason(handover: Handover, context: OrderContext): string | undefined {
   if (leavesHostMode(handover, context)) return undefined
   const { updateConfig } = context
   if (updateConfig?.order !== UpdateOrder.START_FIRST) return 'the update order is stop-first'
@@ -86,7 +89,7 @@ function stopFirstReason(handover: Handover, context: GateContext): string | und
  * cannot serve that port during a gap, because they are not in the mesh yet. A sole replica keeps
  * its order, because it may rely on running alone.
  */
-function leavesHostMode({ predecessor, successor }: Handover, { spec }: GateContext): boolean {
+function leavesHostMode({ predecessor, successor }: Handover, { spec }: OrderContext): boolean {
   if (spec?.replicated?.replicas === 1) return false
   const next = successor.endpoint?.spec?.ports ?? []
   return (predecessor.endpoint?.ports ?? []).some(

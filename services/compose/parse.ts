@@ -69,8 +69,8 @@ export function parseProject(
   findings.assertNoErrors()
   if (read === undefined)
     throw new StatusError('Internal', 'parsing was aborted, but no error was recorded')
-  const { warnings, unsetVariables, fileNames, ciphertexts } = findings
-  return { stack: { ...read, warnings, unsetVariables, fileNames, ciphertexts }, tree }
+  const { warnings, remarks, unsetVariables, fileNames, ciphertexts } = findings
+  return { stack: { ...read, warnings, remarks, unsetVariables, fileNames, ciphertexts }, tree }
 }
 
 function diagnosticsFor({ decryptor }: ComposeOptions): ComposeDiagnostics {
@@ -95,12 +95,12 @@ function readStack(
   projectName: string | undefined,
   options: ComposeOptions,
   findings: ComposeDiagnostics,
-): Omit<Stack, 'warnings' | 'unsetVariables' | 'fileNames' | 'ciphertexts'> {
+): Omit<Stack, 'warnings' | 'remarks' | 'unsetVariables' | 'fileNames' | 'ciphertexts'> {
   assertNotVersion1(root)
   root.only(FILE)
   const version = root.get('version')
   if (version !== undefined && !/^3(\.\d+)?$/.test(version.written()))
-    version.warn(`version ${version.written()} is treated as version 3`)
+    version.remark(`version ${version.written()} is treated as version 3`)
   const stack = stackName(root, projectName ?? '', options)
   const declared = root.get('services')
   declared?.spend('services', declared.entries().length)

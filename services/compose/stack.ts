@@ -11,6 +11,7 @@ import { OBJECT_NAME_MAX } from '../model/names.ts'
 import type { CiphertextUse } from './file/diagnostics.ts'
 import type { ComposeVariables } from './file/interpolate.ts'
 import type { VolumePolicy } from '../model/volume-policy.ts'
+import type { Remark } from '../model/remarks.ts'
 
 export { STACK_LABEL } from '../model/compose-project.ts'
 
@@ -158,6 +159,8 @@ export interface Stack {
    * …`.
    */
   readonly warnings: readonly string[]
+  /** The warnings that a deploy only counts if the last deploy had them too. */
+  readonly remarks: readonly Remark[]
   /** A message for each variable that was replaced with an empty string, formatted likewise. */
   readonly unsetVariables: readonly string[]
   /** The compose files that were read, including those of `include` and `extends`. */

@@ -208,6 +208,7 @@ export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
 export const STACK = message<P.Stack>({
   ...status('id meta spec removing recreatedAtMs leaving atomic sourceId'),
   formerNames: secret<readonly string[]>([]),
+  remarkIds: secret<readonly string[]>([]),
   logins: secret<P.RegistryLogins>(undefined as never),
 })
 

@@ -149,3 +149,9 @@ export function mayFailRevision(service: Service): boolean {
     configs.every(each => each?.failureAction !== UpdateFailureAction.FAILURE_CONTINUE)
   )
 }
+
+/** Whether a failed update is rolled back. Otherwise it pauses, and its failed slots fall back. */
+export function rollsBackOnFailure(service: Service, config?: UpdateConfig | null): boolean {
+  const action = config?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
+  return action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(service)
+}

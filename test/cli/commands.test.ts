@@ -58,12 +58,7 @@ t.test(
       .trimEnd()
       .split('\n')
       .map(line => line.slice(9))
-    t.same(lines.slice(0, -1).toSorted(), [
-      'web.1 preparing on host-n1',
-      'web.1 running on host-n1',
-      'web.2 preparing on host-n1',
-      'web.2 running on host-n1',
-    ])
+    t.same(lines.slice(0, -1).toSorted(), ['web.1 running on host-n1', 'web.2 running on host-n1'])
     t.match(lines.at(-1), /^web: 2 of 2 in [\d.]+ s$/)
     t.same(daemon.services.get('svc-web')?.spec?.task?.container?.args, ['sh'])
     const again = await skein('service', 'create', '--name', 'web', '-d', 'img:1')

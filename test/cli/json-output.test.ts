@@ -29,8 +29,12 @@ t.test('plans and diffs list the changed fields, with enum values by name', asyn
     ReplacesTasks: false,
     Fields: [],
     Details: [],
+    Effects: null,
     Marks: [],
   }
+  const effects = (Order: string, OnFailure: string) => ({
+    Effects: { Order, Interrupts: false, OnFailure, Data: [], UpdatedTag: '' },
+  })
   const Details = ['update.order: stop-first → start-first']
   t.equal(plan.code, 2)
   t.strictSame(json(plan), {
@@ -38,8 +42,22 @@ t.test('plans and diffs list the changed fields, with enum values by name', asyn
     HasChanges: true,
     Steps: [
       { ...step, Kind: 'network', Name: 'shop_default', Action: 'keep' },
-      { ...step, Kind: 'service', Name: 'shop_web', Action: 'update', Fields, Details },
-      { ...step, Kind: 'service', Name: 'shop_db', Action: 'create' },
+      {
+        ...step,
+        Kind: 'service',
+        Name: 'shop_web',
+        Action: 'update',
+        Fields,
+        Details,
+        ...effects('no-restart', 'not-watched'),
+      },
+      {
+        ...step,
+        Kind: 'service',
+        Name: 'shop_db',
+        Action: 'create',
+        ...effects('start', 'new-service'),
+      },
     ],
   })
   t.match(await skein('deploy', '--format', 'json', '/f.yml'), { code: 125, stderr: /--dry-run/ })

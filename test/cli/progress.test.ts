@@ -61,6 +61,19 @@ t.test('plain: one line per change', async t => {
   )
 })
 
+t.test('plain: a passing state is printed only if it lasts', async t => {
+  const out = shown('plain')
+  const display = displayFor(out.context, false)
+  const passing = (text: string) => progressOf([{ ...LINE, text, isPassing: true }])
+  display.show('s', passing('assigned on w1'))
+  display.show('s', passing('preparing on w1'))
+  t.equal(out.written, '')
+  const clock = out.context.clock as SimClock
+  clock.advance(10_000)
+  display.show('s', passing('preparing on w1'))
+  t.match(out.written, /^\S+ web\.1 preparing on w1\n$/)
+})
+
 t.test('tty: the block is redrawn only when it differs', async t => {
   const out = shown('tty')
   const display = displayFor(out.context, false)

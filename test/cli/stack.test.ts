@@ -139,6 +139,7 @@ t.test('rejects an oversized stack and reports its size and a workaround', async
       hostPaths: [],
       pathSettings: new Map(),
       warnings: [],
+      remarks: [],
       unsetVariables: [],
       fileNames: [],
       ciphertexts: [],

@@ -55,6 +55,7 @@ export function addDeployOptions(command: Command): Command {
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .addOption(failOnOption())
+    .option('--all-warnings', 'also show the warnings that the last deploy had too')
     .addOption(formatOption('--dry-run'))
     .addOption(showValuesOption())
     .option(
@@ -112,18 +113,28 @@ export async function deploy(
   for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
   const changed: string[] = []
+  // An ignored setting often explains an error.
+  const withRemarks = (error: unknown): never => {
+    printWarnings(
+      context,
+      project.stack.remarks.map(({ text }) => text),
+    )
+    throw error
+  }
   const plan = await planDeploy(project, deployOptions(flags), {
     queries: planQueries(api.control),
     local: localProject({ ...context, stdout: notes }, api, project, flags, path =>
       changed.push(path),
     ),
     warn: warnings => printWarnings(context, warnings),
-  })
+  }).catch(withRemarks)
   // The output of a build would bury an earlier warning.
   const { response, dryRun } = await applyUnlessMarked(flags, dryRun => {
     changed.length = 0
     return applyPlan(plan, api.control, { dryRun })
-  }).finally(() => printWarnings(context, overrideWarnings(context, project)))
+  })
+    .catch(withRemarks)
+    .finally(() => printWarnings(context, overrideWarnings(context, project)))
   const { name: stack, atomic } = plan.request
   try {
     await showDeploy(

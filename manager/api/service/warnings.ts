@@ -29,6 +29,7 @@ import { storedOwner } from '../../state/owner.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { unfencedWarnings } from '../../data/unfenced.ts'
+import { tagWarnings } from '../../../services/spec/tag-warnings.ts'
 
 /**
  * Spread preferences that have no effect, because the scheduler already spreads tasks across nodes.
@@ -36,22 +37,16 @@ import { unfencedWarnings } from '../../data/unfenced.ts'
 const EACH_NODE = new Set(['node.id', 'node.hostname'])
 const LOOPBACK = parseCidr('127.0.0.0/8')
 
-/**
- * Returns one warning for each setting that is valid but probably unintended.
- * @param keepsImage whether later deploys keep the version of an unchanged image name
- */
-export function serviceWarnings(
-  tx: ReadTx,
-  service: Service,
-  keepsImage = false,
-): readonly string[] {
+/** Returns one warning for each setting that is valid but probably unintended. */
+export function serviceWarnings(tx: ReadTx, service: Service): readonly string[] {
+  return [...(service.spec?.task ? tagWarnings(service.spec) : []), ...clusterWarnings(tx, service)]
+}
+
+/** Returns the warnings that depend on the cluster's nodes and other objects. */
+export function clusterWarnings(tx: ReadTx, service: Service): readonly string[] {
   const { spec } = service
   if (!spec?.task) return []
   const warnings: string[] = []
-  const image = spec.task.container?.image ?? ''
-  if (!keepsImage && !/(?:@sha256:[0-9a-f]{64}|:[^/:]+)$/.test(image)) {
-    warnings.push(`image ${image} has no tag: a later deploy may select a different version`)
-  }
   const placement = spec.task.placement
   const constraints = (placement?.constraints ?? []).map(parseConstraint)
   const isEligible = (node: Node): boolean => mayRun(node) && matchesAll(constraints, node)

@@ -58,7 +58,7 @@ import type { ControlDeps } from '../deps.ts'
 import { copyWarnings } from '../../workloads/stack/data-checks.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
 import { storeLateRevisions } from '../service/revision.ts'
-import { serviceWarnings } from '../service/warnings.ts'
+import { clusterWarnings } from '../service/warnings.ts'
 import { ignoresMigrationErrors } from '../../git/migration-errors.ts'
 
 /**
@@ -174,15 +174,12 @@ async function applyStack(
     await releaseEmptyVolumes(deps, split)
   }
   return deps.store.view(tx => {
-    const keepsImages = tx.byName('link', name)[0]?.paused === ''
     const written = deployed.services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [
       ...deployed.warnings,
       ...copyWarnings(specs),
       ...written.flatMap(service =>
-        serviceWarnings(tx, service, keepsImages).map(
-          text => `service ${nameOf(service)}: ${text}`,
-        ),
+        clusterWarnings(tx, service).map(text => `service ${nameOf(service)}: ${text}`),
       ),
     ]
     const services = written.map(service => redact('service', service))

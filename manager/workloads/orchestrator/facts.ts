@@ -143,7 +143,7 @@ export function taskFacts(
   }
 }
 
-function sourcesTakenOver(tx: ReadTx, service: Service): ReadonlySet<string> {
+export function sourcesTakenOver(tx: ReadTx, service: Service): ReadonlySet<string> {
   const written = (spec: Service['spec']): readonly string[] =>
     writtenVolumes({ spec: spec?.task ?? null })
   const kept = written(service.spec)

@@ -7,12 +7,14 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { portText, taskPortsText } from '../../../services/format/ports.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
 import { routeId } from '../../../services/routes/identity.ts'
-import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
+import { diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
 import { summarizeSpecs } from '../../../services/spec/summary.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
+import { changeLines } from '../../../services/spec/change-text.ts'
+import type { ReadTx } from '../../state/store/types.ts'
 
 /** Maximum number of changes listed per service. */
 const DETAILS_MAX = 8
@@ -26,6 +28,7 @@ export function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): re
 
 /** Returns the plan step for a service that a deploy changes. */
 export function changeStep(
+  tx: ReadTx,
   { spec: before, scaling }: Service,
   { spec: after, scaling: carried }: Service,
   isRollout: boolean,
@@ -38,6 +41,7 @@ export function changeStep(
   const summary = summarizeSpecs(before, after, hidesValues).filter(
     ({ path }) => !removed.some(id => path === `routes[${id}]`),
   )
+  const networkName = (id: string): string => nameOf(tx.get('network', id)) || id
   const more = summary.length - DETAILS_MAX
   const [had, has] = [desiredReplicas(before, scaling), desiredReplicas(after, carried)]
   const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
@@ -47,7 +51,7 @@ export function changeStep(
       ...removed.map(id => `stops serving ${id} (route removed)`),
       ...newPortTexts(before, after),
       ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
-      ...summary.slice(0, DETAILS_MAX).map(describeChange),
+      ...summary.slice(0, DETAILS_MAX).flatMap(change => changeLines(change, networkName)),
       ...(more > 0 ? [`and ${more} more`] : []),
       ...(isRollout ? phaseTexts(after.rollout) : []),
     ],

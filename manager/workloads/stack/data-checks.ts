@@ -75,11 +75,11 @@ export function dataWarnings(
     if (declared.has(old.id))
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
     if (isKept(tx, old.id)) return added.flatMap(service => leftOverTexts(old, service))
-    const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
-    if (left === '') return []
+    const [left] = leftAnonymousTexts(tx, old)
+    if (left === undefined) return []
     const renamed = added.filter(service => hasSameRepository(old, service))
     return [
-      `service ${nameOf(old)}: no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`,
+      `service ${nameOf(old)}: ${left}`,
       ...renamed.map(each => `service ${nameOf(each)}: starts with new, empty anonymous volumes`),
     ]
   })
@@ -87,6 +87,15 @@ export function dataWarnings(
     .filter(({ id }) => !declared.has(id))
     .flatMap(old => added.flatMap(service => emptySuccessorWarnings(tx, old, service)))
   return [...changed, ...missed, ...emptied]
+}
+
+/** Describes the anonymous volumes of a removed service that no other service mounts. */
+export function leftAnonymousTexts(tx: ReadTx, { keptVolumes }: Service): readonly string[] {
+  const left = leftVolumesText(tx, keptVolumes?.slots ?? [])
+  if (left === '') return []
+  return [
+    `no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`,
+  ]
 }
 
 /** A service that is renamed together with its volume shares nothing with the old one. */

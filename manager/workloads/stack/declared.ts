@@ -58,6 +58,10 @@ export interface DeclaredStack {
    */
   readonly locations?: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly prune: boolean
+  /** The services whose images a dry run has not built. */
+  readonly pendingBuilds?: ReadonlySet<string>
+  /** The IDs of the client's remarks about the compose files. */
+  readonly remarkIds?: readonly string[]
   /** Whether tasks with anonymous volumes are replaced by tasks with new ones. */
   readonly renewsVolumes?: boolean
   /** The compose file that declares the stack, if the client sent it. */
@@ -158,6 +162,8 @@ export function declaredStack(
     }),
     locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
+    pendingBuilds: new Set(request.dryRun ? request.pendingBuilds : []),
+    remarkIds: request.remarkIds,
     renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),
     declaresAtomic: request.declaresAtomic === true,

@@ -10,9 +10,10 @@ import { place } from './pipeline/place.ts'
 import { StackPlanBuilder, type StackPlan } from './pipeline/plan.ts'
 import { validate } from './pipeline/validate.ts'
 import { write } from './pipeline/write.ts'
+import { recordRemarks, type StandingRemarks } from './remarks.ts'
 import type { ApplyBackupSettings } from './volumes.ts'
 
-export interface StackDeployResult extends StackPlan {
+export interface StackDeployResult extends StackPlan, StandingRemarks {
   /**
    * IDs of all declared services, including unchanged ones, so that the client can wait for them.
    */
@@ -39,6 +40,7 @@ export function deployInto(
   validate(tx, comparison)
   const withNewFiles = place(tx, comparison, plan)
   advise(tx, comparison, plan)
+  const standing = recordRemarks(tx, declared, plan.remarks())
   const revision = write(tx, comparison, withNewFiles, plan)
-  return { ...plan.build(), services: [...comparison.before.keys()], revision }
+  return { ...plan.build(), ...standing, services: [...comparison.before.keys()], revision }
 }

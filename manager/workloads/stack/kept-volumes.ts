@@ -19,6 +19,7 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { isActive } from '../../../services/model/task.ts'
+import type { StackPlanBuilder } from './pipeline/plan.ts'
 
 /** Whether the deploy has to replace the service's tasks to give them new anonymous volumes. */
 export function renewsVolumes(stored: Service, declared: DeclaredStack): boolean {
@@ -26,19 +27,20 @@ export function renewsVolumes(stored: Service, declared: DeclaredStack): boolean
 }
 
 /**
- * Sets `keptVolumes` on the deployed services, and returns warnings for the plan.
+ * Sets `keptVolumes` on the deployed services, and adds warnings to the plan.
  * @param before the declared services as they were before the deploy, by ID
  */
 export function deployKeptVolumes(
   tx: Tx,
   declared: DeclaredStack,
   before: ReadonlyMap<string, Service | undefined>,
-): readonly string[] {
+  plan: StackPlanBuilder,
+): void {
   if (declared.renewsVolumes) requireFeature(tx, 'keptVolumes', 'deploys with --renew-anon-volumes')
   const isSupported = mayWrite(tx, 'keptVolumes')
-  return [...before].flatMap(([id, stored]) => {
+  for (const [id, stored] of before) {
     const service = tx.get('service', id)
-    if (!service?.spec || isJob(service.spec)) return []
+    if (!service?.spec || isJob(service.spec)) continue
     const isRenewed = stored !== undefined && renewsVolumes(stored, declared)
     const slots = stored?.keptVolumes?.slots ?? []
     const crossesRenewal = isRollbackAcrossRenewal(stored, declared)
@@ -50,7 +52,12 @@ export function deployKeptVolumes(
     if (isSupported && (isRenewed || isCancelled || !service.keptVolumes))
       tx.update('service', withRenewal(service, renewal))
     const targets = anonymousTargets(service, declared).join(', ')
-    if (targets === '') return []
+    if (targets === '') continue
+    const subject = `service ${nameOf(service)}: the anonymous volume at ${targets}`
+    if (isSupported && !isRenewed && !isGlobal(service.spec))
+      plan.remark([
+        `${subject} is lost if its node fails; use a named volume for data that must survive`,
+      ])
     const texts = isRenewed
       ? [
           `is replaced by a new one, and a rollback does not bring the old one back. ${leftVolumesText(tx, slots) || REMOUNT_ADVICE}`,
@@ -62,10 +69,8 @@ export function deployKeptVolumes(
       texts.unshift(
         `was renewed after this revision, and the rollback does not bring the old one back. ${REMOUNT_ADVICE}`,
       )
-    return texts.map(
-      text => `service ${nameOf(service)}: the anonymous volume at ${targets} ${text}`,
-    )
-  })
+    plan.warn(texts.map(text => `${subject} ${text}`))
+  }
 }
 
 function isRollbackAcrossRenewal(stored: Service | undefined, declared: DeclaredStack): boolean {
@@ -77,8 +82,6 @@ function isRollbackAcrossRenewal(stored: Service | undefined, declared: Declared
 function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
   if (!spec) return []
   const risks: string[] = []
-  if (!isGlobal(spec))
-    risks.push('is lost if its node fails; use a named volume for data that must survive')
   if (isExplicitStartFirst(spec.update))
     risks.push(
       'can have only one writer, so updates are stop-first; mount a tmpfs there if the data is not needed',

@@ -27,7 +27,9 @@ export async function applyPlan(
   const { work, bundles } = plan
   const builtImages = Object.fromEntries((await work?.build(dryRun)) ?? [])
   const resolved = await withResolvedImages(plan, control, Object.keys(builtImages))
-  const request = withinRequestLimit({ ...resolved, builtImages })
+  const remarkIds = plan.remarks.map(({ id }) => id)
+  const pendingBuilds = dryRun ? unbuiltServices(plan, builtImages) : []
+  const request = withinRequestLimit({ ...resolved, builtImages, remarkIds, pendingBuilds })
   const send = (isDryRun: boolean): Promise<DeployStackResponse> =>
     control.deployStack({ ...request, dryRun: isDryRun }).catch((error: unknown) => {
       throw withSourcePositions(error, plan.places)
@@ -40,7 +42,10 @@ export async function applyPlan(
   const seeded = preview && (await work?.seed(preview.steps.filter(isPath), dryRun))
   const response = preview && dryRun ? withSkippedBuilds(preview, plan) : await send(false)
   const paths = withProjectFiles(seeded?.steps ?? response.steps.filter(isPath), plan)
+  const standingIds = new Set(response.standingRemarkIds)
+  const standing = plan.remarks.filter(({ id }) => standingIds.has(id)).map(({ text }) => text)
   const warnings = [
+    ...plan.remarks.map(({ text }) => text),
     ...response.warnings,
     ...(seeded?.warnings ?? []),
     ...plan.warnings,
@@ -50,7 +55,14 @@ export async function applyPlan(
     ...response,
     steps: [...response.steps.filter(step => !isPath(step)), ...paths],
     warnings,
+    standingWarnings: [...standing, ...response.standingWarnings],
   }
+}
+
+function unbuiltServices({ request, work }: DeployPlan, built: object): readonly string[] {
+  const isUnbuilt = (image = ''): boolean =>
+    work?.images.has(image) === true && !Object.hasOwn(built, shortName(image))
+  return request.services.filter(({ task }) => isUnbuilt(task?.container?.image)).map(specName)
 }
 
 const isPath = ({ kind }: StackStep): boolean => kind === 'path'

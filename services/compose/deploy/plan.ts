@@ -24,13 +24,16 @@ export interface DeployOptions
 export interface PlanDeps {
   readonly queries: PlanQueries
   readonly local?: LocalProject
-  /** Receives the warnings about the files early, because they often explain a later error. */
+  /**
+   * Receives the warnings about the files early, because they often explain a later error. Remarks
+   * are part of the result instead, because only the leader knows which of them are new.
+   */
   readonly warn: (warnings: readonly string[]) => void
 }
 
 /** Without `work`, a plan is plain data and can be sent to another process. */
 export interface DeployPlan
-  extends Pick<Stack, 'places' | 'warnings'>,
+  extends Pick<Stack, 'places' | 'warnings' | 'remarks'>,
     Pick<ClassifiedStack, 'bundles' | 'dataReasons'>,
     Pick<DeployOptions, 'resolveImage'> {
   /** The request, whose image names are still those in the files. */
@@ -49,7 +52,9 @@ export async function planDeploy(
   const objects = await queries.objects([name, writtenName])
   const read = withDeployedNames(project, objects)
   rejectNewCiphertext(read, objects.services)
-  warn(read.warnings)
+  const { remarks } = read
+  const remarkTexts = new Set(remarks.map(({ text }) => text))
+  warn(read.warnings.filter(text => !remarkTexts.has(text)))
   if (!local) requireNoBuilds(read)
   const client = {
     nodeId: async () => '',
@@ -73,7 +78,16 @@ export async function planDeploy(
     ...(await pathWarnings(located, local)),
   ]
   const work = await local?.planWork(located)
-  return { request, resolveImage, places: stack.places, warnings, bundles, dataReasons, work }
+  return {
+    request,
+    resolveImage,
+    places: stack.places,
+    warnings,
+    remarks,
+    bundles,
+    dataReasons,
+    work,
+  }
 }
 
 function requireNoBuilds({ builds: [build] }: Stack): void {

@@ -1,4 +1,5 @@
 import { StatusError } from '../../../runtime/errors.ts'
+import { type Remark, remarkId } from '../../model/remarks.ts'
 import { COMPOSE_LIMITS, type ComposeLimit, limitExceededMessage } from '../limits.ts'
 import { unsetWarning } from './interpolate.ts'
 
@@ -39,6 +40,7 @@ export class ComposeDiagnostics {
   suppliedEnvFiles: readonly string[] | undefined
   readonly #parsed = new Set<string>()
   readonly #warnings = new Set<string>()
+  readonly #remarks = new Map<string, Remark>()
   readonly #unsetVariables = new Set<string>()
   readonly #ciphertexts: CiphertextUse[] = []
   readonly #files: string[] = []
@@ -53,6 +55,10 @@ export class ComposeDiagnostics {
 
   get warnings(): readonly string[] {
     return [...this.#warnings]
+  }
+
+  get remarks(): readonly Remark[] {
+    return [...this.#remarks.values()]
   }
 
   get unsetVariables(): readonly string[] {
@@ -101,6 +107,14 @@ export class ComposeDiagnostics {
 
   warn(position: FilePosition, message: string): void {
     this.#warnings.add(at(position, this.#conceal(message)))
+  }
+
+  /** Warns about a harmless setting that usually stays in the file. Mistakes are not remarks. */
+  remark(position: FilePosition, message: string): void {
+    const shown = this.#conceal(message)
+    const text = at(position, shown)
+    this.#warnings.add(text)
+    this.#remarks.set(text, { id: remarkId(shown), text })
   }
 
   /** Records the use of a variable that has no value, and warns about it. */

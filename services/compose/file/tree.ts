@@ -60,6 +60,7 @@ export interface ComposeSource {
   readonly findings: ComposeDiagnostics
   readonly reportError: (pos: number, message: string) => void
   readonly warn: (pos: number, message: string) => void
+  readonly remark: (pos: number, message: string) => void
   readonly warnUnset: (pos: number, message: string) => void
   /** See ComposeDiagnostics.spend(). */
   readonly spend: (pos: number, limit: ComposeLimit, amount: number) => void
@@ -106,6 +107,7 @@ export function treesOf(
     findings,
     reportError: (pos, message) => findings.reportError(position(pos), message),
     warn: (pos, message) => findings.warn(position(pos), message),
+    remark: (pos, message) => findings.remark(position(pos), message),
     warnUnset: (pos, message) => findings.warnUnset(position(pos), message),
     spend: (pos, limit, amount) => findings.spend(limit, amount, () => position(pos)),
     show: pos => {

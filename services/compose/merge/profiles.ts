@@ -28,6 +28,6 @@ function isActive(service: ComposeReader, active: readonly string[]): boolean {
   const names = profiles?.oneOrMore() ?? []
   if (names.length === 0 || active.includes('*')) return true
   if (names.some(name => active.includes(name))) return true
-  profiles?.warn(`service skipped; enable it with --profile ${names.join(' or ')}`)
+  profiles?.remark(`service skipped; enable it with --profile ${names.join(' or ')}`)
   return false
 }

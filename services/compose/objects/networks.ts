@@ -87,7 +87,7 @@ function readNetwork(
       `${driver} networks must be configured per host: set the parent and subnet on each node with "docker network create --config-only CONFIG", create the network with "skein network create --driver ${driver} --scope swarm --config-from CONFIG NETWORK", and declare it as external`,
     )
   else if (!OVERLAY_DRIVERS.includes(driver) && isUsed)
-    reader.get('driver')?.warn('ignored; the network is created as a cluster overlay network')
+    reader.get('driver')?.remark('ignored; the network is created as a cluster overlay network')
   const options = driverOptions(reader.get('driver_opts'))
   const encrypted = Object.hasOwn(options, 'encrypted') && options['encrypted'] !== 'false'
   // Keep `encrypted: false`, because the cluster may encrypt by default.
@@ -121,7 +121,7 @@ function driverOptions(reader: ComposeReader | undefined): Record<string, string
   const options = { ...reader?.record() }
   for (const name of Object.keys(options)) {
     if (OPTIONS.includes(name)) continue
-    reader?.warn(`${name} is ignored because it only applies to single-host networks`)
+    reader?.remark(`${name} is ignored because it only applies to single-host networks`)
     delete options[name]
   }
   return options
@@ -132,7 +132,7 @@ function readIpam(reader: ComposeReader | undefined): NonNullable<NetworkSpecIni
   reader.only(IPAM)
   const driver = reader.get('driver')
   if (driver !== undefined && driver.text() !== 'default')
-    driver.warn('ignored because the cluster assigns IP addresses')
+    driver.remark('ignored because the cluster assigns IP addresses')
   return (reader.get('config')?.items() ?? []).flatMap(item => {
     const written = item.only(SUBNET).given('subnet')
     if (written === undefined) {
@@ -165,6 +165,6 @@ function subnetOf(reader: ComposeReader): string | undefined {
     return undefined
   }
   const whole = reader.tried(() => formatCidr(cidrOf(ipToNumber(address), Number(prefix))))
-  if (whole !== text) reader.warn(`normalized to ${whole}`)
+  if (whole !== text) reader.remark(`normalized to ${whole}`)
   return whole
 }

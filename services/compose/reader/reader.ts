@@ -90,6 +90,12 @@ export class ComposeReader {
     source.warn(pos, `${this.#path}: ${message}`)
   }
 
+  /** See ComposeDiagnostics.remark(). */
+  remark(message: string): void {
+    const { source, pos } = this.#tree.at
+    source.remark(pos, `${this.#path}: ${message}`)
+  }
+
   /** See ComposeDiagnostics.warnUnset(). */
   warnUnset(message: string): void {
     const { source, pos } = this.#tree.at
@@ -201,7 +207,7 @@ export class ComposeReader {
         } else source.reportError(pos, `${path}: ${unknownKeyError(key, context)}`)
       } else if (fate.kind !== 'honoured' && !new ComposeReader(value, path).isOff) {
         if (fate.kind === 'refused') source.reportError(pos, `${path}: ${fate.why}`)
-        else source.warn(pos, `${path}: ${fate.why}`)
+        else source.remark(pos, `${path}: ${fate.why}`)
       }
     }
     return this

@@ -24,7 +24,7 @@ export function readContainer(
   const pull = service.given('pull_policy')
   const hasDns = Object.values(dns).some(values => values.length > 0)
   const shm = service.get('ipc')?.text() === 'host' ? service.get('shm_size') : undefined
-  shm?.warn('ignored because the container uses the host\'s /dev/shm with "ipc: host"')
+  shm?.remark('ignored because the container uses the host\'s /dev/shm with "ipc: host"')
   return {
     ...readFields(({ kind, compose }) => {
       const value = compose === undefined ? undefined : service.get(compose)

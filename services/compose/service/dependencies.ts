@@ -27,7 +27,7 @@ export function readDependencies(
     const isRequired = long?.get('required')?.boolean() ?? true
     if (context.services?.has(name) !== true) {
       if (isRequired)
-        how.warn(`ignored because service "${name}" is not defined or its profile is not active`)
+        how.remark(`ignored because service "${name}" is not defined or its profile is not active`)
       return []
     }
     return {

@@ -119,7 +119,7 @@ function readRestart(
 ): TaskSpecInit['restart'] {
   const legacy = service.given('restart')
   if (policy !== undefined) {
-    legacy?.warn('ignored because deploy.restart_policy is set')
+    legacy?.remark('ignored because deploy.restart_policy is set')
     policy.only(RESTART_POLICY)
     return {
       condition: policy.given('condition')?.choice(CONDITIONS) ?? RestartCondition.ANY,

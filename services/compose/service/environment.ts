@@ -118,7 +118,7 @@ function readFile(
   }
   const { findPath } = context.options
   if (!required && findPath?.(resolvePath(path, context.options, name)) === undefined) {
-    name.warn(`optional file "${path}" does not exist`)
+    name.remark(`optional file "${path}" does not exist`)
     return new Map()
   }
   const text = readNamedText(path, context.options, name)

@@ -99,7 +99,7 @@ function shortForm(reader: ComposeReader, context: ComposeContext): MountInit {
     bindPropagation: options.find(option => PROPAGATION.test(option)) ?? '',
   }
   for (const option of options) {
-    if (/^z$/i.test(option) && mount.type === MountType.BIND) reader.warn(SELINUX)
+    if (/^z$/i.test(option) && mount.type === MountType.BIND) reader.remark(SELINUX)
     const isKnown = /^(?:ro|nocopy|z)$/i.test(option) || HINTS.includes(option)
     if (!isKnown && !PROPAGATION.test(option))
       reader.warn(
@@ -164,7 +164,7 @@ function longForm(reader: ComposeReader, context: ComposeContext): MountInit {
   const bind = own('bind', MOUNT_BIND)
   const volume = own('volume', MOUNT_VOLUME)
   const tmpfs = own('tmpfs', MOUNT_TMPFS)
-  bind?.get('selinux')?.warn(SELINUX)
+  bind?.get('selinux')?.remark(SELINUX)
   const options: MountInit = {
     bindPropagation: bind?.get('propagation')?.text() ?? '',
     ...(bind?.has('create_host_path') === true && {

@@ -85,7 +85,9 @@ export function readNetworking(
       return { networks: [], networkMode: context.networks.get(host.key)?.name ?? '' }
     }
     for (const { at } of own)
-      at.warn("the bridge network is local to each host; using the stack's default network instead")
+      at.remark(
+        "the bridge network is local to each host; using the stack's default network instead",
+      )
     const joined = new Map(
       named
         .map(each => (own.includes(each) ? { ...each, key: DEFAULT_NETWORK } : each))
@@ -117,7 +119,9 @@ function modeOf(mode: ComposeReader, context: ComposeContext): string {
   const text = mode.text()
   if (text === 'host' || text === 'none') return text
   if (text === 'bridge' || text === 'default') {
-    mode.warn("the bridge network is local to each host; using the stack's default network instead")
+    mode.remark(
+      "the bridge network is local to each host; using the stack's default network instead",
+    )
     return ''
   }
   return readJoining(mode, context) ?? ''

@@ -126,7 +126,7 @@ function endpointOf(
   service
     .get('deploy')
     ?.get('endpoint_mode')
-    ?.warn('using vip instead of dnsrr because ports are published in ingress mode')
+    ?.remark('using vip instead of dnsrr because ports are published in ingress mode')
   return { mode: EndpointMode.VIP, ports }
 }
 
@@ -134,7 +134,7 @@ function portsOf(service: ComposeReader, networkMode: string): ReturnType<typeof
   const ports = service.get('ports')
   if (ports === undefined) return []
   if (networkMode === '') return readPorts(ports)
-  ports.warn(
+  ports.remark(
     networkMode === 'host'
       ? 'ignored because all ports are directly reachable with host networking'
       : serviceOfMode(networkMode)

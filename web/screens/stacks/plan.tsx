@@ -1,4 +1,5 @@
 import { type DeployStackResponse, StackChange, type StackStep } from '../../../proto/index.ts'
+import { effectLines, planWarnings, standingCountText } from '../../../services/format/plan.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { markText } from '../../../services/model/step-marks.ts'
 import { Changes } from '../../parts/changes.tsx'
@@ -22,6 +23,7 @@ export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
   const changes = differences(plan)
   const listed = new Set([...changes, ...plan.steps.filter(({ marks }) => marks.length > 0)])
   const kept = plan.steps.length - new Set([...paths, ...listed]).size
+  const { caused, standing } = planWarnings(plan)
   return (
     <div class="stack-plan">
       <h3>{changes.some(isChange) ? 'Planned changes' : 'No changes'}</h3>
@@ -32,14 +34,25 @@ export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
           <code>{name}</code> <span class="soft">{location}</span>
         </p>
       ))}
-      {plan.warnings.length > 0 && (
-        <ul class="notice wait" aria-label="Warnings">
-          {plan.warnings.map(warning => (
-            <li key={warning}>{warning}</li>
-          ))}
-        </ul>
+      <Warnings texts={caused} />
+      {standing.length > 0 && (
+        <details>
+          <summary>{standingCountText(standing.length)}</summary>
+          <Warnings texts={standing} />
+        </details>
       )}
     </div>
+  )
+}
+
+function Warnings({ texts }: { readonly texts: readonly string[] }) {
+  if (texts.length === 0) return null
+  return (
+    <ul class="notice wait" aria-label="Warnings">
+      {texts.map(text => (
+        <li key={text}>{text}</li>
+      ))}
+    </ul>
   )
 }
 
@@ -47,7 +60,8 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
   if (steps.length === 0) return null
   return (
     <ul>
-      {steps.map(({ kind, name, change, details, replacesTasks, marks }) => {
+      {steps.map(step => {
+        const { kind, name, change, details, replacesTasks, marks } = step
         const [word = '', look = ''] = BADGES.get(change) ?? []
         return (
           <li key={`${kind} ${name}`}>
@@ -55,6 +69,11 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
               {kind} <b>{name}</b> <span class={`badge ${look}`}>{word}</span>
               {replacesTasks && <span class="soft"> tasks will be replaced</span>}
             </p>
+            {effectLines(step).map(line => (
+              <p key={line} class="soft">
+                {line}
+              </p>
+            ))}
             {marks.map(markText).map(text => (
               <p key={text} class="notice wait">
                 {text}

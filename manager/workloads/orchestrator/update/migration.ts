@@ -17,12 +17,27 @@ import type { ReconcileInput } from '../plan.ts'
 import { mayBeRunning } from '../slots.ts'
 import { writesData } from '../../../../services/model/written-data.ts'
 
+type MigrationFacts = Pick<
+  ReconcileInput,
+  'tasks' | 'hasOlderImage' | 'isMigration' | 'sourcesTakenOver'
+>
+
 /** Returns the same service if there is nothing to record. */
 export function withMigrations(input: ReconcileInput): Service {
-  const { tasks } = input
   const service = withAdoptedUpdate(input)
+  const { watch } = service
+  if (!watch) return service
+  const migrated = migratedTasks(service, input)
+  const migratedSlots = [...new Set([...watch.migratedSlots, ...migrated.map(slotName)])]
+  if (migratedSlots.length === watch.migratedSlots.length) return service
+  return { ...service, watch: { ...watch, migratedSlots } }
+}
+
+/** Returns the tasks whose slots must not return to the working revision. */
+export function migratedTasks(service: Service, input: MigrationFacts): readonly Task[] {
+  const { tasks } = input
   const { watch, workingSpec, rollout } = service
-  if (!watch || !workingSpec) return service
+  if (!watch || !workingSpec) return []
   // The working revision has already worked on what an older image writes.
   const older = isRollback(service) && input.hasOlderImage ? service.spec : null
   const isChanged = (task: Task): boolean =>
@@ -36,14 +51,11 @@ export function withMigrations(input: ReconcileInput): Service {
     .filter(task => writesData(task) || (watch.hookRan && !held.has(slotName(task))))
   // A migration that was rolled back must not run again, even if the earlier one fails.
   const undone = isRollback(service) && input.isMigration ? tasks : []
-  const migrated = [...changed, ...undone, ...tasksWithoutData(input, service)]
-  const migratedSlots = [...new Set([...watch.migratedSlots, ...migrated.map(slotName)])]
-  if (migratedSlots.length === watch.migratedSlots.length) return service
-  return { ...service, watch: { ...watch, migratedSlots } }
+  return [...changed, ...undone, ...tasksWithoutData(input, service)]
 }
 
 /** Returns the tasks that have given up data to another service. A return would add a writer. */
-function tasksWithoutData(input: ReconcileInput, { spec, workingSpec }: Service): readonly Task[] {
+function tasksWithoutData(input: MigrationFacts, { spec, workingSpec }: Service): readonly Task[] {
   const kept = writtenVolumes({ spec: spec?.task ?? null })
   const moved = writtenVolumes({ spec: workingSpec?.task ?? null }).find(
     source => !kept.includes(source) && !isSystemPath(source) && input.sourcesTakenOver.has(source),

@@ -1,12 +1,6 @@
 // Begins, pauses, rolls back and completes rolling updates. An update stops and creates no tasks.
 // It gives slots their turn.
-import {
-  RolloutCode,
-  RolloutStage,
-  type Task,
-  type UpdateConfig,
-  UpdateFailureAction,
-} from '../../../../proto/index.ts'
+import { RolloutCode, RolloutStage, type Task, type UpdateConfig } from '../../../../proto/index.ts'
 import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
@@ -23,6 +17,7 @@ import { completionObstacle, fileRollbackWait, reportWait } from './wait.ts'
 import { type RevisionFailure, revisionFailure } from './verdict.ts'
 import { failsHealthCheck } from '../../../../services/model/group-health.ts'
 import { hasMovedPort } from '../../../../services/routes/moving.ts'
+import { rollsBackOnFailure } from '../../../../services/model/working-revision.ts'
 
 const FILES_RECHECK_MS = 500
 
@@ -79,8 +74,7 @@ function isDone(progress: readonly SlotProgress[]): boolean {
 function fail(draft: PlanDraft, failure: RevisionFailure): void {
   if (!isUpdating(draft.service) && !isRollback(draft.service)) raise(draft, { kind: 'replace' })
   const { service, updateConfig, situation } = draft
-  const action = updateConfig?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
-  const mayRollBack = action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(service)
+  const mayRollBack = rollsBackOnFailure(service, updateConfig)
   const target = revertTarget(service)
   const obstacle = (): string | undefined =>
     target ? situation.portConflict(target) : 'the service has no previous spec'

@@ -1,11 +1,14 @@
 // Adds the consequences of the staged changes to the plan. It only reads, and rejects nothing.
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { tagWarnings } from '../../../../services/spec/tag-warnings.ts'
 import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { autoscaleWarnings } from '../../admission/autoscale.ts'
 import { failoverWarnings } from '../../failover/policy.ts'
 import { destinationWarnings } from '../../failover/readiness.ts'
 import { adviceFor } from '../advice.ts'
+import { addServiceEffects } from '../effects/services.ts'
+import { addVolumeSteps } from '../effects/volumes.ts'
 import { groupWarnings, quorumWarnings } from '../group-checks.ts'
 import { groupSteps } from '../group-steps.ts'
 import { volumesOfDeploy, volumesWithPolicy } from '../volumes.ts'
@@ -26,6 +29,16 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
     plan.warn(texts.map(text => `service ${nameOf(old)}: ${text}`))
   }
   plan.warn(backupWarnings(tx, comparison))
+  plan.remark(tagRemarks(tx, comparison))
+  addVolumeSteps(tx, comparison, plan)
+  // This comes last, because it takes the marks of the other steps into account.
+  addServiceEffects(tx, comparison, plan)
+}
+
+/** The deploys of a Git link keep the version of an unchanged image name. */
+function tagRemarks(tx: ReadTx, { declared, specs }: StackComparison): readonly string[] {
+  if (!declared.isRollback && tx.byName('link', declared.name)[0]?.paused === '') return []
+  return specs.flatMap(spec => tagWarnings(spec).map(text => `service ${specName(spec)}: ${text}`))
 }
 
 function backupWarnings(tx: ReadTx, { declared, specs }: StackComparison): readonly string[] {

@@ -104,5 +104,5 @@ function stageVolumes(
   }
   errors.throwAny()
   admitAddedReplicas(tx, before, declared)
-  plan.warn(deployKeptVolumes(tx, declared, before))
+  deployKeptVolumes(tx, declared, before, plan)
 }

@@ -174,7 +174,7 @@ export class StackParts {
       !this.#declared.isRollback &&
       next.rollout !== found.rollout &&
       next.rollout?.startedAtMs === this.#declared.nowMs
-    const step = changeStep(found, next, isRollout, this.#declared.hidesValues)
+    const step = changeStep(tx, found, next, isRollout, this.#declared.hidesValues)
     const causes = changedFileTargets(tx, this.#declared, found).map(
       target => `restarts because ${target} changes`,
     )

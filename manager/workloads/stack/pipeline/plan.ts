@@ -1,5 +1,6 @@
 import { make } from '../../../../proto/codec.ts'
 import { type StackStep, v1 } from '../../../../proto/index.ts'
+import { type Remark, remarkId } from '../../../../services/model/remarks.ts'
 
 /** What a deploy does. The CLI, the console and Git links all print this object. */
 export interface StackPlan {
@@ -14,6 +15,7 @@ export type StepSubject = Pick<StackStep, 'kind' | 'name'>
 export class StackPlanBuilder {
   readonly #steps = new Map<string, StackStep>()
   readonly #warnings: string[] = []
+  readonly #remarks: Remark[] = []
 
   /** If the object has a step already, adds the details and marks to it, and sets the other fields. */
   add(step: StepSubject & Partial<StackStep>): void {
@@ -33,6 +35,16 @@ export class StackPlanBuilder {
 
   warn(warnings: readonly string[]): void {
     for (const warning of warnings) this.#warnings.push(warning)
+  }
+
+  /** Adds warnings that clients only count if the last deploy had them too. */
+  remark(texts: readonly string[]): void {
+    this.warn(texts)
+    for (const text of texts) this.#remarks.push({ id: remarkId(text), text })
+  }
+
+  remarks(): readonly Remark[] {
+    return this.#remarks
   }
 
   build(): StackPlan {

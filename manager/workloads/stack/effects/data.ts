@@ -1,0 +1,56 @@
+// Says where a service's data is, and marks the steps that leave data behind.
+import { make } from '../../../../proto/codec.ts'
+import { type DataLocation, MountType, type Service, v1 } from '../../../../proto/index.ts'
+import { isVolatile } from '../../../../services/model/host-path.ts'
+import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
+import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import { PATH_LABEL } from '../../../../services/model/project-path.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { type DataMount, dataMounts, dataName, holdersOf } from '../../../data/mount-changes.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+
+/** Lists the volumes and paths that the service writes to. */
+export function dataLocations(tx: ReadTx, service: Service): readonly DataLocation[] {
+  const mounted = writtenMounts(service).map(({ mount, location }) => {
+    const path = mount.volumeLabels[PATH_LABEL]
+    const kind = mount.type === MountType.VOLUME && path === undefined ? 'volume' : 'path'
+    const nodes = nodeNames(tx, holdersOf(tx, mount))
+    return make(v1.DataLocation, { kind, name: path ?? location, nodes })
+  })
+  const kept = (service.keptVolumes?.slots ?? []).flatMap(slot =>
+    Object.keys(keptVolumesOf(service, slot)?.volumes ?? {}).map(target => ({ target, slot })),
+  )
+  const anonymous = [...groupBy(kept, ({ target }) => target)].map(([name, copies]) => {
+    const nodeIds = copies.map(({ slot }) => slot.nodeId)
+    return make(v1.DataLocation, { kind: 'anonymous', name, nodes: nodeNames(tx, nodeIds) })
+  })
+  return [...mounted, ...anonymous]
+}
+
+/**
+ * Describes the data of a removed service that no other service mounts.
+ * @param inUse the locations that the stack's remaining services mount
+ */
+export function orphanedDataTexts(
+  tx: ReadTx,
+  removed: Service,
+  inUse: ReadonlySet<string>,
+): readonly string[] {
+  return writtenMounts(removed).flatMap(data => {
+    const nodes = nodeNames(tx, holdersOf(tx, data.mount))
+    if (nodes.length === 0 || withParents(data.location).some(each => inUse.has(each))) return []
+    return `${dataName(data)} stays on ${nodes.join(', ')}, and no service of the stack mounts it`
+  })
+}
+
+function writtenMounts({ spec }: Service): readonly DataMount[] {
+  return dataMounts(spec).filter(({ mount, location }) => !mount.readOnly && !isVolatile(location))
+}
+
+function withParents(location: string): readonly string[] {
+  return location.split('/').map((_, at, parts) => parts.slice(0, at + 1).join('/'))
+}
+
+function nodeNames(tx: ReadTx, ids: readonly string[]): readonly string[] {
+  return [...new Set(ids)].map(id => nodeNameOf(tx, id)).toSorted()
+}

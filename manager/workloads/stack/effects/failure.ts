@@ -1,0 +1,50 @@
+// Predicts whether a failed update is undone, by asking the fallback about tasks that have run.
+// @see docs/design/fallback.md
+import { type Service, type ServiceEffects, type Task, v1 } from '../../../../proto/index.ts'
+import { migrationJobOf } from '../../../../services/model/migrations.ts'
+import { hasSameImage } from '../../../../services/model/same-tasks.ts'
+import { isJob } from '../../../../services/model/service.ts'
+import { isRollback } from '../../../../services/model/update.ts'
+import {
+  isLastResort,
+  mayFailRevision,
+  mayReturn,
+  rollsBackOnFailure,
+} from '../../../../services/model/working-revision.ts'
+import { referencedService } from '../../../state/name-binding.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { sourcesTakenOver } from '../../orchestrator/facts.ts'
+import { migratedTasks } from '../../orchestrator/update/migration.ts'
+import { hasOlderImage } from '../../rollout/working.ts'
+import { runningTasks, successorOf } from './order.ts'
+
+const { OnFailure } = v1.ServiceEffects
+
+/** @param service has a staged spec that replaces its tasks */
+export function failureOutcome(tx: ReadTx, service: Service): ServiceEffects['onFailure'] {
+  const { spec, watch } = service
+  if (!spec || isJob(spec) || isLastResort(service)) return OnFailure.NO_WORKING_REVISION
+  if (!mayFailRevision(service)) return OnFailure.CONTINUES
+  if (rollsBackOnFailure(service, spec.update)) return OnFailure.ROLLS_BACK
+  if (!watch || !service.workingSpec) return OnFailure.NO_WORKING_REVISION
+  const tasks: readonly Task[] = runningTasks(tx, service).map(old => ({
+    ...successorOf(old, service),
+    desiredState: old.desiredState,
+    status: old.status,
+  }))
+  const migrated = migratedTasks(service, {
+    tasks,
+    hasOlderImage: isRollback(service) && hasOlderImage(tx, service),
+    isMigration: false,
+    sourcesTakenOver: sourcesTakenOver(tx, service),
+  })
+  if (migrated.length > 0 || !mayReturn(service)) return OnFailure.DATA_MAY_BE_MIGRATED
+  return runsMigration(tx, service) ? OnFailure.MIGRATION_RUNS : OnFailure.FALLS_BACK
+}
+
+function runsMigration(tx: ReadTx, service: Service): boolean {
+  const { spec, workingSpec } = service
+  if (isRollback(service) || hasSameImage(spec?.task, workingSpec?.task)) return false
+  const job = migrationJobOf(service, name => referencedService(tx, service, name))
+  return job !== undefined || Boolean(spec?.rollout?.before)
+}

@@ -1,0 +1,120 @@
+// Predicts how an update replaces a service's tasks, by asking the gate about each running task.
+import {
+  PublishMode,
+  type Service,
+  type ServiceEffects,
+  type Task,
+  TaskState,
+  v1,
+} from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import type { MemberGroup } from '../../../../services/model/group.ts'
+import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
+import { isDirty } from '../../../../services/model/outdated.ts'
+import { desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
+import { isDesired, observedState } from '../../../../services/model/task.ts'
+import { watchConfig } from '../../../../services/model/working-revision.ts'
+import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { capacityOutlook } from '../../scheduler/room.ts'
+
+const { Order } = v1.ServiceEffects
+
+export type UpdateOrderEffects = Pick<ServiceEffects, 'order' | 'orderReason' | 'interrupts'>
+
+export function runningTasks(tx: ReadTx, { id }: Service): readonly Task[] {
+  return tx
+    .tasksOfService(id)
+    .filter(task => isDesired(task) && observedState(task) === TaskState.RUNNING)
+}
+
+/** Returns the running tasks that the service's staged spec replaces. */
+export function outdatedTasks(tx: ReadTx, service: Service): readonly Task[] {
+  // The staged spec has no version of its own yet, so only the content can be compared.
+  return runningTasks(tx, service).filter(task =>
+    isDirty({ ...task, specVersion: -1 }, service, tx.get('node', task.nodeId)),
+  )
+}
+
+/** Returns the task that would replace `old`, prepared on the same node. */
+export function successorOf(old: Task, service: Service): Task {
+  const endpoint = service.spec?.endpoint ?? null
+  const task: Task = {
+    ...old,
+    id: `${old.id}/next`,
+    meta: null,
+    spec: service.spec?.task ?? null,
+    specVersion: Infinity,
+    desiredState: TaskState.READY,
+    status: make(v1.TaskStatus, { state: TaskState.READY }),
+    networks: [],
+    endpoint: make(v1.Endpoint, { spec: endpoint, ports: endpoint?.ports ?? [] }),
+  }
+  return withKeptVolumes(task, service)
+}
+
+/** @param service has a staged spec that differs from that of its tasks */
+export function updateOrder(
+  tx: ReadTx,
+  service: Service,
+  group: MemberGroup | undefined,
+): UpdateOrderEffects {
+  const [running, outdated] = [runningTasks(tx, service), outdatedTasks(tx, service)]
+  if (outdated.length === 0) {
+    const order = running.length > 0 ? Order.NO_RESTART : Order.START
+    return { order, orderReason: '', interrupts: false }
+  }
+  const orders = outdated.map(old => handoverOrder(tx, service, old))
+  const reasons = orders.flatMap(order => (order.overlaps ? [] : order.reason))
+  const [orderReason] = reasons
+  if (orderReason === undefined)
+    return { order: Order.START_FIRST, orderReason: '', interrupts: false }
+  const gaps = Math.min(
+    reasons.length,
+    gapLimit(watchConfig(service)),
+    group?.maxUnavailable ?? Infinity,
+  )
+  const replicas = service.spec && desiredReplicas(service.spec, service.scaling)
+  // The other services of a group keep serving, as the other replicas of a service do.
+  const isCovered = gaps < Math.min(running.length, replicas ?? Infinity) || hasPeers(group)
+  return {
+    order: group ? Order.BY_MEMBER : Order.STOP_FIRST,
+    orderReason,
+    interrupts: !isCovered || outdated.some(hasHostPort),
+  }
+}
+
+function handoverOrder(tx: ReadTx, service: Service, predecessor: Task): HandoverOrder {
+  const orderWith = (successor: Task): HandoverOrder =>
+    orderOf(
+      { cause: 'update', predecessor, successor },
+      {
+        spec: service.spec,
+        updateConfig: watchConfig(service),
+        node: id => tx.get('node', id),
+        awaitsSidecar: () => false,
+      },
+    )
+  const inPlace = successorOf(predecessor, service)
+  const order = orderWith(inPlace)
+  if (order.overlaps) return order
+  // A successor takes its predecessor's place only if it fits nowhere beside it.
+  const nodeId = service.spec && isGlobal(service.spec) ? predecessor.nodeId : ''
+  const status = make(v1.TaskStatus, { state: TaskState.PENDING })
+  const unplaced = { ...inPlace, nodeId, status }
+  const elsewhere = orderWith(unplaced)
+  if (!elsewhere.overlaps) return elsewhere
+  const outlook = capacityOutlook(
+    { ...unplaced, desiredState: TaskState.RUNNING },
+    [predecessor],
+    tx,
+  )
+  return outlook === 'instead' ? order : elsewhere
+}
+
+const hasPeers = (group: MemberGroup | undefined): boolean =>
+  group !== undefined && group.services.length > Math.max(1, group.maxUnavailable)
+
+/** No other replica responds on a node's own port. */
+const hasHostPort = ({ endpoint }: Task): boolean =>
+  endpoint?.spec?.ports.some(({ mode }) => mode === PublishMode.HOST) ?? false

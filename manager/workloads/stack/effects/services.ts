@@ -1,0 +1,138 @@
+// Adds to the step of each added, changed or removed service what the deploy will do to it.
+// @see docs/design/stacks.md#the-plan
+import { make } from '../../../../proto/codec.ts'
+import { type Service, type ServiceEffects, StackChange, v1 } from '../../../../proto/index.ts'
+import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
+import { groupsOf, type MemberGroup } from '../../../../services/model/group.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { hasSameImage } from '../../../../services/model/same-tasks.ts'
+import { desiredReplicas, isJob } from '../../../../services/model/service.ts'
+import { dataLeftBehind, interruption } from '../../../../services/model/step-marks.ts'
+import { routeId } from '../../../../services/routes/identity.ts'
+import { replacesTasks } from '../../../../services/spec/diff.ts'
+import { abandonedData, dataMounts } from '../../../data/mount-changes.ts'
+import { imageOf } from '../../../nodes/engines/image-id.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { withWorkingRevision } from '../../rollout/working.ts'
+import { leftAnonymousTexts } from '../data-checks.ts'
+import type { DeclaredStack } from '../declared.ts'
+import { revisionsOf } from '../history.ts'
+import { partsOf } from '../labels.ts'
+import type { StackComparison } from '../pipeline/comparison.ts'
+import type { StackPlanBuilder } from '../pipeline/plan.ts'
+import { dataLocations, orphanedDataTexts } from './data.ts'
+import { failureOutcome } from './failure.ts'
+import { runningTasks, updateOrder } from './order.ts'
+
+const { Order, OnFailure } = v1.ServiceEffects
+
+export function addServiceEffects(
+  tx: ReadTx,
+  comparison: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const { declared, before } = comparison
+  const groups = new Map(
+    groupsOf(partsOf(tx, 'service', declared.name), tx.list('volume')).flatMap(group =>
+      group.services.map(({ id }) => [id, group] as const),
+    ),
+  )
+  const isAtomic = rollsBackAsWhole(tx, declared)
+  for (const [id, old] of before) {
+    const staged = tx.get('service', id)
+    if (!staged) continue
+    const subject = { kind: 'service', name: nameOf(staged) }
+    const step = plan.step(subject)
+    const isUnbuilt = old !== undefined && declared.pendingBuilds?.has(subject.name) === true
+    if (!step || (step.change === StackChange.KEEP && !isUnbuilt)) continue
+    const service = isUnbuilt ? withUnbuiltImage(tx, old, staged, declared.nowMs) : staged
+    const own = old ? updateEffects(tx, old, service, groups.get(id)) : creationEffects(tx, service)
+    // Another part of the deploy may have found an interruption, and has described it.
+    const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
+    const effects = {
+      ...own,
+      interrupts: own.interrupts || isMarked,
+      ...(isAtomic && { onFailure: OnFailure.STACK_ROLLS_BACK }),
+      ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
+    }
+    const condition = isUnbuilt ? 'if the build changes the image, ' : ''
+    const marks = [
+      ...(own.interrupts && !isMarked ? [interruption(condition + interruptionText(own))] : []),
+      ...(old && old.spec !== staged.spec ? abandonedData(tx, old, staged) : []).map(
+        dataLeftBehind,
+      ),
+    ]
+    const routes = old ? [] : (staged.spec?.routes ?? [])
+    const details = routes.map(route => `serves ${routeId(route)}`)
+    plan.add({ ...subject, effects, marks, details })
+  }
+  addRemovalEffects(tx, comparison, plan)
+}
+
+function creationEffects(tx: ReadTx, service: Service): ServiceEffects {
+  const data = dataLocations(tx, service)
+  return make(v1.ServiceEffects, { order: Order.START, onFailure: OnFailure.NEW_SERVICE, data })
+}
+
+function updateEffects(
+  tx: ReadTx,
+  old: Service,
+  service: Service,
+  group: MemberGroup | undefined,
+): ServiceEffects {
+  const { spec } = service
+  const data = dataLocations(tx, service)
+  if (!spec || !old.spec) return make(v1.ServiceEffects, { data })
+  if (desiredReplicas(spec, service.scaling) === 0) {
+    const interrupts = !isJob(spec) && runningTasks(tx, old).length > 0
+    return make(v1.ServiceEffects, { order: Order.STOP, interrupts, data })
+  }
+  if (!replacesTasks(old.spec, spec)) return make(v1.ServiceEffects, { data })
+  const isSameName = imageOf(old.spec) === imageOf(spec)
+  return make(v1.ServiceEffects, {
+    ...(isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group)),
+    onFailure: failureOutcome(tx, service),
+    updatedTag: isSameName && !hasSameImage(old.spec.task, spec.task) ? imageOf(spec) : '',
+    data,
+  })
+}
+
+function addRemovalEffects(
+  tx: ReadTx,
+  { declared, earlier }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const isRemoved = (service: Service): boolean =>
+    plan.step({ kind: 'service', name: nameOf(service) })?.change === StackChange.TAKE_OUT
+  const remaining = partsOf(tx, 'service', declared.name).filter(each => !isRemoved(each))
+  const inUse = new Set(remaining.flatMap(({ spec }) => dataMounts(spec)).map(it => it.location))
+  for (const old of earlier.filter(isRemoved)) {
+    const texts = [...orphanedDataTexts(tx, old, inUse), ...leftAnonymousTexts(tx, old)]
+    const effects = make(v1.ServiceEffects, {
+      order: Order.STOP,
+      data: dataLocations(tx, old),
+      ...(rollsBackAsWhole(tx, declared) && { onFailure: OnFailure.STACK_ROLLS_BACK }),
+    })
+    plan.add({ kind: 'service', name: nameOf(old), effects, marks: texts.map(dataLeftBehind) })
+  }
+}
+
+function interruptionText({ order }: ServiceEffects): string {
+  return order === Order.STOP
+    ? 'the service is scaled to 0'
+    : 'requests fail from the stop of an old task until its replacement is ready'
+}
+
+function rollsBackAsWhole(tx: ReadTx, { name, atomic }: DeclaredStack): boolean {
+  const [stack] = atomic ? tx.byName('stack', name) : []
+  return stack !== undefined && rollbackTarget(revisionsOf(tx, stack.id), Infinity) !== undefined
+}
+
+/** A dry run builds nothing, so its plan assumes that the build will produce another image. */
+function withUnbuiltImage(tx: ReadTx, old: Service, staged: Service, nowMs: number): Service {
+  const { spec } = staged
+  if (!spec?.task?.container) return staged
+  const pin = { imageId: 'unbuilt', imageContent: 'unbuilt', imageDigest: '' }
+  const task = { ...spec.task, container: { ...spec.task.container, ...pin } }
+  return withWorkingRevision(tx, old, { ...staged, spec: { ...spec, task } }, nowMs)
+}

@@ -1,0 +1,22 @@
+// Lists the volumes that a stack begins to use. Those with backups have a step already.
+import { StackChange } from '../../../../proto/index.ts'
+import { specName } from '../../../../services/model/object-names.ts'
+import { serviceVolumes } from '../../../data/volumes/mounted.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import type { StackComparison } from '../pipeline/comparison.ts'
+import type { StackPlanBuilder } from '../pipeline/plan.ts'
+
+export function addVolumeSteps(
+  tx: ReadTx,
+  { declared, stored, specs }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const had = new Set(stored.flatMap(({ spec }) => serviceVolumes(spec)))
+  const has = new Set(specs.flatMap(serviceVolumes))
+  for (const { volume } of declared.volumes) {
+    const subject = { kind: 'volume', name: specName(volume.spec) }
+    if (had.has(subject.name) || !has.has(subject.name) || plan.step(subject)) continue
+    const exists = tx.byName('volume', subject.name).length > 0
+    plan.add({ ...subject, change: exists ? StackChange.KEEP : StackChange.ADD })
+  }
+}

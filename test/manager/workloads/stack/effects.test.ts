@@ -1,0 +1,108 @@
+// Goal: what a plan says about a service's order, interruption, failure and data comes true.
+// Method: deploy on a leader with in-memory agents, and compare the plan with what happens.
+import t from 'tap'
+import {
+  type DeployStackResponse,
+  MountType,
+  PublishMode,
+  type ServiceSpecInit,
+  UpdateFailureAction,
+  UpdateOrder,
+  v1,
+} from '../../../../proto/index.ts'
+import { runningTasks } from '../../../../manager/workloads/stack/effects/order.ts'
+import { SECOND } from '../../world.ts'
+import { ATOMIC, aStack, spec } from './fixture.ts'
+
+const { Order, OnFailure } = v1.ServiceEffects
+const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
+
+const stepOf = ({ steps }: DeployStackResponse, name = 'web') =>
+  steps.find(step => step.kind === 'service' && step.name === name)
+const replicas = (count: number): ServiceSpecInit => ({ replicated: { replicas: count } })
+const volume = (source: string): ServiceSpecInit => ({
+  task: { container: { mounts: [{ type: MountType.VOLUME, source, target: '/data' }] } },
+})
+const START_FIRST = { update: { order: UpdateOrder.START_FIRST, parallelism: 1 } }
+const HOST_PORT = { endpoint: { ports: [{ target: 80, published: 80, mode: PublishMode.HOST }] } }
+
+const ORDERS: readonly (readonly [string, ServiceSpecInit, number, boolean])[] = [
+  ['one replica', replicas(1), Order.STOP_FIRST, true],
+  ['two replicas', replicas(2), Order.STOP_FIRST, false],
+  ['all at once', { ...replicas(2), update: { parallelism: 0 } }, Order.STOP_FIRST, true],
+  ['start-first', { ...replicas(1), ...START_FIRST }, Order.START_FIRST, false],
+  ['start-first on data', { ...START_FIRST, ...volume('v') }, Order.STOP_FIRST, true],
+  ['start-first without room', { ...START_FIRST, ...HOST_PORT }, Order.STOP_FIRST, true],
+]
+
+for (const [name, more, order, interrupts] of ORDERS)
+  t.test(`the order and the interruption of an update: ${name}`, async t => {
+    const { w, deploy, start, settle } = await aStack(t)
+    await deploy([spec('web', 'v1', more)])
+    const step = stepOf(await start([spec('web', 'v2', more)]))
+    t.match(step?.effects, { order, interrupts })
+    t.same(
+      step?.marks.map(({ kind }) => kind),
+      interrupts ? [INTERRUPTION] : [],
+    )
+    let least = Infinity
+    const count = (): number =>
+      w.store.view(tx => tx.list('service').flatMap(each => runningTasks(tx, each))).length
+    const usual = w.clock.advance.bind(w.clock)
+    w.clock.advance = ms => {
+      least = Math.min(least, count())
+      return usual(ms)
+    }
+    await settle()
+    t.equal(least === 0, interrupts, 'the service was without a running task')
+  })
+
+const failureAction = (action: UpdateFailureAction): ServiceSpecInit => ({
+  update: { failureAction: action },
+})
+const FAILURES: readonly (readonly [ServiceSpecInit, object, number, string])[] = [
+  [{}, {}, OnFailure.FALLS_BACK, 'v1'],
+  [volume('v'), {}, OnFailure.DATA_MAY_BE_MIGRATED, ''],
+  [failureAction(UpdateFailureAction.FAILURE_ROLLBACK), {}, OnFailure.ROLLS_BACK, 'v1'],
+  [failureAction(UpdateFailureAction.FAILURE_CONTINUE), {}, OnFailure.CONTINUES, ''],
+  [volume('v'), ATOMIC, OnFailure.STACK_ROLLS_BACK, 'v1'],
+]
+
+for (const [more, options, onFailure, image] of FAILURES)
+  t.test(`the outcome of a failure: ${onFailure}`, async t => {
+    const { deploy, start, run, running } = await aStack(t)
+    const first = await deploy([spec('web', 'v1', more)], options)
+    t.match(stepOf(first)?.effects, { order: Order.START, onFailure: OnFailure.NEW_SERVICE })
+    const second = await start([spec('web', 'bad', more)], options)
+    t.equal(stepOf(second)?.effects?.onFailure, onFailure)
+    await run(40 * SECOND)
+    t.equal(running()['web'], image)
+  })
+
+t.test('scaling restarts nothing, and an unbuilt image may', async t => {
+  const { deploy, start } = await aStack(t)
+  await deploy([spec('web', 'v1', replicas(1))])
+  const scaled = await start([spec('web', 'v1', replicas(2))], { dryRun: true })
+  t.match(stepOf(scaled)?.effects, { order: Order.NO_RESTART, interrupts: false })
+  const options = { dryRun: true, pendingBuilds: ['web'] }
+  const unbuilt = stepOf(await start([spec('web', 'v1', replicas(1))], options))
+  t.match(unbuilt?.marks, [{ kind: INTERRUPTION, text: /^if the build changes the image/ }])
+})
+
+t.test('data is located, and marked when it is left behind', async t => {
+  const { deploy, start, running } = await aStack(t)
+  await deploy([spec('web', 'v1', volume('v'))])
+  const plan = (services: ServiceSpecInit[]) => start(services, { dryRun: true, prune: true })
+  const leaves = (response: DeployStackResponse): boolean | undefined =>
+    stepOf(response)?.marks.some(({ kind }) => kind === DATA_LEFT_BEHIND)
+  const updated = await plan([spec('web', 'v2', volume('v'))])
+  t.match(stepOf(updated)?.effects?.data, [{ kind: 'volume', name: 'v', nodes: [/n1/] }])
+  t.equal(leaves(updated), false)
+  t.equal(leaves(await plan([spec('web', 'v1', volume('other'))])), true, 'another volume')
+  t.equal(leaves(await plan([spec('api', 'v1')])), true, 'removed')
+  t.equal(leaves(await plan([spec('api', 'v1', volume('v'))])), false, 'renamed')
+  await t.rejects(start([spec('api', 'v1')], { prune: true, failOnDataLeftBehind: true }), {
+    code: 'FailedPrecondition',
+  })
+  t.same(running(), { web: 'v1' }, 'the leader enforces the option too')
+})
