@@ -39,7 +39,7 @@ t.test('--fail-on rejects a marked step of a deploy, a dry run and a rollback', 
   const next = file('image: img:2')
   t.match(await deploy(next, '--fail-on', 'interruption'), rejected)
   t.match(await deploy(next, '--fail-on', 'any', '--dry-run', '--exit-code'), rejected)
-  t.match(await skein('stack', 'rollback', '--to', '1', '--fail-on', 'any', 'shop'), rejected)
+  t.match(await skein('stack', 'rollback', '-d', '--to', '1', '--fail-on', 'any', 'shop'), rejected)
   t.match(await deploy(next, '--fail-on', 'all'), { code: 125 })
   t.equal(
     store.view(tx => tx.version),
@@ -81,7 +81,7 @@ t.test('a plan lists routes and volumes, and has neither JSON nor variable value
   ]
   const full = file(`image: img:1, ${more.join(', ')}`, 'volumes: { data: }\nnetworks: { back: }\n')
   const first = await deploy(full, '--dry-run')
-  t.match(first, { stdout: /\+ volume {3}shop_data\n[^]*serves shop.example.com\n/ })
+  t.match(first, { stderr: "", stdout: /\+ volume {3}shop_data\n[^]*serves shop.example.com\n/ })
   await deploy(file('image: img:1'))
   const { stdout } = await deploy(full, '--dry-run')
   t.match(stdout, /healthcheck: \+ test CMD check, interval 5s/)

@@ -30,9 +30,9 @@ export function runningTasks(tx: ReadTx, { id }: Service): readonly Task[] {
 
 /** Returns the running tasks that the service's staged spec replaces. */
 export function outdatedTasks(tx: ReadTx, service: Service): readonly Task[] {
-  // The staged spec has no version of its own yet, so only the content can be compared.
+  // The staged spec gets its version at the commit, so only the content can be compared.
   return runningTasks(tx, service).filter(task =>
-    isDirty({ ...task, specVersion: -1 }, service, tx.get('node', task.nodeId)),
+    isDirty({ ...task, specVersion: Infinity }, service, tx.get('node', task.nodeId)),
   )
 }
 

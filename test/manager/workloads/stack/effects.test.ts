@@ -11,6 +11,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { runningTasks } from '../../../../manager/workloads/stack/effects/order.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { SECOND } from '../../world.ts'
 import { ATOMIC, aStack, spec } from './fixture.ts'
 
@@ -21,7 +22,7 @@ const stepOf = ({ steps }: DeployStackResponse, name = 'web') =>
   steps.find(step => step.kind === 'service' && step.name === name)
 const replicas = (count: number): ServiceSpecInit => ({ replicated: { replicas: count } })
 const volume = (source: string): ServiceSpecInit => ({
-  task: { container: { mounts: [{ type: MountType.VOLUME, source, target: '/data' }] } },
+  task: { container: { mounts: [{ type: MountType.VOLUME, source, target: '/data', volumeLabels: { [STACK_LABEL]: 'shop' } }] } },
 })
 const START_FIRST = { update: { order: UpdateOrder.START_FIRST, parallelism: 1 } }
 const HOST_PORT = { endpoint: { ports: [{ target: 80, published: 80, mode: PublishMode.HOST }] } }
