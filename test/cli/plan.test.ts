@@ -77,7 +77,8 @@ t.test('a plan lists routes and volumes, and has neither JSON nor variable value
     'volumes: ["data:/data"]',
     'healthcheck: { test: [CMD, check], interval: 5s }',
     'networks: [default, back]',
-    'x-skein: { routes: [{ host: shop.example.com, port: 80 }], before: { command: [migrate], environment: { KEY: hunter2 } } }',
+    'x-skein: { routes: [{ host: shop.example.com, port: 80 }] }',
+    'post_start: [{ command: [warm], environment: { KEY: hunter2 } }]',
   ]
   const full = file(`image: img:1, ${more.join(', ')}`, 'volumes: { data: }\nnetworks: { back: }\n')
   const first = await deploy(full, '--dry-run')
