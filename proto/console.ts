@@ -219,6 +219,8 @@ export interface ComposeDeployRequest {
   readonly keepImages?: boolean
   /** If true, a migration or hook that exits with an error does not fail the deploy. */
   readonly ignoreMigrationErrors?: boolean
+  /** If true, the deploy accepts the risks to data that would otherwise reject it. */
+  readonly force?: boolean
 }
 
 /** The body of `POST /api/containers`. */

@@ -1,7 +1,7 @@
 // `--fail-on` makes the marked steps of a plan fatal.
 import { Option } from 'commander'
 import type { DeployStackResponse, StackStep } from '../../proto/index.ts'
-import { type FatalMarks, MARK_NAMES, markedStepTexts } from '../../services/model/step-marks.ts'
+import { type FatalMarks, markedStepTexts } from '../../services/model/step-marks.ts'
 import { Exit, Failure } from '../failure.ts'
 import { collect } from '../filters.ts'
 import { choice } from '../flags/values.ts'
@@ -10,7 +10,8 @@ export interface FailOnFlags {
   readonly failOn?: readonly string[] | undefined
 }
 
-const CHOICES = [...Object.values(MARK_NAMES), 'any']
+/** A second writer harms data too, so `data-left-behind` includes that mark. */
+const CHOICES = ['interruption', 'data-left-behind', 'any']
 
 export function failOnOption(): Option {
   return new Option(

@@ -16,7 +16,6 @@ import { isLinkRole } from '../../services/git/role.ts'
 import { builtImagesOf } from '../../services/model/built-images.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
 import type { Api } from '../connection.ts'
-import { Failure } from '../failure.ts'
 import {
   baseNamesOf,
   dockerfileImagesOf,
@@ -53,10 +52,10 @@ export async function withStackImages(
 
 /**
  * A file can refer to the build of its service `web` as `shop-web`, which is correct only while the
- * stack is named `shop`. Under another name, the stack would run the build of `shop`.
- * @throws Failure if the file has such a reference
+ * stack is named `shop`. Under another name, the stack runs the build of `shop`, which may be meant.
  */
-export function requireOwnBuildNames(stack: Stack, readFile: ReadFile): void {
+export function buildNameWarnings(stack: Stack, readFile: ReadFile): readonly string[] {
+  const warnings = new Set<string>()
   const own = stack.builds.flatMap(imageNamesOf)
   const run = [...stack.services.values()].flatMap(imagesOfSpec).map(shortName)
   const bases = stack.builds.map(build => ({
@@ -75,10 +74,11 @@ export function requireOwnBuildNames(stack: Stack, readFile: ReadFile): void {
       const remedy = run.includes(name)
         ? `replace ${written} with \${COMPOSE_PROJECT_NAME}-${service.toLowerCase()}`
         : `add "additional_contexts: { ${written}: 'service:${service}' }" to the build that uses it`
-      throw new Failure(
+      warnings.add(
         `${place}: the file uses image ${written}, but stack ${stack.name} builds service ${service} as ${image}; to use this build, ${remedy}; if it is a different image, add "image: ${image}" to service ${service}`,
       )
     }
+  return [...warnings]
 }
 
 function imagesOfSpec(spec: ServiceSpecInit): readonly string[] {

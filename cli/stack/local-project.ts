@@ -10,12 +10,13 @@ import type { CommandContext } from '../context.ts'
 import { type BuildFlags, planBuilds, runBuilds } from './builds.ts'
 import { packBundle } from './bundle/pack.ts'
 import { uploadBundle } from './bundle/upload.ts'
-import { requireOwnBuildNames, withStackImages } from './image-names.ts'
+import { buildNameWarnings, withStackImages } from './image-names.ts'
 import { compareSeed } from './seed/compare.ts'
 import { directoryWarnings, seedWarnings, withSeeded } from './seed/report.ts'
 import { seedVolumes } from './seed/seed-volumes.ts'
 import { seedsOf, syncedPaths } from './seed/seeds.ts'
 import { WaitReporter } from '../wait/reporter.ts'
+import { printWarnings } from './warnings.ts'
 
 export interface LocalFlags extends BuildFlags {
   readonly sync?: readonly string[]
@@ -43,7 +44,7 @@ export function localProject(
     },
     async nameImages(stack) {
       const { readFileSync } = projectContext(context)
-      requireOwnBuildNames(stack, readFileSync)
+      printWarnings(context, buildNameWarnings(stack, readFileSync))
       // A pushed image must have the name of its repository in the registry.
       return flags.push ? stack : withStackImages(api, stack, readFileSync)
     },

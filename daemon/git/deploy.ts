@@ -91,6 +91,7 @@ function deployArguments(request: GitDeployRequest): readonly string[] {
   return [
     ['--progress=plain', 'deploy', `--name=${request.stack}`, `--message=${request.message}`],
     ['--atomic', '--prune', '--build', '--resolve-image=never', '--detach'],
+    ...(request.force ? ['--force'] : []),
     ...request.files.map(file => `--file=${file}`),
     ...request.profiles.map(profile => `--profile=${profile}`),
     ...(request.registryAuth === '' ? [] : ['--with-registry-auth']),

@@ -205,13 +205,14 @@ export class AttemptRun {
     const { spec, secrets } = this.#link
     const { ageKey = '', registryAuth = '', variables = {} } = secrets ?? {}
     const { files = [], profiles = [] } = spec ?? {}
-    const { builds = {}, subject: message = '' } = this.#current()?.attempt ?? {}
+    const { commit, builds = {}, subject: message = '' } = this.#current()?.attempt ?? {}
     const settings = { stack: nameOf(this.#link), files, profiles, ageKey, registryAuth, variables }
     const addresses = (): readonly string[] =>
       this.#deps.store.view(tx => addressesOf(tx, settings.stack))
     const request = {
       ...settings,
       addresses,
+      force: commit !== undefined && this.#current()?.forcedCommit === commit,
       message,
       builds,
       token: this.#credential.token,

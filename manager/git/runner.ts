@@ -28,6 +28,8 @@ export interface CheckoutRequest {
 
 export interface GitDeployRequest
   extends Pick<GitSecrets, 'ageKey' | 'registryAuth' | 'variables'> {
+  /** Whether a user has accepted the commit's risks. */
+  readonly force?: boolean
   readonly stack: string
   readonly files: readonly string[]
   readonly profiles: readonly string[]

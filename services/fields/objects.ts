@@ -189,7 +189,7 @@ export const VOLUME = message<P.Volume>({
   otherBackups: list(BACKUP),
   move: message<P.VolumeMove>({
     ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs checkedAtMs'),
-    ...status('copiedBytes totalBytes keepSource error together wait groupWait forDrain'),
+    ...status('copiedBytes totalBytes keepSource force error together wait groupWait forDrain'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
       ...status('volumeId holderId dataId unconfirmed'),
@@ -269,4 +269,6 @@ export const CREDENTIAL = message<P.Credential>({
   secretHash: secret(NO_BYTES),
 })
 
-export const HOST_PATH = message<P.HostPath>(status('id meta copies surveyedAtMs marks'))
+export const HOST_PATH = message<P.HostPath>(
+  status('id meta copies surveyedAtMs marks uncheckedNodeIds'),
+)

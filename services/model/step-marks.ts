@@ -5,12 +5,13 @@ import { type DeployStackRequest, type StackStep, type StepMark, v1 } from '../.
 /** The kinds of marks that make a deploy fail. */
 export type FatalMarks = Pick<DeployStackRequest, 'failOnInterruption' | 'failOnDataLeftBehind'>
 
-const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
+const { INTERRUPTION, DATA_LEFT_BEHIND, SECOND_WRITER } = v1.StepMark.Kind
 
 /** The names of the kinds in `--fail-on` and in JSON output. */
 export const MARK_NAMES: Readonly<Record<StepMark['kind'], string>> = {
   [INTERRUPTION]: 'interruption',
   [DATA_LEFT_BEHIND]: 'data-left-behind',
+  [SECOND_WRITER]: 'second-writer',
 }
 
 export function interruption(text: string): StepMark {

@@ -12,12 +12,15 @@ async function start(t: Test) {
   const { skein, store, files, shown, serveBuilder } = await realControl(t)
   const images = await serveBuilder()
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
+  let warnings = ''
   const run = async (...words: string[]): Promise<void> => {
     const { code, stderr } = await skein(...words)
     if (code !== 0) throw new Error(stderr)
+    warnings = stderr
   }
   return {
     run,
+    warnings: () => warnings,
     images,
     link: (stack: string, role = '') =>
       run('git', 'link', stack, 'https://git.test/shop.git', '-d', '--role', role),
@@ -94,7 +97,7 @@ t.test('a link keeps neither the name of a manual build nor that of a pulled ima
   t.strictSame(await s.deploy('shop', 'db: { image: postgres, build: . }'), ['shop_postgres'])
 })
 
-t.test('rejects the name that a build has in another stack, and each remedy works', async t => {
+t.test('warns of the name that a build has in another stack, and each remedy works', async t => {
   const s = await start(t)
   const from = 'dockerfile_inline: "FROM shop-web"'
   const deploy = (stack: string, worker: string, web = 'build: .') =>
@@ -105,13 +108,18 @@ t.test('rejects the name that a build has in another stack, and each remedy work
     `build: { ${from} }`,
   ]) {
     await deploy('shop', worker)
-    await t.rejects(deploy('staging', worker), /uses image shop-web, but .* as staging-web/)
+    await deploy('staging', worker)
+    t.match(s.warnings(), /^Warning: .*uses image shop-web, but .* as staging-web/m)
   }
-  await deploy('staging', `image: "\${COMPOSE_PROJECT_NAME}-web"`)
+  const deployQuietly = async (worker: string, web?: string) => {
+    await deploy('staging', worker, web)
+    t.notMatch(s.warnings(), /uses image/)
+  }
+  await deployQuietly(`image: "\${COMPOSE_PROJECT_NAME}-web"`)
   t.equal(s.container('staging_worker')?.image, 'staging-web')
-  await deploy('staging', `build: { ${from}, additional_contexts: { shop-web: 'service:web' } }`)
-  await deploy('staging', 'image: shop-web', 'build: ., image: staging-web')
-  await deploy('staging', 'image: acme/shop-web', `build: { ${from} }`)
+  await deployQuietly(`build: { ${from}, additional_contexts: { shop-web: 'service:web' } }`)
+  await deployQuietly('image: shop-web', 'build: ., image: staging-web')
+  await deployQuietly('image: acme/shop-web', `build: { ${from} }`)
 })
 
 t.test('stops if another build takes the name of a base or of a pushed image', async t => {

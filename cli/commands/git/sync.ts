@@ -28,7 +28,7 @@ export function command(context: CommandContext): Command {
     )
     .option(
       '--force',
-      'deploy a commit that was rejected for leaving data behind or interrupting a service',
+      'deploy a commit that was rejected for leaving data behind, adding a second writer or interrupting a service',
     )
     .option(
       '--ignore-migration-errors',

@@ -25,6 +25,7 @@ export function command(context: CommandContext): Command {
       'service mode: replicated, global, replicated-job or global-job (default: replicated, or replicated-job with --schedule)',
     )
     .option('--env-file <file>', 'read environment variables from a file (repeatable)', collect)
+    .option('--force', 'create the service even if data would get a second writer')
     .passThroughOptions()
     .action(async (image: string, args: readonly string[], values: WaitFlags) => {
       const flags = await withSecurityFiles(context, new Flags({ ...values }))
@@ -37,6 +38,7 @@ export function command(context: CommandContext): Command {
       const { service, warnings } = await api.control.createService({
         spec,
         message: flags.text('message') ?? '',
+        ...(flags.bool('force') && { force: true }),
       })
       if (service === null)
         throw new Failure('unexpected response from the manager: the service is missing')

@@ -15,7 +15,11 @@ export function command(context: CommandContext): Command {
   return addWaitOptions(new Command('scale'))
     .description('Scale one or more replicated services')
     .argument('<service=replicas...>')
-    .action(async (pairs: readonly string[], flags: WaitFlags) => {
+    .option(
+      '--force',
+      'scale even if a database would start without its data, or data would get a second writer',
+    )
+    .action(async (pairs: readonly string[], flags: WaitFlags & { readonly force?: boolean }) => {
       const wanted = pairs.map(parsePair)
       const api = await context.connect()
       const scaled: Service[] = []
@@ -30,7 +34,7 @@ export function command(context: CommandContext): Command {
               `${name}: scale can only be used with replicated or replicated-job mode`,
             )
           setReplicas(spec, replicas)
-          return { spec }
+          return { spec, ...(flags.force && { force: true }) }
         })
         for (const text of dataWarnings) context.stderr.write(`Warning: ${name}: ${text}\n`)
         if (service.spec?.autoscale)

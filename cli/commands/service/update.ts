@@ -24,7 +24,10 @@ export function command(context: CommandContext): Command {
     .description('Update a service and replace its tasks in a rolling update')
     .argument('<service>', 'name or ID')
     .option('--args <args>', "arguments to pass to the service's command")
-    .option('--force', 'replace the tasks (or rerun the job) even if nothing has changed')
+    .option(
+      '--force',
+      'replace the tasks (or rerun the job) even if nothing has changed, and update even if a database would start without its data, or data would get a second writer',
+    )
     .option('--image <image>', 'image to run')
     .option('--rollback', 'roll back to the previous spec')
     .action(async (reference: string, values: WaitFlags) => {
@@ -36,13 +39,16 @@ export function command(context: CommandContext): Command {
           !(name === 'resolveImage' && value === false),
       )
       const isRollback = flags.bool('rollback') === true
-      if (isRollback && changes.length > 0) {
+      if (isRollback && changes.some(([name]) => name !== 'force')) {
         throw usage('--rollback cannot be combined with other changes')
       }
       if (!isRollback && changes.length === 0) throw noSettings('service')
       const api = await context.connect()
       const service = isRollback
-        ? await rollBack(context, api, reference, { message: flags.text('message') })
+        ? await rollBack(context, api, reference, {
+            message: flags.text('message'),
+            force: flags.bool('force'),
+          })
         : await update(context, api, reference, await withSecurityFiles(context, flags))
       context.stdout.write(`${reference}\n`)
       await waitForAll(context, api, [service], values, isRollback ? 'rollback' : 'update')
@@ -62,11 +68,18 @@ async function update(
     return {
       spec: await withImageFlags(context, flags, requested),
       message: flags.text('message') ?? '',
+      ...(flags.bool('force') && { force: true }),
       ...(flags.text('image') !== undefined && { refreshImage: true }),
     }
   })
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
   return service
+}
+
+interface RollbackOptions {
+  readonly revision?: number
+  readonly message?: string | undefined
+  readonly force?: boolean | undefined
 }
 
 /**
@@ -77,7 +90,7 @@ export async function rollBack(
   context: CommandContext,
   api: Api,
   reference: string,
-  { revision, message = '' }: { readonly revision?: number; readonly message?: string | undefined },
+  { revision, message = '', force }: RollbackOptions,
 ): Promise<Service> {
   const { service, warnings } = await changeService(
     api,
@@ -86,7 +99,12 @@ export async function rollBack(
       if (revision === undefined && !previousSpec && !workingSpec) {
         throw new Failure(`service ${reference} does not have a previous spec`)
       }
-      return { rollback: true, message, ...(revision !== undefined && { revision }) }
+      return {
+        rollback: true,
+        message,
+        ...(force && { force }),
+        ...(revision !== undefined && { revision }),
+      }
     },
   )
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)

@@ -26,6 +26,7 @@ import { addReadOptions } from './options.ts'
 
 export interface DeployFlags extends ApplyFlags, ReadFlags, LocalFlags {
   readonly prune?: boolean
+  readonly force?: boolean
   readonly atomic?: boolean
   readonly resolveImage?: string
   readonly renewAnonVolumes?: boolean
@@ -69,6 +70,10 @@ export function addDeployOptions(command: Command): Command {
     )
     .option('--push', 'push the built images to their registries')
     .option('--prune', 'remove objects of the stack that the Compose file and active profiles omit')
+    .option(
+      '--force',
+      'deploy even if a database would start without its data, data would get a second writer, or a value is ciphertext',
+    )
     .option(
       '--atomic',
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
@@ -155,6 +160,7 @@ export async function deploy(
 
 function deployOptions({
   prune,
+  force,
   message = '',
   atomic,
   renewAnonVolumes,
@@ -167,6 +173,7 @@ function deployOptions({
     message,
     atomic,
     ...fatalMarks({ failOn }),
+    ...(force === true && { force }),
     ...(renewAnonVolumes === true && { renewAnonymousVolumes: true }),
     ...(ignoreMigrationErrors === true && { ignoreMigrationErrors }),
     ...(resolveImage !== undefined && {

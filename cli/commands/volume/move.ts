@@ -12,6 +12,7 @@ interface MoveFlags extends WaitFlags {
   readonly to?: string
   readonly from?: string
   readonly keep?: boolean
+  readonly force?: boolean
   readonly cancel?: boolean
 }
 
@@ -27,6 +28,10 @@ export function command(context: CommandContext): Command {
     .option(
       '--keep',
       'keep the original data on the source node as a volume named <volume>-before-…',
+    )
+    .option(
+      '--force',
+      'move even if a container loses files in its writable layer or an anonymous volume',
     )
     .option('--cancel', 'cancel a move that is in progress, and leave the volume unchanged')
     .action(async (id: string, flags: MoveFlags) => {
@@ -46,6 +51,7 @@ export function command(context: CommandContext): Command {
         toNode,
         fromNode,
         keepSource,
+        ...(flags.force && { force: true }),
       })
       for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
       if (flags.detach === true || !volume) {

@@ -12,11 +12,17 @@ export function command(context: CommandContext): Command {
       '--node <node>',
       'name or ID of the node whose copy to use; the copies on other nodes are left in place, unused',
     )
-    .action(async (name: string, flags: { readonly node: string }) => {
+    .option('--force', 'settle even if a database uses another copy')
+    .action(async (name: string, flags: { readonly node: string; readonly force?: boolean }) => {
       const api = await context.connect()
       const { id } = await getVolume(api, name)
       const { id: nodeId } = await getNode(api, flags.node)
-      await api.control.settleVolume({ id, nodeId })
+      const { warnings } = await api.control.settleVolume({
+        id,
+        nodeId,
+        ...(flags.force && { force: true }),
+      })
+      for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
       context.stdout.write(`${name}\n`)
     })
 }

@@ -34,6 +34,7 @@ function parseDeployRequest(body: unknown): ComposeDeployRequest {
     text: text('text'),
     variables: text('variables'),
     prune: given['prune'] === true,
+    force: given['force'] === true,
     keepImages: given['keepImages'] === true,
     ignoreMigrationErrors: given['ignoreMigrationErrors'] === true,
     // Default to a dry run unless the request explicitly disables it.

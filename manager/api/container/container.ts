@@ -43,7 +43,7 @@ import { recordAnonymousVolumes } from './anonymous-volumes.ts'
 import { recordReplacement, requireUnreservedName, storeEditStep, checkTrialPorts } from './edit.ts'
 import { currentFiles, withUpload } from './files.ts'
 import { withRouteHold } from '../../../services/model/route-hold.ts'
-import { checkNewContainerPaths } from '../../data/paths/unchecked.ts'
+import { awaitDownNodesForContainer } from '../../data/paths/unchecked.ts'
 
 /**
  * Maximum long-poll duration. A much longer poll would exceed the timeout that followers apply to
@@ -98,7 +98,7 @@ export async function createContainer(
     checkContainerRoutes(tx, stored, deps.clock.now())
     const first = taskOf(stored, taskId, createdOrder(tx))
     tx.create('task', first)
-    if (mayUseHost) checkNewContainerPaths(tx, first)
+    if (mayUseHost) awaitDownNodesForContainer(tx, first)
     checkContainerWriters(tx, stored)
   })
   return { container: redact('container', readCommitted(deps.store, 'container', id, name)) }

@@ -35,23 +35,18 @@ import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-image
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
 import type { ControlDeps } from '../deps.ts'
 import { checkSequence, readCommitted, requireSpec } from '../sequence.ts'
+import { admitServiceData } from './data.ts'
 import { requireBundles } from './bundles.ts'
 import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
 import { grownReplicas, mountChangeWarnings } from '../../data/mount-changes.ts'
-import { checkChangedMounts } from '../../data/paths/changed-mounts.ts'
-import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 import { withChosenOrders } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/group-checks.ts'
 import { layoutNotices } from '../../data/volumes/layout-notices.ts'
-import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
-import { checkServiceWriters } from '../../data/volumes/exclusive-writers.ts'
 import { attachmentWarnings } from '../../workloads/stack/lost-peers.ts'
 import { reserveNamesAfter } from '../../workloads/stack/reserved-names.ts'
-import { checkTwinDatabase } from '../../workloads/stack/twin-database.ts'
-import { checkNewPaths } from '../../data/paths/unchecked.ts'
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
 import { restoreFilesOf } from '../../workloads/rollout/returning-files.ts'
 import { keepGroups } from '../../workloads/stack/kept-groups.ts'
@@ -69,7 +64,11 @@ interface ServiceResponse {
  */
 export async function createService(
   deps: ControlDeps,
-  request: { readonly spec: ServiceSpec | null; readonly message?: string },
+  request: {
+    readonly spec: ServiceSpec | null
+    readonly message?: string
+    readonly force?: boolean | undefined
+  },
   caller: Caller,
   commit: (write: (tx: Tx) => void) => Promise<void>,
 ): Promise<ServiceResponse> {
@@ -89,13 +88,9 @@ export async function createService(
     if (service.spec) checkJoined(tx, service.spec)
     if (service.spec) checkOrder(tx, service.spec)
     const changed = new Map([[id, undefined]])
-    checkTwinDatabase(tx, id)
-    checkNewPaths(tx, changed)
-    checkServiceWriters(tx, changed)
-    admitAddedReplicas(tx, changed)
-    checkBackedUpVolumes(tx, changed)
+    const accepted = admitServiceData(tx, id, undefined, request)
     checkServiceRoutes(tx, changed, nowMs)
-    notices = [...moves, ...renewPause(tx, stackOf(service), nowMs)]
+    notices = [...accepted, ...moves, ...renewPause(tx, stackOf(service), nowMs)]
   })
   await retain()
   return serviceResponse(deps, id, [...warnings.values(), ...notices])
@@ -147,14 +142,9 @@ export async function updateService(
     if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
-    if (requested) checkChangedMounts(tx, service)
     const fileWarnings = requested ? [] : restoreFilesOf(tx, service)
     const changed = new Map([[service.id, service]])
-    checkTwinDatabase(tx, service.id, service)
-    if (requested) checkNewPaths(tx, changed)
-    checkServiceWriters(tx, changed)
-    admitAddedReplicas(tx, changed, { isRollback: !requested })
-    checkBackedUpVolumes(tx, changed)
+    const accepted = admitServiceData(tx, service.id, service, request)
     checkServiceRoutes(tx, changed, nowMs)
     if (group) keepGroups(tx, [group], group.services)
     const reason = `service ${nameOf(service)} was rolled back`
@@ -169,6 +159,7 @@ export async function updateService(
         : renewPause(tx, stackOf(service), nowMs)),
     ]
     const dataWarnings = [
+      ...accepted,
       ...mountChangeWarnings(tx, service),
       ...quorumWarnings(tx, group?.services ?? []),
     ]

@@ -21,7 +21,7 @@ import { redact } from '../../../services/kinds/redact.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
 import { type FatalMarks, markedStepTexts } from '../../../services/model/step-marks.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
-import { requirePreviousDeploymentStopped } from '../../workloads/stack/previous-deployment.ts'
+import { findPreviousDeployment } from '../../workloads/stack/previous-deployment.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
@@ -75,6 +75,7 @@ export async function deployStack(
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
   const link = deps.store.view(tx => callingLink(tx, caller, declared.name, about.nowMs) ?? null)
+  const force = link ? link.forcedCommit === link.attempt?.commit : request.force === true
   // A commit changes only what it says: not even an image that another stack has pulled.
   const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
   const built = new Map(Object.entries(request.builtImages))
@@ -84,17 +85,15 @@ export async function deployStack(
   // If a relative path moves, a rollback returns to its earlier directory only if that has files.
   const earlier = deps.store.view(tx => earlierPaths(tx, declared.name, []))
   await discoverMountedData(deps, specs, null, request.locations.length > 0 ? earlier : [])
-  const leftData = await requirePreviousDeploymentStopped(
-    deps,
-    declared.name,
-    specs,
-    request.dryRun,
-  )
+  const previous = await findPreviousDeployment(deps, declared.name, specs)
   await requireOriginalDirectories(deps, declared.name, specs, request.locations)
   const isAtomic = request.atomic ?? declared.declaresAtomic
   const credentialId = link?.credentialId ?? caller.person?.credentialId ?? ''
   const whole = {
     ...declared,
+    force,
+    // A migration is previewed while the old project still runs.
+    outsideWriters: request.dryRun && !force ? [] : previous.writers,
     // Resolving images can take seconds, and schedules and timeouts start at this time.
     nowMs: deps.clock.now(),
     images: resolution.images,
@@ -102,7 +101,7 @@ export async function deployStack(
     ignoresMigrationErrors: link
       ? ignoresMigrationErrors(link)
       : request.ignoreMigrationErrors === true,
-    isUnattended: link !== null && link.forcedCommit !== link.attempt?.commit,
+    isUnattended: link !== null && !force,
     ...(isAtomic && { atomic: { credentialId } }),
   }
   const response = await applyStack(deps, request, caller, specs, () => whole)
@@ -112,7 +111,7 @@ export async function deployStack(
   )
   return {
     ...response,
-    warnings: [...imageWarnings, ...leftData, ...response.warnings],
+    warnings: [...imageWarnings, ...previous.warnings, ...response.warnings],
     atomic: isAtomic === true,
   }
 }

@@ -1,7 +1,8 @@
 import type { MoveVolumeRequest, Node, Volume } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, nodeName } from '../../../services/model/object-names.ts'
+import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { recreationWarnings } from '../../data/volumes/container-data.ts'
 import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/request.ts'
 import { abandonRestore, restoredWith } from '../../data/volumes/restore/end.ts'
 import { homeNodeIds, isRestoreInPlace } from '../../data/volumes/restore/state.ts'
@@ -46,10 +47,14 @@ export async function moveVolume(
       toNodeId: nodeId,
       startedAtMs: deps.clock.now(),
       keepSource: request.keepSource,
+      ...(request.force && { force: true }),
     })
     return first ?? volume
   })
-  return { volume, warnings: [] }
+  const { move } = volume
+  if (!move?.force) return { volume, warnings: [] }
+  const warnings = deps.store.view(tx => recreationWarnings(tx, [nameOf(volume)], move.fromNodeId))
+  return { volume, warnings }
 }
 
 /** @throws StatusError FailedPrecondition if the volume is not being moved */

@@ -9,23 +9,17 @@ import {
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, nameOf, nodeName, specName } from '../../../services/model/object-names.ts'
+import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
 import { hasPlugin } from '../../../services/model/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { isDesired, taskName } from '../../../services/model/task.ts'
-import { isPerNode } from '../../data/paths/task-paths.ts'
-import { tasksUsing, volumeUses } from '../../data/volumes/users.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
-import { hiddenNames, requireUnused, endWatchesUsing } from '../usage.ts'
 import { findMark, marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
-import { serviceWithCopies } from '../../data/volumes/replica-copies.ts'
 import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { relocationObstacle } from '../../data/volumes/directories/limits.ts'
@@ -34,6 +28,9 @@ import { releaseDirectory } from '../../data/volumes/directories/release.ts'
 import { otherCopyNodeIds } from '../../data/volumes/other-copies.ts'
 import { settleKeptSlot } from '../../data/volumes/anonymous.ts'
 import { backupWait } from './backup-wait.ts'
+import { volumeUses } from '../../data/volumes/users.ts'
+import { requireUnused, endWatchesUsing } from '../usage.ts'
+import { checkOtherCopies } from './settle-checks.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -102,12 +99,13 @@ export async function listVolumes(
 /**
  * Selects which node's copy to use when several nodes have data under the same volume name.
  * @throws StatusError NotFound, or FailedPrecondition if the node has no data for the volume, the
- * volume is being moved, or another copy is in use
+ * volume is being moved, or a database uses another copy
  */
 export async function settleVolume(
   deps: ControlDeps,
-  request: { readonly id: string; readonly nodeId: string },
-): Promise<{ volume: Volume }> {
+  request: { readonly id: string; readonly nodeId: string; readonly force?: boolean | undefined },
+): Promise<{ volume: Volume; warnings: readonly string[] }> {
+  let warnings: readonly string[] = []
   const path = deps.store.view(tx => lostDirectory(tx, tx.resolve('volume', request.id)))
   if (path) await discoverPaths(deps, [path])
   const id = await deps.store.update(tx => {
@@ -123,9 +121,8 @@ export async function settleVolume(
       throw failedPrecondition(
         `node ${host} has no data for volume ${name}${lostSlotHint(tx, volume.id)}`,
       )
-    requireNoReplicaCopies(tx, volume)
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
-    for (const other of others) requireUnusedCopy(deps, tx, volume, tx.get('node', other))
+    warnings = checkOtherCopies(deps, tx, volume, [...others], request.force)
     const leavesDirectory = boundDirectory(volume) && otherCopyNodeIds(volume).includes(node.id)
     const obstacle = leavesDirectory && relocationObstacle(tx, volume, node)
     if (obstacle) throw failedPrecondition(obstacle)
@@ -143,34 +140,7 @@ export async function settleVolume(
     settleKeptSlot(tx, volume, node.id)
     return volume.id
   })
-  return { volume: readCommitted(deps.store, 'volume', id, request.id) }
-}
-
-/** What the task writes from now on would disappear at its next restart. */
-function requireUnusedCopy(
-  deps: ControlDeps,
-  tx: ReadTx,
-  volume: Volume,
-  node: Node | undefined,
-): void {
-  if (!node || !isEngineUp(node)) return
-  const task = tasksUsing(tx, nameOf(volume), node.id).find(it => isDesired(it) && !isPerNode(it))
-  if (task) {
-    const user = hiddenNames(deps, tx).has(taskName(task)) ? 'another stack' : taskName(task)
-    throw failedPrecondition(
-      `${user} is using the copy of volume ${displayName(volume)} on node ${nodeName(node)}; to switch to another copy, first stop its stack, scale its service to 0, or remove the container`,
-    )
-  }
-}
-
-/** Settling would take all but one replica's data away, and make them write to the same files. */
-function requireNoReplicaCopies(tx: ReadTx, volume: Volume): void {
-  const service = serviceWithCopies(tx, volume)
-  if (service) {
-    throw failedPrecondition(
-      `the replicas of ${nameOf(service)} each have their own copy of volume ${displayName(volume)}, and would all write to the chosen one; if they can safely share it and the other copies are not needed, scale the service to 1 first`,
-    )
-  }
+  return { volume: readCommitted(deps.store, 'volume', id, request.id), warnings }
 }
 
 /**

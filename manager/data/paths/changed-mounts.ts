@@ -1,60 +1,50 @@
-// Rejects the typos in a mount that would start a database without its data. For other data, the
+// Finds the typos in a mount that would start a database without its data. For other data, the
 // same changes cause a warning (see mount-changes.ts).
 import { type Service, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { objectError } from '../../../runtime/errors.ts'
 import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { holdsDatabase, storedRecords } from '../../../services/model/databases.ts'
 import { boundPaths, isVolatile, normalPath } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { type DataMount, dataMounts, dataName, holdersOf } from '../mount-changes.ts'
+import type { DataRisk } from '../risks.ts'
 
 const { MISSING, SPECIAL } = v1.PathCopy.State
 
-/**
- * Call this after the nodes have been queried for the paths, and the service has been written.
- * @throws StatusError FailedPrecondition if an empty directory would replace a database
- */
-export function checkChangedMounts(tx: ReadTx, before: Service): void {
-  checkSources(tx, before)
-  checkTargets(tx, before)
+/** Call this after the nodes have been queried for the paths, and the service has been written. */
+export function changedMountRisks(tx: ReadTx, before: Service): readonly DataRisk[] {
+  const after = tx.get('service', before.id)
+  if (!after || after.spec === before.spec) return []
+  const texts = [...missingSources(tx, before, after), ...movedTargets(tx, before, after)]
+  return texts.map(text => ({ service: nameOf(before), kind: 'empty-database', text }))
 }
 
 /** Docker creates a missing bind source. */
-function checkSources(tx: ReadTx, before: Service): void {
+function missingSources(tx: ReadTx, before: Service, after: Service): readonly string[] {
   const earlier = dataMounts(before.spec)
-  for (const { mount, location } of dataMounts(tx.get('service', before.id)?.spec ?? null)) {
+  return dataMounts(after.spec).flatMap(({ mount, location }) => {
     const [bound] = boundPaths([mount])
-    if (!bound?.writes || !bound.mayCreate || mount.bindCreateSource) continue
+    if (!bound?.writes || !bound.mayCreate || mount.bindCreateSource) return []
     const old = earlier.find(each => normalPath(each.mount.target) === normalPath(mount.target))
-    if (!old || old.location === location || !hasDatabase(tx, before, old)) continue
-    if (tx.get('path', location)?.copies.some(({ state }) => state !== MISSING)) continue
-    throw objectError(
-      'FailedPrecondition',
-      `service ${nameOf(before)}`,
-      `no available node has path ${location}, so ${mount.target} would be empty instead of containing the database in ${dataName(old)}; correct the path, or create the directory on the node where the service should run`,
-    )
-  }
+    if (!old || old.location === location || !hasDatabase(tx, before, old)) return []
+    if (tx.get('path', location)?.copies.some(({ state }) => state !== MISSING)) return []
+    return `no available node has path ${location}, so ${mount.target} would be empty instead of containing the database in ${dataName(old)}; correct the path, or create the directory on the node where the service should run`
+  })
 }
 
 /** A database keeps using the same directory unless its image or configuration changes. */
-function checkTargets(tx: ReadTx, before: Service): void {
-  const after = tx.get('service', before.id)
-  if (!after || !equal(programOf(before), programOf(after))) return
+function movedTargets(tx: ReadTx, before: Service, after: Service): readonly string[] {
+  if (!equal(programOf(before), programOf(after))) return []
   const [had, has] = [dataMounts(before.spec), dataMounts(after.spec)]
   const isAmong = (mounts: readonly DataMount[], { mount }: DataMount): boolean =>
     mounts.some(each => normalPath(each.mount.target) === normalPath(mount.target))
-  for (const old of had) {
-    if (isAmong(has, old) || !hasDatabase(tx, before, old)) continue
+  return had.flatMap(old => {
+    if (isAmong(has, old) || !hasDatabase(tx, before, old)) return []
     const moved = has.find(each => each.location === old.location && !isAmong(had, each))
-    if (!moved) continue
-    throw objectError(
-      'FailedPrecondition',
-      `service ${nameOf(before)}`,
-      `${dataName(old)} is mounted at ${moved.mount.target} instead of ${old.mount.target}, so the database may start without its data; correct the target or, if it is right, first mount it at both`,
-    )
-  }
+    if (!moved) return []
+    return `${dataName(old)} is mounted at ${moved.mount.target} instead of ${old.mount.target}, so the database may start without its data; correct the target`
+  })
 }
 
 function programOf({ spec }: Service): unknown {

@@ -58,6 +58,10 @@ export class PathIndex {
     return this.#records.get(path)?.marks ?? []
   }
 
+  uncheckedNodeIds(path: string): readonly string[] {
+    return this.#records.get(path)?.uncheckedNodeIds ?? []
+  }
+
   surveyedAtMs(path: string): number {
     return this.#records.get(path)?.surveyedAtMs ?? 0
   }

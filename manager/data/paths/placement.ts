@@ -13,6 +13,7 @@ import { homeOf, homeOnNode, ownCopy, type PathConsumer, type PathHome } from '.
 import type { PathIndex } from './path-index.ts'
 import { homeOfFile } from './stored-files.ts'
 import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
+import { uncheckedReason } from './unchecked.ts'
 import { lastWriteMs, nodesOfOtherWriters, type WriterContext } from './writers.ts'
 
 /**
@@ -48,6 +49,7 @@ export function pathLimits(
   const limits = homes.flatMap(
     ({ bound, home }) =>
       writerLimit(task, bound, context) ??
+      uncheckedLimit(task, bound, context) ??
       (awaitsSurvey(task, bound, context)
         ? { path: bound.path, nodeIds: [], reason: surveyReason(bound, context) }
         : (withAdvice(limitOf(bound.path, home, context), task, context) ?? [])),
@@ -97,6 +99,23 @@ export function pathLimits(
 function surveyReason({ path, writes }: BoundPath, { paths }: HostPathContext): string {
   const advice = '; to start empty without waiting for all nodes, create the directory on one'
   return `checking which nodes have path ${path}${writes && paths.copies(path).length === 0 ? advice : ''}`
+}
+
+/** See unchecked.ts. A node that was removed since then is no longer awaited. */
+function uncheckedLimit(
+  task: Task,
+  { path, writes, mayCreate, isOptional }: BoundPath,
+  context: HostPathContext,
+): PathLimit | undefined {
+  const unchecked = context.paths.uncheckedNodeIds(path)
+  if (unchecked.length === 0 || !writes || !mayCreate || isOptional || isPerNode(task))
+    return undefined
+  const { allows } = consumerOf(task, context)
+  const nodeIds = unchecked.filter(allows)
+  const exists = context.paths.copies(path).some(({ state }) => state !== v1.PathCopy.State.MISSING)
+  if (nodeIds.length === 0 || exists || allows(task.engine?.clientNodeId ?? '')) return undefined
+  const reason = uncheckedReason(path, hostnames(nodeIds, context), !task.engine)
+  return { path, nodeIds: [], reason }
 }
 
 /** Replicas that share an empty directory would split its data if they left it one at a time. */

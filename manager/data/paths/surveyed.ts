@@ -47,9 +47,16 @@ export function applySurvey(tx: Tx, path: string, survey: PathSurvey, atMs: numb
       ) ?? [],
   )
   const surveyedAtMs = atMs || (record?.surveyedAtMs ?? 0)
+  const uncheckedNodeIds = (record?.uncheckedNodeIds ?? []).filter(
+    id => !survey.states.has(id) && tx.get('node', id),
+  )
   if (!record) tx.create('path', { ...make(v1.HostPath, { id: path, surveyedAtMs }), copies })
-  else if (surveyedAtMs !== record.surveyedAtMs || !equal(copies, record.copies))
-    tx.update('path', { ...record, copies, surveyedAtMs })
+  else if (
+    surveyedAtMs !== record.surveyedAtMs ||
+    uncheckedNodeIds.length !== record.uncheckedNodeIds.length ||
+    !equal(copies, record.copies)
+  )
+    tx.update('path', { ...record, copies, surveyedAtMs, uncheckedNodeIds })
 }
 
 /**

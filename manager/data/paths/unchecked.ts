@@ -1,6 +1,8 @@
 // A node that is down cannot report its host paths, so a new directory could stand in for its data.
+// A task that would create one therefore waits until that node has responded.
+import { make } from '../../../proto/codec.ts'
 import { type Node, NodeState, type Service, type Task, v1 } from '../../../proto/index.ts'
-import { objectError } from '../../../runtime/errors.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import {
   type BoundPath,
@@ -13,36 +15,57 @@ import { isAgentUp } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { nodeMatches, satisfies } from '../../../services/model/task-constraints.ts'
-import type { ReadTx } from '../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { type DataMount, dataMounts } from '../mount-changes.ts'
 import { createdAtMs } from '../../../services/model/task.ts'
 import type { PathSurvey } from './surveyed.ts'
 import { isPerNode, pathsOfTask } from './task-paths.ts'
 
+/** A service that mounts a new path, which a node that is down may have. */
+export interface UncheckedPath {
+  readonly service: string
+  readonly text: string
+}
+
 /**
  * Call this after the nodes have been queried for the paths, and the services have been written.
  * @param changed each service's earlier version, by ID
- * @throws StatusError FailedPrecondition if a directory would be created that such a node may have
+ * @param force whether the services start with empty directories instead, even if they are waiting
  */
-export function checkNewPaths(tx: ReadTx, changed: ReadonlyMap<string, Service | undefined>): void {
-  for (const [id, before] of changed) {
+export function awaitDownNodes(
+  tx: Tx,
+  changed: ReadonlyMap<string, Service | undefined>,
+  force = false,
+): readonly UncheckedPath[] {
+  return [...changed].flatMap(([id, before]) => {
     const service = tx.get('service', id)
-    if (!service?.spec || isGlobal(service.spec)) continue
+    if (!service?.spec || isGlobal(service.spec)) return []
     const known = dataMounts(before?.spec ?? null).map(({ location }) => location)
-    const created = dataMounts(service.spec).find(
-      each => !known.includes(each.location) && isCreated(tx, each),
-    )
-    if (!created) continue
-    const eligible = tx.list('node').filter(node => nodeMatches(service, node))
-    requireChecked(`service ${nameOf(service)}`, created.location, eligible)
-  }
+    const isUnchecked = ({ location }: DataMount): boolean =>
+      !known.includes(location) || Boolean(tx.get('path', location)?.uncheckedNodeIds.length)
+    const created = dataMounts(service.spec).filter(it => isUnchecked(it) && isCreated(tx, it))
+    return created.flatMap(({ location: path }) => {
+      const down = downNodes(tx.list('node').filter(node => nodeMatches(service, node)))
+      recordUnchecked(tx, path, force ? [] : down)
+      if (down.length === 0) return []
+      const names = namesText(down.map(nodeName))
+      const text = force
+        ? `path ${path} starts empty, although ${names} could not be checked for its data`
+        : uncheckedReason(path, names, true)
+      return { service: nameOf(service), text }
+    })
+  })
 }
 
-/** Like checkNewPaths(). As on one engine, a client on a node gets a new directory on that node. */
-export function checkNewContainerPaths(tx: ReadTx, task: Task): void {
-  const created = pathsOfTask(task).find(bound => isNewPath(tx, bound))
-  if (!created || isOnClientNode(tx, task)) return
-  requireChecked(`container ${task.serviceName}`, created.path, eligibleNodes(tx, task))
+/** Like awaitDownNodes(). As on one engine, a client on a node gets a new directory on that node. */
+export function awaitDownNodesForContainer(tx: Tx, task: Task): void {
+  for (const { path } of pathsOfTask(task).filter(bound => isNewPath(tx, bound)))
+    if (!isOnClientNode(tx, task)) recordUnchecked(tx, path, downNodes(eligibleNodes(tx, task)))
+}
+
+export function uncheckedReason(path: string, nodes: string, isService: boolean): string {
+  const force = isService ? ', or add --force to skein deploy or skein service update' : ''
+  return `no available node has path ${path}, and ${nodes} could not be checked; wait until all nodes are up or, to start empty, create the directory on the node where it should run${force}`
 }
 
 /** Whether the task would create a path before a node that was up has responded. */
@@ -65,17 +88,20 @@ function eligibleNodes(tx: ReadTx, { spec }: Task): readonly Node[] {
   return tx.list('node').filter(node => satisfies(spec?.placement?.constraints ?? [], node))
 }
 
-function requireChecked(what: string, path: string, eligible: readonly Node[]): void {
+function downNodes(eligible: readonly Node[]): readonly Node[] {
+  if (eligible.length === 1) return []
   // The scheduler waits for nodes that are reconnecting after an election.
-  const down = eligible.filter(
+  return eligible.filter(
     node => !isAgentUp(node) && (node.status?.state ?? NodeState.UNKNOWN) !== NodeState.UNKNOWN,
   )
-  if (down.length === 0 || eligible.length === 1) return
-  throw objectError(
-    'FailedPrecondition',
-    what,
-    `no available node has path ${path}, and ${namesText(down.map(nodeName))} could not be checked; retry when all nodes are up or, to start empty, create the directory on the node where it should run`,
-  )
+}
+
+function recordUnchecked(tx: Tx, path: string, nodes: readonly Node[]): void {
+  const uncheckedNodeIds = nodes.map(({ id }) => id)
+  const record = tx.get('path', path)
+  if (equal(uncheckedNodeIds, record?.uncheckedNodeIds ?? [])) return
+  if (record) tx.update('path', { ...record, uncheckedNodeIds })
+  else tx.create('path', make(v1.HostPath, { id: path, uncheckedNodeIds }))
 }
 
 function isCreated(tx: ReadTx, { mount }: DataMount): boolean {

@@ -12,26 +12,62 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { objectError } from '../../../runtime/errors.ts'
 import { holdsDatabase, isPerTask, storedRecords } from '../../../services/model/databases.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isJob, maxReplicas } from '../../../services/model/service.ts'
 import { dataSlotName, isDesired } from '../../../services/model/task.ts'
-import type { Tx } from '../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import type { DataRisk } from '../risks.ts'
 import { isOfService } from './home.ts'
 import { literalVolumes, serviceVolumes } from './mounted.ts'
 import { homeNodeIds } from './restore/state.ts'
 
-/**
- * Call this after all services of the change have been written to `tx`.
- * @param changed each service's earlier version, by ID
- * @throws StatusError FailedPrecondition if a database's only replica would get an empty sibling
- */
-export function admitAddedReplicas(
-  tx: Tx,
-  changed: ReadonlyMap<string, Service | undefined>,
-  { isRollback = false }: { readonly isRollback?: boolean | undefined } = {},
-): void {
+/** Each service's earlier version, by ID. */
+type ChangedServices = ReadonlyMap<string, Service | undefined>
+
+interface ReplicaMount {
+  readonly id: string
+  readonly spec: ServiceSpec
+  readonly mount: Mount
+  readonly volume: Volume
+  /** Whether the service mounted the volume before, with at least as many replicas. */
+  readonly isAccepted: boolean
+}
+
+/** Call this after all services of the change have been written to `tx`. */
+export function admitAddedReplicas(tx: Tx, changed: ChangedServices): void {
+  for (const each of replicaMounts(tx, changed)) {
+    const { id, spec, mount, volume } = each
+    if (mount.volumeShared === false) separate(tx, volume, id, spec)
+    else if (!hasOneCopyForReplicas(each)) continue
+    else if (mount.volumeShared) share(tx, volume)
+    else if (!addsSlots(tx, each)) continue
+    else if (volume.copies.some(isShared)) {
+      // Otherwise all replicas but one would stay pending.
+      if (isOnePerNode(spec))
+        tx.update('volume', { ...volume, copies: volume.copies.filter(it => !isShared(it)) })
+    } else if (!declaresCopies(spec, mount) && !isDatabase(tx, each)) share(tx, volume)
+  }
+}
+
+/** Finds the databases whose only replica would get an empty sibling. */
+export function addedReplicaRisks(tx: ReadTx, changed: ChangedServices): readonly DataRisk[] {
+  return [...replicaMounts(tx, changed)].flatMap(each => {
+    const { spec, mount, volume } = each
+    if (typeof mount.volumeShared === 'boolean' || declaresCopies(spec, mount)) return []
+    if (!hasOneCopyForReplicas(each) || !addsSlots(tx, each) || !isDatabase(tx, each)) return []
+    const claimed = volume.copies.filter(copy => !copy.unclaimed)
+    if (claimed.length > 1 || claimed.some(isShared)) return []
+    return {
+      service: specName(spec),
+      kind: 'empty-database',
+      text: `volume ${specName(volume.spec)} holds a database, so each new replica would be a second server on its files, or a separate, empty database under the same name; keep one replica, or set x-skein.volumes.NAME.shared (volume-shared in --mount) to false if it replicates or is only a cache, or to true if the replicas can share the files`,
+    }
+  })
+}
+
+/** Reads each volume only when it is reached, because the caller may have changed it by then. */
+function* replicaMounts(tx: ReadTx, changed: ChangedServices): Generator<ReplicaMount> {
   for (const [id, before] of changed) {
     const spec = tx.get('service', id)?.spec
     if (!spec || isJob(spec)) continue
@@ -40,29 +76,29 @@ export function admitAddedReplicas(
     for (const mount of spec.task?.container?.mounts ?? []) {
       const [name] = literalVolumes([mount])
       const [volume] = name ? tx.byName('volume', name) : []
-      if (!name || !volume) continue
-      if (mount.volumeShared === false) separate(tx, volume, id, spec)
-      else if (replicasOf(spec) < 2 || homeNodeIds(volume).length !== 1) continue
-      else if (mount.volumeShared) share(tx, volume)
-      else if (!accepted.includes(name) && belongsToSlots(tx, volume, id, spec)) {
-        if (volume.copies.some(isShared)) {
-          // Otherwise all replicas but one would stay pending.
-          if (isOnePerNode(spec))
-            tx.update('volume', { ...volume, copies: volume.copies.filter(it => !isShared(it)) })
-        } else if (declaresCopies(spec, mount)) continue
-        else if (!holdsDatabase(spec.task, mount, storedRecords(tx, id))) share(tx, volume)
-        else if (!isRollback) rejectSecondServer(spec, volume)
-      }
+      if (name && volume) yield { id, spec, mount, volume, isAccepted: accepted.includes(name) }
     }
   }
 }
 
-function belongsToSlots(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): boolean {
+function hasOneCopyForReplicas({ spec, volume }: ReplicaMount): boolean {
+  return replicasOf(spec) > 1 && homeNodeIds(volume).length === 1
+}
+
+function addsSlots(tx: ReadTx, { id, spec, volume, isAccepted }: ReplicaMount): boolean {
+  return !isAccepted && belongsToSlots(tx, volume, id, spec)
+}
+
+function isDatabase(tx: ReadTx, { id, spec, mount }: ReplicaMount): boolean {
+  return holdsDatabase(spec.task, mount, storedRecords(tx, id))
+}
+
+function belongsToSlots(tx: ReadTx, volume: Volume, id: string, spec: ServiceSpec): boolean {
   const hasSlot = volume.copies.some(({ owner }) => isOfService(owner, `${specName(spec)}.1`))
   return hasSlot && !hasOtherUsers(tx, volume, id)
 }
 
-function hasOtherUsers(tx: Tx, volume: Volume, id: string): boolean {
+function hasOtherUsers(tx: ReadTx, volume: Volume, id: string): boolean {
   const name = specName(volume.spec)
   return tx
     .list('service')
@@ -115,15 +151,6 @@ export function declaresCopies({ task, endpoint }: ServiceSpec, mount: Mount): b
       task?.placement?.maxReplicasPerNode ||
       task?.placement?.preferences.length ||
       endpoint?.ports.some(port => port.mode === PublishMode.HOST && port.published > 0),
-  )
-}
-
-function rejectSecondServer(spec: ServiceSpec, volume: Volume): void {
-  if (volume.copies.filter(copy => !copy.unclaimed).length > 1) return
-  throw objectError(
-    'FailedPrecondition',
-    `service ${specName(spec)}`,
-    `volume ${specName(volume.spec)} holds a database, so each new replica would be a second server on its files, or a separate, empty database under the same name; keep one replica, or set x-skein.volumes.NAME.shared (volume-shared in --mount) to false if it replicates or is only a cache, or to true if the replicas can share the files`,
   )
 }
 

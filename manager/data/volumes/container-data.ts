@@ -3,18 +3,21 @@ import type { Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { isStandalone, taskName } from '../../../services/model/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
-import type { Store } from '../../state/store/types.ts'
+import type { ReadTx, Store } from '../../state/store/types.ts'
+import { needsForce } from '../risks.ts'
 import { probeStorage } from './backup/probe.ts'
-import { requireNoWrittenFiles, requireStoredUploads } from './container-uploads.ts'
+import { uploadLoss, writtenLoss } from './container-uploads.ts'
 import { containerVolumes } from './mounted.ts'
 import { tasksUsingAny } from './users.ts'
+
+type ContainerDataDeps = AgentStreamDeps & { readonly store: Pick<Store, 'view'> }
 
 /**
  * Checks the standalone containers that mount the volumes on the node.
  * @throws StatusError FailedPrecondition if one has files that it would lose, or Unavailable
  */
 export async function requireRecreatable(
-  deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
+  deps: ContainerDataDeps,
   volumes: readonly string[],
   nodeId: string,
   operation: 'move' | 'restore',
@@ -25,22 +28,40 @@ export async function requireRecreatable(
 
 /** Like requireRecreatable(), for one container. */
 export async function requireRecreatableTask(
-  deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
+  deps: ContainerDataDeps,
   task: Task,
   operation: 'move' | 'restore',
 ): Promise<void> {
   const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
-  if (container) await requireStoredUploads(deps, container, task)
-  if (operation === 'move') await requireNoWrittenFiles(deps, task)
+  const loss =
+    (container && (await uploadLoss(deps, container, task))) ||
+    (operation === 'move' && (await writtenLoss(deps, task))) ||
+    (await anonymousVolumeLoss(deps, task))
+  if (loss) throw needsForce(loss, `skein volume ${operation}`)
+}
+
+/** Returns a warning for each container that a forced operation recreates without these checks. */
+export function recreationWarnings(
+  tx: ReadTx,
+  volumes: readonly string[],
+  nodeId: string,
+): readonly string[] {
+  return tasksUsingAny(tx, volumes, nodeId)
+    .filter(isStandalone)
+    .map(
+      task =>
+        `container ${taskName(task)} is recreated, and keeps only its named volumes and host paths`,
+    )
+}
+
+async function anonymousVolumeLoss(deps: ContainerDataDeps, task: Task): Promise<string> {
   for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
     if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
     const probed = await probeStorage(deps, task.nodeId, { volume, directory: '' })
     const what = `the anonymous volume of container ${taskName(task)} at ${target}`
     if (!probed) throw new StatusError('Unavailable', `failed to check whether ${what} is empty`)
     if (!probed.empty)
-      throw new StatusError(
-        'FailedPrecondition',
-        `${what} has files, which would be lost when the container is recreated; recreate it with -v ${volume}:${target}, or remove it`,
-      )
+      return `${what} has files, which would be lost when the container is recreated; recreate it with -v ${volume}:${target}, or remove it`
   }
+  return ''
 }

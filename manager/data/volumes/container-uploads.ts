@@ -1,6 +1,5 @@
 // Finds files in a standalone container's writable layer that its replacement would not have.
 import type { StandaloneContainer, Task } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
 import { inlineFileLoss } from '../../../services/docker/containers/inline-files.ts'
 import { unstoredUpload } from '../../../services/docker/containers/stored-files.ts'
 import { writtenFileLoss } from '../../../services/docker/containers/written-files.ts'
@@ -11,35 +10,30 @@ import { requestEngine } from '../../nodes/engines/engine-query.ts'
 
 const RESPONSE_MS = 20_000
 
-/** @throws StatusError FailedPrecondition if a replacement may lack such files */
-export async function requireStoredUploads(
+/** Describes the copied files that a replacement may lack, or returns '' if there are none. */
+export async function uploadLoss(
   deps: AgentStreamDeps,
   { spec, meta }: StandaloneContainer,
   task: Task,
-): Promise<void> {
+): Promise<string> {
   const unstored = spec && unstoredUpload(spec)
   if (unstored)
-    throw new StatusError(
-      'FailedPrecondition',
-      `the files that were copied to ${unstored.path} in container ${taskName(task)} would be lost when it is recreated; mount them instead, or remove the container`,
-    )
-  if (spec?.uploads || !spec?.annotations?.labels[COMPOSE_LABEL]) return
+    return `the files that were copied to ${unstored.path} in container ${taskName(task)} would be lost when it is recreated; mount them instead, or remove the container`
+  if (spec?.uploads || !spec?.annotations?.labels[COMPOSE_LABEL]) return ''
   const loss = await queryLayer(deps, task, inlineFileLoss, meta?.createdAtMs)
-  if (loss !== '')
-    throw new StatusError(
-      'FailedPrecondition',
-      `container ${taskName(task)} ${loss}, because an earlier version of Skein did not store Compose's inline secrets and configs; first run: docker compose up -d --force-recreate SERVICE`,
-    )
+  return (
+    loss &&
+    `container ${taskName(task)} ${loss}, because an earlier version of Skein did not store Compose's inline secrets and configs; first run: docker compose up -d --force-recreate SERVICE`
+  )
 }
 
-/** @throws StatusError FailedPrecondition if the container has stored data outside its mounts */
-export async function requireNoWrittenFiles(deps: AgentStreamDeps, task: Task): Promise<void> {
+/** Describes the data that the container has stored outside its mounts, or returns ''. */
+export async function writtenLoss(deps: AgentStreamDeps, task: Task): Promise<string> {
   const loss = await queryLayer(deps, task, writtenFileLoss)
-  if (loss !== '')
-    throw new StatusError(
-      'FailedPrecondition',
-      `container ${taskName(task)} ${loss}, because a move recreates it and keeps only its volumes; copy out what you need, remove the container, and create it again after the move`,
-    )
+  return (
+    loss &&
+    `container ${taskName(task)} ${loss}, because a move recreates it and keeps only its volumes; copy out what you need, remove the container, and create it again after the move`
+  )
 }
 
 /** Describes what the container would lose, or returns '' if `findLoss` finds nothing. */

@@ -6,6 +6,7 @@ import { labelledExclusive } from '../../../services/model/fencing.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { dataMounts } from '../mount-changes.ts'
+import type { DataRisk } from '../risks.ts'
 import { containerVolumes, mayWriteTo } from './mounted.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
@@ -19,12 +20,11 @@ interface VolumeWriter {
 /**
  * Checks services that have just been written. Mounts that a service already had are accepted.
  * @param changed each service's earlier version, by ID
- * @throws StatusError FailedPrecondition
  */
-export function checkServiceWriters(
+export function exclusiveWriterRisks(
   tx: ReadTx,
   changed: ReadonlyMap<string, Service | undefined>,
-): void {
+): readonly DataRisk[] {
   const added = [...changed].flatMap(([id, before]) =>
     serviceWriters(tx.get('service', id)).filter(
       ({ volume, isExclusive }) =>
@@ -33,16 +33,17 @@ export function checkServiceWriters(
         ),
     ),
   )
-  checkWriters(tx, added)
+  return risksOf(tx, added)
 }
 
 /** @throws StatusError FailedPrecondition */
 export function checkContainerWriters(tx: ReadTx, container: StandaloneContainer): void {
-  checkWriters(tx, containerWriters(tx, container))
+  const [risk] = risksOf(tx, containerWriters(tx, container))
+  if (risk) throw new StatusError('FailedPrecondition', risk.text)
 }
 
-function checkWriters(tx: ReadTx, added: readonly VolumeWriter[]): void {
-  if (added.length === 0) return
+function risksOf(tx: ReadTx, added: readonly VolumeWriter[]): readonly DataRisk[] {
+  if (added.length === 0) return []
   const all = [
     ...tx
       .list('service')
@@ -51,7 +52,7 @@ function checkWriters(tx: ReadTx, added: readonly VolumeWriter[]): void {
     ...tx.list('container').flatMap(container => containerWriters(tx, container)),
   ]
   const byExclusivity = groupBy(all, ({ isExclusive }) => isExclusive)
-  for (const { workload, volume, isExclusive } of added) {
+  return added.flatMap(({ workload, volume, isExclusive }) => {
     const other = byExclusivity
       .get(!isExclusive)
       ?.find(
@@ -59,15 +60,16 @@ function checkWriters(tx: ReadTx, added: readonly VolumeWriter[]): void {
           each.workload.id !== workload.id &&
           (covers(volume, each.volume) || covers(each.volume, volume)),
       )?.workload
-    if (!other) continue
+    if (!other) return []
     // The caller may not be allowed to view the other workload.
     const name = other.owner === workload.owner ? nameOf(other) : 'another service or container'
     const [holder, writer] = isExclusive ? [nameOf(workload), name] : [name, nameOf(workload)]
-    throw new StatusError(
-      'FailedPrecondition',
-      `${holder} declares volume ${volume} as exclusive, but ${writer} could write to it at the same time; make that mount read-only or exclusive, or remove it`,
-    )
-  }
+    return {
+      service: nameOf(workload),
+      kind: 'second-writer',
+      text: `${holder} declares volume ${volume} as exclusive, but ${writer} could write to it at the same time; make that mount read-only or exclusive, or remove it`,
+    }
+  })
 }
 
 function covers(template: string, name: string): boolean {

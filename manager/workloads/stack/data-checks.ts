@@ -1,6 +1,5 @@
 // Catches mistakes in a deploy that would give data a second writer, or leave it behind.
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
 import { writableCopies } from '../../../services/model/carried-files.ts'
 import { normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -14,6 +13,7 @@ import {
   mountChangeWarnings,
 } from '../../data/mount-changes.ts'
 import { leftVolumesText } from '../../data/left-volumes.ts'
+import type { DataRisk } from '../../data/risks.ts'
 import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
@@ -22,21 +22,22 @@ import { perSlotWarnings } from '../../data/volumes/replica-copies.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
 
 /**
- * Rejects a rename that would leave the old service running on the same data.
+ * Finds the renames that would leave the old service running on the same data.
  * @param earlier all services of the stack before the deploy
- * @throws StatusError FailedPrecondition
  */
-export function checkLeftOverWriters(
+export function leftOverWriterRisks(
   tx: ReadTx,
   earlier: readonly Service[],
   declared: ServicesBefore,
-): void {
+): readonly DataRisk[] {
   const added = addedServices(tx, declared)
-  for (const old of earlier.filter(({ id }) => !declared.has(id) && isKept(tx, id)))
-    for (const service of added) {
-      const [text] = leftOverTexts(old, service)
-      if (text && isRenamed(old, service)) throw new StatusError('FailedPrecondition', text)
-    }
+  return earlier
+    .filter(({ id }) => !declared.has(id) && isKept(tx, id))
+    .flatMap(old =>
+      added.flatMap(service =>
+        isRenamed(old, service) ? leftOverWriters(old, service).slice(0, 1) : [],
+      ),
+    )
 }
 
 /** Stops the tasks of the deleted services whose data a new service writes to. */
@@ -74,7 +75,10 @@ export function dataWarnings(
   const changed = earlier.flatMap(old => {
     if (declared.has(old.id))
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
-    if (isKept(tx, old.id)) return added.flatMap(service => leftOverTexts(old, service))
+    if (isKept(tx, old.id))
+      return added
+        .flatMap(service => leftOverWriters(old, service))
+        .map(({ service, text }) => `service ${service}: ${text}`)
     const [left] = leftAnonymousTexts(tx, old)
     if (left === undefined) return []
     const renamed = added.filter(service => hasSameRepository(old, service))
@@ -117,12 +121,13 @@ function emptySuccessorWarnings(tx: ReadTx, old: Service, added: Service): reado
 }
 
 /** A service that a profile leaves out, or another file declares, may share data on purpose. */
-function leftOverTexts(old: Service, added: Service): readonly string[] {
+function leftOverWriters(old: Service, added: Service): readonly DataRisk[] {
   if (!isServer(old) || !isServer(added)) return []
-  return sharedData(old, added).map(
-    ([, ours]) =>
-      `service ${nameOf(added)}: ${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`,
-  )
+  return sharedData(old, added).map(([, ours]) => ({
+    service: nameOf(added),
+    kind: 'second-writer',
+    text: `${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`,
+  }))
 }
 
 /** Whether the new service writes to the old one's data, with the same image or mount target. */

@@ -17,6 +17,7 @@ import { checkObjectName } from '../../../services/model/names.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { validateConfig } from '../../../services/spec/validate.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
+import type { DataRisk } from '../../data/risks.ts'
 import type { ResolvedImages } from '../../nodes/engines/image-id.ts'
 import { normalizeNetworkSpec } from '../admission/network.ts'
 import { normalizeSecretSpec } from '../admission/secret.ts'
@@ -62,6 +63,10 @@ export interface DeclaredStack {
   readonly pendingBuilds?: ReadonlySet<string>
   /** The IDs of the client's remarks about the compose files. */
   readonly remarkIds?: readonly string[]
+  /** Whether the user accepts the risks to data that would otherwise reject the deploy. */
+  readonly force?: boolean
+  /** The containers of an earlier Compose project or Swarm stack that can write to the data. */
+  readonly outsideWriters?: readonly DataRisk[]
   /** Whether tasks with anonymous volumes are replaced by tasks with new ones. */
   readonly renewsVolumes?: boolean
   /** The compose file that declares the stack, if the client sent it. */

@@ -1,13 +1,13 @@
 // Guards a migration from Compose or Swarm. A stack mounts the data of the project with the same
 // name, so deploying it while that project runs would give a database two writers.
 import type { ServiceSpec } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
 import { TASK_ID_LABEL } from '../../../services/docker/containers/labels.ts'
 import { COMPOSE_LABEL, STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { nodeNameOf, specName } from '../../../services/model/object-names.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import { pathsOfService } from '../../data/paths/task-paths.ts'
+import type { DataRisk } from '../../data/risks.ts'
 import type { VolumeDiscoveryDeps } from '../../data/volumes/discovery.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
@@ -41,25 +41,35 @@ const TOOLS = [
   { label: STACK_LABEL, kind: 'Swarm stack', stop: 'docker stack rm NAME' },
 ] as const
 
+export interface PreviousDeployment {
+  /** The containers that can write to data that the stack also writes to, now or after a reboot. */
+  readonly writers: readonly DataRisk[]
+  /** Describe the data that the stack does not take over. */
+  readonly warnings: readonly string[]
+}
+
 /**
  * Checks the first deploy of a stack, after its volumes and host paths have been discovered. Nodes
  * that do not respond are skipped.
- * @returns warnings about data that the stack does not take over
- * @throws StatusError FailedPrecondition, except in a dry run, if a container of the previous
- * deployment can write to data that the stack also writes to, now or after a reboot
  */
-export async function requirePreviousDeploymentStopped(
+export async function findPreviousDeployment(
   { store, clock, random, openStream }: VolumeDiscoveryDeps,
   stack: string,
   specs: readonly ServiceSpec[],
-  isDryRun: boolean,
-): Promise<readonly string[]> {
-  if (!openStream || store.view(tx => partsOf(tx, 'service', stack).length > 0)) return []
-  const volumes = specs.flatMap(writtenVolumes)
-  const paths = specs.flatMap(pathsOfService).flatMap(({ path, writes }) => (writes ? [path] : []))
-  const written = new Set([...volumes, ...paths.filter(path => !path.endsWith('.sock'))])
+): Promise<PreviousDeployment> {
   const warnings: string[] = []
-  const conflicts: string[] = []
+  const writers: DataRisk[] = []
+  if (!openStream || store.view(tx => partsOf(tx, 'service', stack).length > 0))
+    return { writers, warnings }
+  const volumes = specs.flatMap(writtenVolumes)
+  const paths = specs.flatMap(writtenPaths)
+  const written = new Map(
+    specs.flatMap(spec =>
+      [...writtenVolumes(spec), ...writtenPaths(spec).filter(path => !path.endsWith('.sock'))].map(
+        source => [source, specName(spec)] as const,
+      ),
+    ),
+  )
   const check = async (nodeId: string, tool: (typeof TOOLS)[number]): Promise<void> => {
     const query = (path: string): Promise<unknown> =>
       queryEngine({ clock, random, openStream }, nodeId, path, RESPONSE_TIMEOUT_MS).catch(() => [])
@@ -84,20 +94,22 @@ export async function requirePreviousDeploymentStopped(
       const shared = mounts
         .map(mount => mount.Name || mount.Source || '')
         .find(source => written.has(source))
-      if (shared === undefined || isDryRun) continue
+      if (shared === undefined) continue
       if (isStopped && !startsWithEngine(await query(`/containers/${id}/json`))) continue
-      conflicts.push(
-        `stack ${stack}: container ${where}, from the ${tool.kind} ${project}, ${isStopped ? 'will start again with Docker Engine' : 'is still running'} and can write to ${shared}; run ${tool.stop.replace('NAME', project)}, wait for the container to stop, and deploy again`,
-      )
+      writers.push({
+        service: written.get(shared) ?? '',
+        kind: 'second-writer',
+        text: `container ${where}, from the ${tool.kind} ${project}, ${isStopped ? 'will start again with Docker Engine' : 'is still running'} and can write to ${shared}; run ${tool.stop.replace('NAME', project)}, wait for the container to stop, and deploy again`,
+      })
     }
   }
   const nodeIds = store.view(tx => nodesWithData(tx, volumes, paths))
   await Promise.all(nodeIds.flatMap(nodeId => TOOLS.map(tool => check(nodeId, tool))))
-  if (conflicts.length === 0) return warnings
-  throw new StatusError(
-    'FailedPrecondition',
-    [...conflicts, ...warnings].slice(0, LINES_MAX).join('\n'),
-  )
+  // Removing the containers makes their anonymous volumes hard to find, so the error names them.
+  const [first, ...others] = writers.slice(0, LINES_MAX)
+  if (!first) return { writers, warnings }
+  const text = [first.text, ...warnings.slice(0, LINES_MAX)].join('; ')
+  return { writers: [{ ...first, text }, ...others], warnings }
 }
 
 /** Recognizes the same file under another project name. Other programs may share data on purpose. */
@@ -121,6 +133,10 @@ function startsWithEngine(inspected: unknown): boolean {
 function writtenVolumes({ task }: ServiceSpec): readonly string[] {
   const mounts = task?.container?.mounts ?? []
   return literalVolumes(mounts.filter(mount => !mount.readOnly))
+}
+
+function writtenPaths(spec: ServiceSpec): readonly string[] {
+  return pathsOfService(spec).flatMap(({ path, writes }) => (writes ? [path] : []))
 }
 
 function nodesWithData(

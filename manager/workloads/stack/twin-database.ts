@@ -1,31 +1,28 @@
 // `docker stack deploy` sends one service at a time, so a renamed service looks like a new one.
 import type { Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { objectError } from '../../../runtime/errors.ts'
 import { commonDatabaseMount, storedRecords } from '../../../services/model/databases.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import type { DataRisk } from '../../data/risks.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hasSameRepository, isServer } from './data-checks.ts'
 
 /**
- * Checks a service that has just been written, unless it already ran on the same database.
- * @throws StatusError FailedPrecondition if another service runs the same server on its data
+ * Finds another service that runs the same server on the data of a service that has just been
+ * written, unless that already ran on the same database.
  */
-export function checkTwinDatabase(tx: ReadTx, id: string, before?: Service): void {
+export function twinDatabaseRisks(tx: ReadTx, id: string, before?: Service): readonly DataRisk[] {
   const service = tx.get('service', id)
   const own = service && databaseOf(tx, service)
-  if (!service || !own || (before && equal(databaseOf(tx, before), own))) return
+  if (!service || !own || (before && equal(databaseOf(tx, before), own))) return []
   const twin = tx
     .list('service')
     .find(it => it.id !== id && hasSameRepository(it, service) && equal(databaseOf(tx, it), own))
-  if (!twin) return
+  if (!twin) return []
   // The caller may not be allowed to view the other service.
   const name = twin.owner === service.owner ? `service ${nameOf(twin)}` : 'another service'
-  throw objectError(
-    'FailedPrecondition',
-    `service ${nameOf(service)}`,
-    `${name} already runs the database in ${own.source}, and a second server would corrupt it; if you renamed the service, deploy with --prune, or remove the old one first; if both can share the files, set shared: true (volume-shared in --mount)`,
-  )
+  const text = `${name} already runs the database in ${own.source}, and a second server would corrupt it; if you renamed the service, deploy with --prune, or remove the old one first; if both can share the files, set shared: true (volume-shared in --mount)`
+  return [{ service: nameOf(service), kind: 'second-writer', text }]
 }
 
 interface DatabaseServer {

@@ -12,8 +12,12 @@ import { encryptedSettingIn } from '../x-skein/ciphertext.ts'
 export function rejectNewCiphertext(stack: Stack, services: readonly Service[]): void {
   const deployed = services.flatMap(({ spec }) => spec ?? [])
   const added = stack.ciphertexts.filter(use => !isDeployed(use, stack, deployed))
-  if (added.length > 0)
-    throw new StatusError('InvalidArgument', added.map(({ message }) => message).join('\n'))
+  if (added.length === 0) return
+  const problems = added.map(({ message }) => message).join('\n')
+  throw new StatusError(
+    'InvalidArgument',
+    `${problems}; to do it anyway, add --force to skein deploy or skein git sync`,
+  )
 }
 
 function isDeployed(

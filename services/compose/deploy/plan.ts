@@ -51,7 +51,7 @@ export async function planDeploy(
   const { name, writtenName = name } = project.stack
   const objects = await queries.objects([name, writtenName])
   const read = withDeployedNames(project, objects)
-  rejectNewCiphertext(read, objects.services)
+  if (!options.force) rejectNewCiphertext(read, objects.services)
   const { remarks } = read
   const remarkTexts = new Set(remarks.map(({ text }) => text))
   warn(read.warnings.filter(text => !remarkTexts.has(text)))

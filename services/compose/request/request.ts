@@ -18,6 +18,7 @@ const requests = codec(v1.DeployStackRequest)
 export interface RequestOptions extends FatalMarks {
   readonly prune: boolean
   readonly dryRun: boolean
+  readonly force?: boolean
   readonly message?: string
   readonly locations?: readonly PathLocation[]
   readonly keepImages?: boolean

@@ -36,7 +36,7 @@ async function setUp(t: Test) {
   new DataWorld(g.w).write()
   const backup = { repository: 's3:host/bucket', snapshot: 'a1' }
   await g.changeVolumes(() => ({ backup: make(v1.VolumeBackup, backup) }))
-  const restore = (volume: string, force = true) =>
+  const restore = (volume: string, force = false) =>
     g.w.store.update(tx =>
       restoreInPlace(tx, tx.resolve('volume', volume), {
         restore: make(v1.VolumeRestore, { ...backup, volume }),
@@ -55,16 +55,8 @@ async function setUp(t: Test) {
   return { ...g, restore, drain, results }
 }
 
-t.test('a restore is rejected while peers are running', async t => {
-  const g = await setUp(t)
-  await t.rejects(g.restore('data1', false), {
-    reason: 'needs-force',
-    message: /overwrite .*skein stack stop shop.*--force/,
-  })
-})
-
 t.test(
-  'forced restores stop one member at a time, and warn that its peers are running',
+  'restores stop one member at a time, and warn that its peers are running',
   async t => {
     const g = await setUp(t)
     g.startAs(TaskState.STARTING)
@@ -86,7 +78,9 @@ t.test('a restore does not stop a member that the group cannot spare', async t =
   await g.restore('data2')
   await g.run(30 * SECOND)
   t.match([g.results(), g.seen.fewest], [[/cannot spare db\.2/], 2])
-  await t.rejects(g.restore('data3'), /cannot spare db\.3.*stack stop shop.*quorum/)
+  t.match((await g.restore('data3')).warnings, [/cannot spare db\.3.*stack stop shop.*quorum/])
+  await g.run(30 * SECOND)
+  t.equal(g.results()[1], '', 'unless the user was warned of that')
 })
 
 t.test('the members of a stopped group are restored without a warning', async t => {

@@ -74,11 +74,11 @@ export function Restore({
     node: '',
     force: false,
   })
-  const [hasRunningPeers, setHasRunningPeers] = useState(false)
+  const [needsForce, setNeedsForce] = useState(false)
   const repository = destinationFlag(volume, backup)
   const isInPlace = form.mode === 'replace'
   const as = isInPlace ? '' : form.as.trim()
-  const force = isInPlace && form.force
+  const force = (isInPlace || needsForce) && form.force
   const flags = {
     '--as': !isInPlace && (as || 'NAME'),
     '--from': repository,
@@ -99,11 +99,11 @@ export function Restore({
         const response = await control
           .restoreVolume({ ...request, repository })
           .catch((error: unknown) => {
-            if (toStatusError(error).reason === 'needs-force') setHasRunningPeers(true)
+            if (toStatusError(error).reason === 'needs-force') setNeedsForce(true)
             throw error
           })
         showWarnings(`Restore of ${name}`, response)
-        setHasRunningPeers(false)
+        setNeedsForce(false)
         reset()
         return `${as || name}: restore started`
       }}
@@ -125,10 +125,10 @@ export function Restore({
         />
       )}
       <NodeChoice label="Node" automatic="Automatic" {...fields.node} />
-      {isInPlace && hasRunningPeers && !isNodeLost(volume) && (
+      {needsForce && !(isInPlace && isNodeLost(volume)) && (
         <CheckInput
-          label="Restore only this member"
-          hint="The running members of its group may overwrite the restored data."
+          label="Restore anyway"
+          hint="Accepts the risk that the error describes."
           {...fields.force}
         />
       )}

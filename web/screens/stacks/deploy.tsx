@@ -80,6 +80,14 @@ export function Deploy({
             Continue if a migration or hook fails
           </label>
         )}
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={edit.force === true}
+            onChange={() => change({ force: !edit.force })}
+          />
+          Force a change that is rejected to protect data
+        </label>
         <div class="buttons">
           <Button
             icon={ListChecks}

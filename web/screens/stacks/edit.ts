@@ -11,6 +11,7 @@ export interface StackEdit {
   readonly text: string
   readonly variables: string
   readonly prune: boolean
+  readonly force?: boolean
   readonly ignoreMigrationErrors?: boolean
 }
 
@@ -33,10 +34,11 @@ export function withDraft(saved: StackEdit, draft: string): StackEdit {
   return { ...saved, ...Object.fromEntries(texts.map(key => [key, fields[key]])) }
 }
 
-export function deployCommand({ name, prune, ignoreMigrationErrors }: StackEdit): string {
+export function deployCommand({ name, prune, force, ignoreMigrationErrors }: StackEdit): string {
   const flags = [
     name.trim() !== '' && `--name ${shellQuote(name.trim())}`,
     prune && '--prune',
+    force && '--force',
     ignoreMigrationErrors && '--ignore-migration-errors',
   ]
   return ['skein deploy', ...flags.filter(Boolean), 'compose.yaml'].join(' ')

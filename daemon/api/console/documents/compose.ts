@@ -21,7 +21,7 @@ export async function planText(
   input: ComposeJobInput,
   queries: PlanQueries,
 ): Promise<{ readonly plan: DeployPlan; readonly fileWarnings: readonly string[] }> {
-  const { text, variables, prune, keepImages, ignoreMigrationErrors, storedNames } = input
+  const { text, variables, prune, force, keepImages, ignoreMigrationErrors, storedNames } = input
   requirePlaintext(input)
   const options = standaloneOptions(input, ({ stack, kind, name }) =>
     storedNames.get(`${stack} ${kind} ${name}`),
@@ -32,6 +32,7 @@ export async function planText(
     // After a rollback, a tag still refers to the bad image, which the console cannot rebuild.
     {
       prune,
+      ...(force && { force }),
       avoidEarlierImages: true,
       resolveImage: keepImages ? 'never' : undefined,
       ...(ignoreMigrationErrors && { ignoreMigrationErrors }),

@@ -2,6 +2,7 @@
 import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
 import { backupMode } from '../../../../services/model/backup-mode.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
+import { needsForce } from '../../../data/risks.ts'
 import { rootIdsOf } from '../../../data/volumes/id-ranges.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -62,8 +63,11 @@ function checkTorn(
   if (!backup || !good) return [problem]
   const other = `the last backup without this warning is ${flagFor(good)}`
   const isAccepted = source?.backup && backupMode(source.backup) === 'live'
-  if (!isDefault || isAccepted) return [`${problem}; ${other}`]
-  throw failedPrecondition(`${problem}; to restore it anyway, pass ${flagFor(backup)}; ${other}`)
+  if (!isDefault || isAccepted || request.force) return [`${problem}; ${other}`]
+  throw needsForce(
+    `${problem}; ${other}, and this one is ${flagFor(backup)}`,
+    'skein volume restore',
+  )
 }
 
 function flagFor({ id, atMs }: ListedBackup): string {

@@ -20,7 +20,6 @@ import { hasEnforcedLeases, isLostNode } from '../../../../services/model/node.t
 import type { ListedBackup } from './choose-data.ts'
 import { sourcesTogether } from './source.ts'
 import { restoreGroupObstacle, runningPeerWarnings } from '../../../data/volumes/restore/group.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 import { otherCopyNodeIds } from '../../../data/volumes/other-copies.ts'
 
 export interface InPlaceRequest {
@@ -70,18 +69,11 @@ export function restoreInPlace(
   if (home && isLostNode(home) && !request.force) requireStopped(tx, home, volumes)
   const names = volumes.map(each => nameOf('volume', each))
   const obstacle = restoreGroupObstacle(tx, tasksUsingAny(tx, names, homeId), nowMs)
-  if (obstacle) throw failedPrecondition(obstacle)
-  const peers = runningPeerWarnings(tx, volumes, homeId)
-  if (peers.length > 0 && !request.force)
-    throw new StatusError(
-      'FailedPrecondition',
-      `${peers[0]}. To restore only this member, use --force`,
-      { reason: 'needs-force' },
-    )
+  const peers = obstacle ? [obstacle] : runningPeerWarnings(tx, volumes, homeId)
   const snapshots = selected.snapshotsFor(toNodeId)
   const copy = request.isCopy && { origin: restore, reason: `copy of ${restore.volume}` }
   const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }), ...copy }
-  const [stored = volume] = beginRestore(tx, volumes, plan)
+  const [stored = volume] = beginRestore(tx, volumes, { ...plan, ignoresGroup: !!obstacle })
   return {
     volume: stored,
     warnings: [

@@ -13,7 +13,7 @@ import { parseTargetReference } from '../../../../services/model/backup-reposito
 import { checkObjectName } from '../../../../services/model/names.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { userOf } from '../../../access/principal.ts'
-import { requireRecreatable } from '../../../data/volumes/container-data.ts'
+import { recreationWarnings, requireRecreatable } from '../../../data/volumes/container-data.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { volumesTogether } from '../../../data/volumes/together.ts'
 import { ownerOf } from '../../../state/owner.ts'
@@ -64,10 +64,8 @@ export async function restoreVolume(
     checkOtherDestinations(deps, request, caller),
   ])
   notes.push(...destinationNotes)
-  await checkContainers(
-    deps,
-    request.name === '' ? (before.source ?? before.existing) : before.target,
-  )
+  const overwritten = request.name === '' ? (before.source ?? before.existing) : before.target
+  notes.push(...(await checkContainers(deps, overwritten, request.force)))
   return deps.store.update(tx => {
     const { source, existing, target, user, restore } = authorizedSource(
       tx,
@@ -103,18 +101,24 @@ export async function restoreVolume(
   })
 }
 
-/** A restore in place recreates the containers of the volume and of those mounted with it. */
-async function checkContainers(deps: ControlDeps, volume: Volume | undefined): Promise<void> {
+/**
+ * A restore in place recreates the containers of the volume and of those mounted with it.
+ * @returns warnings
+ */
+async function checkContainers(
+  deps: ControlDeps,
+  volume: Volume | undefined,
+  force: boolean,
+): Promise<readonly string[]> {
   const { store, openStream } = deps
   const home = volume && store.view(tx => tx.get('node', homeNodeIds(volume)[0] ?? ''))
-  if (!volume || !openStream || !home || !isEngineUp(home)) return
-  const volumes = store.view(tx => volumesTogether(tx, volume, home.id))
-  await requireRecreatable(
-    { ...deps, openStream },
-    volumes.map(each => nameOf('volume', each)),
-    home.id,
-    'restore',
-  )
+  if (!volume || !openStream || !home || !isEngineUp(home)) return []
+  const names = store
+    .view(tx => volumesTogether(tx, volume, home.id))
+    .map(each => nameOf('volume', each))
+  if (force) return store.view(tx => recreationWarnings(tx, names, home.id))
+  await requireRecreatable({ ...deps, openStream }, names, home.id, 'restore')
+  return []
 }
 
 /** @param name the volume to create or replace, unless that is the source of the backups */

@@ -31,7 +31,8 @@ const RETRY_MS = 5_000
 
 /** With `--rm`, the user has chosen to discard the container's files when it stops. */
 export function needsFinalCheck(task: Task, move: VolumeMove): boolean {
-  if (move.restore || !isStandalone(task) || !task.status?.container?.containerId) return false
+  if (move.restore || move.force || !isStandalone(task) || !task.status?.container?.containerId)
+    return false
   return !fromBody(
     task.engine?.config,
     false,

@@ -85,7 +85,8 @@ async function copyData(
     const now = tx.get('volume', volume.id)
     if (now?.move?.id === moveId) tx.update('volume', { ...now, move: { ...now.move, ...change } })
   }
-  if (!last) await requireRecreatable(deps, [order.volume], fromNodeId, 'move')
+  if (!last && !volume.move?.force)
+    await requireRecreatable(deps, [order.volume], fromNodeId, 'move')
   const directory = directoryOn(volume, fromNodeId)
   const offering = {
     ...order,

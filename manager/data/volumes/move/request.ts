@@ -44,7 +44,7 @@ export function beginMove(
   volumes: readonly Volume[],
   order: Pick<
     VolumeMove,
-    'id' | 'fromNodeId' | 'toNodeId' | 'startedAtMs' | 'keepSource' | 'forDrain'
+    'id' | 'fromNodeId' | 'toNodeId' | 'startedAtMs' | 'keepSource' | 'forDrain' | 'force'
   >,
 ): readonly Volume[] {
   return volumes.map((volume, at) => {

@@ -19,6 +19,8 @@ export interface RestorePlan {
   readonly nowMs: number
   /** The node to restore on. See scheduler/data-groups/destination.ts. */
   readonly toNodeId: string
+  /** Whether the user was warned that the group of the volume's member cannot spare it. */
+  readonly ignoresGroup?: boolean
   /**
    * The snapshots to restore by volume ID (see backupSources()). Defaults to the newest verified
    * snapshot.
@@ -75,6 +77,7 @@ export function beginRestore(
       fromNodeId,
       toNodeId: plan.toNodeId,
       startedAtMs: plan.nowMs,
+      ...(plan.ignoresGroup && { force: true }),
       together: volumes.filter(other => other !== volume).map(other => other.id),
       restore: {
         repository,

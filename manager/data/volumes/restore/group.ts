@@ -12,7 +12,8 @@ import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 
 /**
  * Returns undefined if the users of the volumes may stop, '' while the member that they wait for
- * is making progress, and otherwise the reason why the restore fails.
+ * is making progress, and otherwise why the group cannot spare them. The user is warned of that at
+ * the start of a restore, but a restore fails if it only happens later.
  */
 export function restoreGroupObstacle(
   tx: ReadTx,
@@ -26,7 +27,7 @@ export function restoreGroupObstacle(
   const names = stopping.map(taskName).join(', ')
   return (
     text &&
-    `the group cannot spare ${names} for a restore. ${procedure(stopping)}. A restore of one member would be ${text}`
+    `the group cannot spare ${names} for a restore. ${procedure(stopping)}. An update of this member would be ${text}`
   )
 }
 

@@ -71,7 +71,7 @@ export function nextRestoreStep(
     if (hasLeftovers) return { do: 'wait' }
     const unstaged = members.filter(({ job }) => job.isStaged !== true)
     if (unstaged.length > 0) return { do: 'stage', members: unstaged }
-    const obstacle = restoreGroupObstacle(tx, users, clock.now())
+    const obstacle = move.force ? undefined : restoreGroupObstacle(tx, users, clock.now())
     if (obstacle === undefined) return { do: 'stop' }
     return obstacle === '' ? { do: 'wait' } : { do: 'give up', error: obstacle }
   }

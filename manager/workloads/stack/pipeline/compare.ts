@@ -103,6 +103,6 @@ function stageVolumes(
     if (step) plan.add(step)
   }
   errors.throwAny()
-  admitAddedReplicas(tx, before, declared)
+  admitAddedReplicas(tx, before)
   deployKeptVolumes(tx, declared, before, plan)
 }

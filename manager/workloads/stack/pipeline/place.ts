@@ -1,8 +1,10 @@
 // Assigns the stack's data to nodes. This follows the validation, which has to see where the data
 // was before the deploy.
-import { checkNewPaths } from '../../../data/paths/unchecked.ts'
+import { dataLeftBehind } from '../../../../services/model/step-marks.ts'
+import { awaitDownNodes } from '../../../data/paths/unchecked.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { deployPaths } from '../paths/deploy.ts'
+import { markRisks } from '../risks.ts'
 import { deploySeededFiles } from '../seeded-files.ts'
 import { startServices } from '../stop.ts'
 import type { StackComparison } from './comparison.ts'
@@ -11,18 +13,26 @@ import type { StackPlanBuilder } from './plan.ts'
 /**
  * A stopped stack is started here too, because that requires the nodes that have its data.
  * @returns the names of the services whose files differ from those of the newest revision
- * @throws StatusError FailedPrecondition if the data may be on a node that is down
+ * @throws StatusError FailedPrecondition if a stopped stack's data is unavailable
  */
 export function place(
   tx: Tx,
   comparison: StackComparison,
   plan: StackPlanBuilder,
 ): readonly string[] {
-  const { declared, before, specs } = comparison
+  const { declared, specs } = comparison
   const { name, nowMs, locations = [] } = declared
+  markRisks(tx, comparison, plan)
   for (const step of deployPaths(tx, { stack: name, specs, locations, nowMs })) plan.add(step)
-  if (!declared.isRollback) checkNewPaths(tx, before)
+  if (!declared.isRollback) planNewPaths(tx, comparison, plan)
   const files = deploySeededFiles(tx, declared, specs)
   for (const step of [...files.steps, ...startServices(tx, name, nowMs)]) plan.add(step)
   return files.services
+}
+
+function planNewPaths(tx: Tx, { declared, before }: StackComparison, plan: StackPlanBuilder): void {
+  for (const { service: name, text } of awaitDownNodes(tx, before, declared.force)) {
+    const outcome = declared.force ? { marks: [dataLeftBehind(text)] } : { blocked: text }
+    plan.add({ kind: 'service', name, ...outcome })
+  }
 }

@@ -132,8 +132,9 @@ t.test('a deploy warns about multiple copies', async t => {
 t.test('no directory is created while a node that may have the data is down', async t => {
   const p = await aPathWorld(t, { 'n3 /opt/db': 'directory' })
   await p.lose('n3')
-  await t.rejects(p.deploy(DB), /path \/opt\/db, and n3 could not be checked/)
-  await t.rejects(run(p, 'box', '/opt/db:/d', ''), /n3 could not be checked/)
+  await p.deploy(DB)
+  t.match(p.where('db'), [/path \/opt\/db, and n3 could not be checked/])
+  t.match(await run(p, 'box', '/opt/box:/d', ''), /n3 could not be checked/)
   t.equal(await run(p, 'own', '/opt/own:/d', 'n1'), 'n1')
   await p.deploy(service('web', ['./a:/a', './a/b:/b']), { on: 'n1' })
   await p.deploy(service('api', ['/opt/api:/a'], constrained('n2')))

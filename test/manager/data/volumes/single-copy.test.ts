@@ -13,14 +13,14 @@ const SETTLE = /skein volume settle shop_data --node/
 const id = 'shop_data'
 
 /** @param homes the node that has the data of each slot */
-async function setUp(t: Test, homes: readonly string[]) {
+async function setUp(t: Test, homes: readonly string[], image = 'db:1') {
   const manager = await stackConsole(t)
   const { store, control } = manager
   const deploy = (settings: string, policy = BACKUP) =>
     manager.deployAs(
       'admin',
       `name: shop
-services: { db: { image: 'db:1', volumes: ['data:/data'], deploy: { ${settings} } } }
+services: { db: { image: '${image}', volumes: ['data:/data'], deploy: { ${settings} } } }
 volumes: { data: { x-skein: { ${policy} } } }`,
     )
   await deploy('')
@@ -72,8 +72,8 @@ t.test('errors about data on several nodes name volume settle', async t => {
   await t.resolves(backUp())
 })
 
-t.test('replicas that have their own copies cannot be made to share one', async t => {
-  const { control, deploy, scale } = await setUp(t, ['m1', 'n2'])
+t.test('databases that have their own copies cannot be made to share one', async t => {
+  const { control, deploy, scale } = await setUp(t, ['m1', 'n2'], 'redis:7')
   const settle = () => control.settleVolume({ id, nodeId: 'm1' }, ROOT)
   await deploy('replicas: 2', '')
   const request = make(v1.BackupVolumeRequest, { id })
@@ -83,8 +83,8 @@ t.test('replicas that have their own copies cannot be made to share one', async 
   await t.resolves(settle())
 })
 
-t.test('a copy cannot be chosen while a task writes to another one', async t => {
-  const { store, control } = await setUp(t, ['m1', 'n2'])
+t.test('a copy cannot be chosen while a database writes to another one', async t => {
+  const { store, control } = await setUp(t, ['m1', 'n2'], 'redis:7')
   await store.update(tx => {
     const { id: serviceId, spec } = tx.resolve('service', 'shop_db')
     const slot = { id: 't1', serviceId, serviceName: 'shop_db', slot: 1, nodeId: 'n2' }

@@ -1,0 +1,34 @@
+// What the creation or update of a single service means for data. A deploy has its own pipeline.
+import type { Service } from '../../../proto/index.ts'
+import { awaitDownNodes } from '../../data/paths/unchecked.ts'
+import { acceptRisks } from '../../data/risks.ts'
+import { serviceRisks } from '../../data/service-risks.ts'
+import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
+import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
+import type { Tx } from '../../state/store/types.ts'
+import { twinDatabaseRisks } from '../../workloads/stack/twin-database.ts'
+
+/**
+ * Call this after the service has been written.
+ * @returns warnings
+ * @throws StatusError FailedPrecondition
+ */
+export function admitServiceData(
+  tx: Tx,
+  id: string,
+  before: Service | undefined,
+  { force, rollback }: { readonly force?: boolean | undefined; readonly rollback?: boolean },
+): readonly string[] {
+  const changed = new Map([[id, before]])
+  admitAddedReplicas(tx, changed)
+  const risks = [...twinDatabaseRisks(tx, id, before), ...serviceRisks(tx, changed, rollback)]
+  const command = !before
+    ? 'skein service create'
+    : rollback
+      ? 'skein service update --rollback'
+      : 'skein service update or skein service scale'
+  const accepted = acceptRisks(risks, force, command)
+  checkBackedUpVolumes(tx, changed)
+  const unchecked = rollback ? [] : awaitDownNodes(tx, changed, force)
+  return [...accepted, ...unchecked.map(({ text }) => text)]
+}

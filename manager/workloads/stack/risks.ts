@@ -1,0 +1,38 @@
+// A deploy that puts data at risk is rejected or, if it is forced, has marked steps.
+import { make } from '../../../proto/codec.ts'
+import { v1 } from '../../../proto/index.ts'
+import { type DataRisk, rejectRisks } from '../../data/risks.ts'
+import { serviceRisks } from '../../data/service-risks.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { leftOverWriterRisks } from './data-checks.ts'
+import type { StackComparison } from './pipeline/comparison.ts'
+import type { StackPlanBuilder } from './pipeline/plan.ts'
+
+const MARK_KINDS = {
+  'second-writer': v1.StepMark.Kind.SECOND_WRITER,
+  'empty-database': v1.StepMark.Kind.DATA_LEFT_BEHIND,
+} as const
+
+/** @throws StatusError FailedPrecondition unless the deploy is forced */
+export function checkRisks(tx: ReadTx, comparison: StackComparison): void {
+  const { force, commit, name } = comparison.declared
+  if (force) return
+  rejectRisks(risksOf(tx, comparison), commit ? `skein git sync ${name}` : 'skein deploy')
+}
+
+/** Call this before the stack's data is assigned to nodes, like checkRisks(). */
+export function markRisks(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
+  if (!comparison.declared.force) return
+  for (const { service, kind, text } of risksOf(tx, comparison)) {
+    const marks = [make(v1.StepMark, { kind: MARK_KINDS[kind], text })]
+    plan.add({ kind: 'service', name: service, marks })
+  }
+}
+
+function risksOf(tx: ReadTx, { declared, earlier, before }: StackComparison): readonly DataRisk[] {
+  return [
+    ...(declared.outsideWriters ?? []),
+    ...leftOverWriterRisks(tx, earlier, before),
+    ...serviceRisks(tx, before, declared.isRollback),
+  ]
+}
