@@ -94,9 +94,9 @@ export function stopTogether(
   tx: Tx,
   tasks: readonly Task[],
   stopOf: (task: Task) => TaskStop | undefined,
-  context: StopContext,
+  context: StopContext & { readonly ignoresGroup?: boolean },
 ): Wait | undefined {
-  const wait = groupObstacle(tx, tasks)
+  const wait = context.ignoresGroup ? undefined : groupObstacle(tx, tasks)
   if (wait) return wait
   requireMembers(tx, tasks)
   for (const task of tasks) {

@@ -24,7 +24,7 @@ type VolumeUser = readonly [Task, Volume]
 export function stopForMove(
   tx: Tx,
   volumes: readonly Volume[],
-  { fromNodeId, toNodeId, restore }: VolumeMove,
+  { fromNodeId, toNodeId, restore, force }: VolumeMove,
   deps: {
     readonly nowMs: number
     readonly stopsLater?: (task: Task) => boolean
@@ -42,7 +42,8 @@ export function stopForMove(
     else stops.set(task, { cause: 'volume', stopFirst: `volume ${nameOf(volume)} ${how}` })
   }
   const tasks = users.map(([task]) => task)
-  const context = { nowMs: deps.nowMs, isFallback: !restore }
+  const ignoresGroup = Boolean(restore && force)
+  const context = { nowMs: deps.nowMs, isFallback: !restore, ignoresGroup }
   const wait = stopTogether(tx, tasks, task => stops.get(task), context)
   if (!wait) for (const [task, container] of containers) deps.remake(container, task)
   return wait

@@ -152,7 +152,7 @@ t.test("a database's volume moves to another target only on purpose", async t =>
     return deploy([aSpec('db', { task: { container: { image, mounts } } })])
   }
   await db('redis:7', '/data')
-  await t.rejects(db('redis:7', '/dta'), { message: /at \/dta instead of \/data.*both/ })
+  await t.rejects(db('redis:7', '/dta'), { message: /at \/dta instead of \/data.*--force/ })
   await db('redis:7', '/data', '/dta')
   await t.resolves(db('redis:7', '/dta'), 'after it was mounted at both')
   await t.resolves(db('redis:7', '/data'), 'correcting a typo')
