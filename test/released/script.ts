@@ -37,7 +37,8 @@ export interface ScriptStep {
   readonly data?: Readonly<Record<string, readonly string[]>>
 }
 
-const KEYS = 'write directories powerOff powerOn skein wait exit prints json runs runsOn data'.split(' ')
+const KEYS =
+  'write directories powerOff powerOn skein wait exit prints json runs runsOn data'.split(' ')
 /** Long enough for the managers to consider a node down, and to hear from one that returns. */
 const POWER_MS = 40 * SECOND
 

@@ -43,9 +43,9 @@ async function aCluster(running: ReturnType<typeof aContainer>[] | undefined) {
     const spec = { annotations: { name: 'shop_data' } }
     tx.create('volume', make(v1.Volume, { id: 'v', spec, copies: [{ nodeId: 'h1' }] }))
   })
-  return (mount: object = VOLUME, dryRun = false) => {
+  return (mount: object = VOLUME, dryRun = false, force = false) => {
     const db = aSpec('shop_db', { task: { container: { image: 'redis:7', mounts: [mount] } } })
-    const request = make(v1.DeployStackRequest, { name: 'shop', services: [db], dryRun })
+    const request = make(v1.DeployStackRequest, { name: 'shop', services: [db], dryRun, force })
     return control.deployStack(request, caller)
   }
 }
@@ -59,6 +59,13 @@ t.test('the first deploy is rejected while the previous deployment can write', a
   await t.resolves(overCompose(VOLUME, true), 'a dry run works before the switch')
   const overSwarm = await aCluster([aContainer({ Labels: { [STACK_LABEL]: 'shop' } })])
   await t.rejects(overSwarm(), { message: /Swarm stack shop, .*run docker stack rm shop/ })
+})
+
+t.test('a forced deploy marks the service that gets a second writer', async t => {
+  const { steps } = await (await aCluster([aContainer()]))(VOLUME, false, true)
+  t.match(steps?.find(({ name }) => name === 'shop_db')?.marks, [
+    { kind: v1.StepMark.Kind.SECOND_WRITER, text: /shop-db-1 on h1/ },
+  ])
 })
 
 t.test('other containers and readers do not prevent a deploy', async t => {

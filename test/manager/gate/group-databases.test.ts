@@ -55,19 +55,16 @@ async function setUp(t: Test) {
   return { ...g, restore, drain, results }
 }
 
-t.test(
-  'restores stop one member at a time, and warn that its peers are running',
-  async t => {
-    const g = await setUp(t)
-    g.startAs(TaskState.STARTING)
-    for (const name of ['data1', 'data2'])
-      t.match((await g.restore(name)).warnings, [/overwrite .*skein stack stop shop/])
-    await g.run(5 * SECOND)
-    g.startAs(TaskState.RUNNING)
-    await g.run(15 * SECOND)
-    t.same([g.results(), g.seen.fewest], [['', ''], 2])
-  },
-)
+t.test('restores stop one member at a time, and warn that its peers are running', async t => {
+  const g = await setUp(t)
+  g.startAs(TaskState.STARTING)
+  for (const name of ['data1', 'data2'])
+    t.match((await g.restore(name)).warnings, [/overwrite .*skein stack stop shop/])
+  await g.run(5 * SECOND)
+  g.startAs(TaskState.RUNNING)
+  await g.run(15 * SECOND)
+  t.same([g.results(), g.seen.fewest], [['', ''], 2])
+})
 
 t.test('a restore does not stop a member that the group cannot spare', async t => {
   const g = await setUp(t)

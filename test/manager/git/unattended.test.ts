@@ -32,6 +32,16 @@ t.test('a mistyped mount target is rejected', async t => {
   t.equal(await s.attempt(), '3 c3 GIT_SUCCEEDED')
 })
 
+t.test("a database's new mount target shows all risks at once, and can be forced", async t => {
+  const s = await deployed(t, db({ target: '/var/lib/postgresql/data' }))
+  await s.push('c2', [db({ target: '/var/lib/postgresql' })])
+  t.match(await s.message(), /may start without its data.*--force to skein git sync shop/)
+  t.match(await s.message(), /a program that still uses/)
+  await s.control.syncGit({ ...SHOP, force: true }, caller)
+  await s.run(20 * SECOND)
+  t.equal(await s.attempt(), '3 c2 GIT_SUCCEEDED')
+})
+
 t.test("a constraint that excludes the data's node stops no task", async t => {
   const s = await deployed(t, db())
   await s.push('c2', [db({ node: 'n2' })])

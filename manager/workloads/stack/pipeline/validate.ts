@@ -20,8 +20,10 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   // Stop at the first error, so that a dependency cycle is reported only once.
   errors.run(() => services.forEach(({ spec }) => checkOrder(tx, spec)))
   errors.run(() => checkBackedUpVolumes(tx, before))
-  errors.run(() => checkRisks(tx, comparison))
   errors.throwAny()
-  // Its advice is to force the deploy, which does not help against most other errors.
-  if (isUnattended) checkUnattended(tx, name, earlier)
+  // Their advice is to force the deploy, which does not help against the other errors. It overrides
+  // all of these, so the user has to see them together.
+  errors.run(() => checkRisks(tx, comparison))
+  if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier))
+  errors.throwAny()
 }

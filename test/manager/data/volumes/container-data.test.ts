@@ -38,8 +38,8 @@ async function aBox(t: Test, more: object = {}) {
     return task.nodeId
   })
   serveEngine(w, home, () => ({ json: null }))
-  const move = async () => {
-    await moveVolume(deps, make(v1.MoveVolumeRequest, { id: 'db-data' }))
+  const move = async (force = false) => {
+    await moveVolume(deps, make(v1.MoveVolumeRequest, { id: 'db-data', force }))
     await w.run(10 * SECOND)
     return w.store.view(tx => tx.resolve('volume', 'db-data').lastMove?.error)
   }
@@ -56,6 +56,17 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
   )
   disks.data.delete(`abc on ${home}`)
   t.equal(await move(), '')
+})
+
+t.test('a forced move recreates a container that loses files', async t => {
+  const { w, disks, home, move } = await aBox(t)
+  disks.data.set(`abc on ${home}`, 1)
+  t.match(await move(), 'add --force to skein volume move')
+  t.equal(await move(true), '')
+  t.not(
+    w.store.view(tx => tx.resolve('task', tx.resolve('container', 'box').taskId).nodeId),
+    home,
+  )
 })
 
 const INLINE = { '/app.py': 'NOWZ' }

@@ -90,15 +90,18 @@ for (const [kind, target] of Object.entries(KINDS))
     [{ torn: true }, /inconsistent.*--snapshot a1/, { force: true }],
     [{ rootIds: '9:9' }, /9:9 in the backup but n.:0/, { force: true }],
   ] as const)
-    t.test(`the user decides about a backup with ${JSON.stringify([flaw, choice])} (${kind})`, async t => {
-      const { w, disks, deps, completed, volume } = await remapped(t)
-      const good = { id: 'a1', atMs: 1, setId: 'a1', dataId: volume('live').id }
-      disks.snapshots.set('live', [good, { ...good, id: 'a2', atMs: 2, setId: 'a2', ...flaw }])
-      const request = { ...target, force: false }
-      await completed(t.rejects(copy(deps, request), problem))
-      t.notOk(w.store.view(tx => tx.list('volume').some(each => each.move ?? each.lastMove)))
-      t.match((await completed(copy(deps, { ...request, ...choice }))).warnings.join(), problem)
-    })
+    t.test(
+      `the user decides about a backup with ${JSON.stringify([flaw, choice])} (${kind})`,
+      async t => {
+        const { w, disks, deps, completed, volume } = await remapped(t)
+        const good = { id: 'a1', atMs: 1, setId: 'a1', dataId: volume('live').id }
+        disks.snapshots.set('live', [good, { ...good, id: 'a2', atMs: 2, setId: 'a2', ...flaw }])
+        const request = { ...target, force: false }
+        await completed(t.rejects(copy(deps, request), problem))
+        t.notOk(w.store.view(tx => tx.list('volume').some(each => each.move ?? each.lastMove)))
+        t.match((await completed(copy(deps, { ...request, ...choice }))).warnings.join(), problem)
+      },
+    )
 
 t.test("a backup without an ID range has that of its volume's node", async t => {
   const { w, deps, completed, volume } = await remapped(t)
