@@ -30,5 +30,6 @@ export function admitServiceData(
   const accepted = acceptRisks(risks, force, command)
   checkBackedUpVolumes(tx, changed)
   const unchecked = rollback ? [] : awaitDownNodes(tx, changed, force)
-  return [...accepted, ...unchecked.map(({ text }) => text)]
+  // A task that waits is reported like any other that cannot be placed.
+  return force ? [...accepted, ...unchecked.map(({ text }) => text)] : accepted
 }

@@ -36,6 +36,8 @@ export interface DeployedPaths {
    */
   readonly locations: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly nowMs: number
+  /** Runs once the project paths have their nodes, and before any other path is given one. */
+  readonly checkNewPaths?: () => void
 }
 
 /**
@@ -61,6 +63,7 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
   }
   const placed = locations.map(({ location }) => location).filter(({ path }) => paths.has(path))
   recordUnwritten(tx, stack, placed)
+  deployed.checkNewPaths?.()
   chooseHomes(tx, deployed.specs, nowMs)
   for (const spec of deployed.specs) requireCurrentMounts(tx, spec)
   const around = pathContextOf(tx)
@@ -139,6 +142,7 @@ function chooseHomes(tx: Tx, specs: readonly ServiceSpec[], nowMs: number): void
       // Skip a path that has not been checked on every node, because an unresponsive node may have
       // the data.
       if (around.paths.surveyedAtMs(bound.path) === 0 || ownCopy(copies, user)) return []
+      if (around.paths.uncheckedNodeIds(bound.path).length > 0) return []
       const home = pathHome(firstTask(spec), bound, around)
       const isChoice =
         home.is === 'there' && home.nodeIds.length > 1 && bound.writes && replicas === 1

@@ -23,14 +23,16 @@ export function place(
   const { declared, specs } = comparison
   const { name, nowMs, locations = [] } = declared
   markRisks(tx, comparison, plan)
-  for (const step of deployPaths(tx, { stack: name, specs, locations, nowMs })) plan.add(step)
-  if (!declared.isRollback) planNewPaths(tx, comparison, plan)
+  const checkNewPaths = (): void => planNewPaths(tx, comparison, plan)
+  const paths = { stack: name, specs, locations, nowMs, checkNewPaths }
+  for (const step of deployPaths(tx, paths)) plan.add(step)
   const files = deploySeededFiles(tx, declared, specs)
   for (const step of [...files.steps, ...startServices(tx, name, nowMs)]) plan.add(step)
   return files.services
 }
 
 function planNewPaths(tx: Tx, { declared, before }: StackComparison, plan: StackPlanBuilder): void {
+  if (declared.isRollback) return
   for (const { service: name, text } of awaitDownNodes(tx, before, declared.force)) {
     const outcome = declared.force ? { marks: [dataLeftBehind(text)] } : { blocked: text }
     plan.add({ kind: 'service', name, ...outcome })
