@@ -25,6 +25,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   mistakes: async () => (await import('./mistakes.ts')).mistakesBenchmark,
   network: async () => (await import('./network.ts')).networkBenchmark,
   placement: async () => (await import('./placement.ts')).placementBenchmark,
+  plan: async () => (await import('./plan.ts')).planBenchmark,
   'project-files': async () => (await import('./project-files.ts')).projectFilesBenchmark,
   raft: async () => (await import('./raft.ts')).raftBenchmark,
   rest: async () => (await import('./rest.ts')).restBenchmark,
