@@ -25,7 +25,7 @@ import { normalizeServiceSpec } from '../admission/service.ts'
 import { requireValidMessage } from '../admission/revision.ts'
 import { labelled, type PartKind } from './labels.ts'
 
-/** Maximum total number of services, networks, secrets and configs per stack. */
+/** Maximum number of services per stack, and of its networks, secrets and configs together. */
 export const PARTS_MAX = 1_000
 
 /** A declared stack resource and its name in the cluster. An external resource has no spec. */
@@ -117,11 +117,13 @@ export function declaredStack(
 ): DeclaredStack {
   const { name, networks, secrets, configs, services, prune } = request
   checkObjectName(name, 'stack')
-  const parts = networks.length + secrets.length + configs.length + services.length
+  if (services.length > PARTS_MAX)
+    throw invalid(name, `too many services (${services.length}; the limit is ${PARTS_MAX})`)
+  const parts = networks.length + secrets.length + configs.length
   if (parts > PARTS_MAX)
     throw invalid(
       name,
-      `too many services, networks, secrets and configs (${parts}; the limit is ${PARTS_MAX})`,
+      `too many networks, secrets and configs (${parts}; the limit is ${PARTS_MAX})`,
     )
   if (request.locations.length > 2 * PARTS_MAX)
     throw invalid(name, `too many relative paths (the limit is ${PARTS_MAX})`)
