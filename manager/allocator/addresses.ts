@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import pLimit from 'p-limit'
 import type { Network, Service, Task } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
 import { memberAddresses } from '../../services/model/identity.ts'
 import { subnetsOf } from '../../services/net/subnets.ts'
 import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
@@ -182,7 +183,7 @@ export class Addresses implements LeaderLoop {
       return
     }
     let pool = this.#pools.get(after.id)
-    if (!pool || !before || before.subnet !== after.subnet) {
+    if (!pool || !before || !keepsSubnets(before, after)) {
       pool = new AddressPool(after)
       this.#pools.set(after.id, pool)
       const used: string[] = []
@@ -219,6 +220,12 @@ export class Addresses implements LeaderLoop {
     for (const service of tx.list('service'))
       for (const address of declaredAddresses(service, networkId)) pool.declare(address)
   }
+}
+
+/** Whether the network still has its subnets, with the same ranges and reserved addresses. */
+function keepsSubnets(before: Network, after: Network): boolean {
+  const had = subnetsOf(before)
+  return had.length > 0 && equal(had, subnetsOf(after).slice(0, had.length))
 }
 
 interface LockedWork<T, R> extends Omit<WriteWork<T, R>, 'change' | 'within'> {

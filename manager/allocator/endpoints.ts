@@ -13,6 +13,7 @@ import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { AddressReservation } from './address-reservation.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { checkUnallocated, isDynamic, unavailablePorts, resolvePorts } from './ports.ts'
+import { formerNetworks } from './replaced-networks.ts'
 import { trafficSpec } from '../../services/routes/working.ts'
 import { outgoingSpec } from '../../services/model/working-revision.ts'
 import { workingPortsOf } from './working-ports.ts'
@@ -100,6 +101,8 @@ function virtualNetworks(tx: ReadTx, service: Service): readonly string[] {
     spec?.endpoint?.mode === EndpointMode.DNSRR ? [] : (spec?.task?.networks ?? []),
   )
   const targets = new Set(networks.map(({ target }) => target))
+  for (const { target } of networks)
+    for (const { id } of formerNetworks(tx, service, target)) targets.add(id)
   return [...targets].filter(id => {
     const network = tx.get('network', id)
     return network !== undefined && isOverlay(network) && isAllocated(network)

@@ -123,7 +123,8 @@ export function declaredAddresses(service: Service, networkId: string): readonly
   return found
 }
 
-function fixedAddresses(addresses: readonly string[], slots: number): readonly string[] {
+/** Returns the static address of each slot, or an empty string for a slot that has none. */
+export function fixedAddresses(addresses: readonly string[], slots: number): readonly string[] {
   if (addresses.length === 0) return []
   const found: string[] = []
   for (let slot = 1; slot <= Math.max(slots, addresses.length); slot++) {

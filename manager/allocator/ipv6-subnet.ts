@@ -49,9 +49,15 @@ export function chooseIpv6(tx: ReadTx, { id, spec, vni }: Network): Ipv6Allocati
 }
 
 /** @throws StatusError InvalidArgument when the requested IPv6 subnet overlaps another */
-export function checkIpv6Free(tx: ReadTx, spec: NetworkSpec, name: string, remedy: string): void {
+export function checkIpv6Free(
+  tx: ReadTx,
+  spec: NetworkSpec,
+  name: string,
+  remedy: string,
+  ignores?: (network: Network) => boolean,
+): void {
   const [requested] = spec.ipv6 ? spec.ipv6Ipam : []
-  const conflict = requested && ipv6Collision(requested, takenIpv6(tx, true))
+  const conflict = requested && ipv6Collision(requested, takenIpv6(tx, true, ignores))
   if (conflict === undefined) return
   throw objectError(
     'InvalidArgument',
@@ -101,8 +107,14 @@ function ipv6Collision({ subnet }: IpamConfig, taken: readonly TakenIpv6[]): str
  * @param includeRequested whether to include the subnets requested by networks that are not
  * allocated yet
  */
-function takenIpv6(tx: ReadTx, includeRequested: boolean): readonly TakenIpv6[] {
-  return takenSubnets(tx, { parse: parseIpv6Cidr, takenByRoute }, ({ spec, ipv6Subnet }) => {
+function takenIpv6(
+  tx: ReadTx,
+  includeRequested: boolean,
+  ignores?: (network: Network) => boolean,
+): readonly TakenIpv6[] {
+  return takenSubnets(tx, { parse: parseIpv6Cidr, takenByRoute }, network => {
+    if (ignores?.(network)) return []
+    const { spec, ipv6Subnet } = network
     const requestedSubnet = includeRequested && spec?.ipv6 ? (spec.ipv6Ipam[0]?.subnet ?? '') : ''
     return [ipv6Subnet || requestedSubnet]
   })

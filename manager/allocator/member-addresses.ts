@@ -17,7 +17,8 @@ import { desiredReplicas } from '../../services/model/service.ts'
 import { byAge, isDesired, observedState } from '../../services/model/task.ts'
 import { outgoingSpec } from '../../services/model/working-revision.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { holdsAddresses } from './held-addresses.ts'
+import { mustYield } from './claims.ts'
+import { addressesOf, holdsAddresses } from './held-addresses.ts'
 import { isOverlay } from './allocated.ts'
 import { groupSettings } from '../../services/model/group-settings.ts'
 
@@ -60,7 +61,7 @@ export function memberAttachments(tx: ReadTx, service: Service): readonly Member
       slot,
       spec,
       used: usedAddress(bySlot.get(slot) ?? [], spec.target),
-      recorded: recordedAddress(service, slot, spec.target),
+      recorded: recordedAddress(tx, service, slot, spec.target),
     })),
   )
 }
@@ -72,7 +73,7 @@ export function inheritedAddress(
   networkId: string,
 ): MemberAddress | undefined {
   const service = task.serviceId === '' ? undefined : tx.get('service', task.serviceId)
-  const kept = service && recordedAddress(service, task.slot, networkId)
+  const kept = service && recordedAddress(tx, service, task.slot, networkId)
   // The overlap rule keeps a prepared task from starting beside one that has its address.
   if (!kept || task.desiredState === TaskState.READY) return kept
   const isRival = (other: Task): boolean =>
@@ -86,11 +87,20 @@ export function inheritedAddress(
 /** Whether the slot's addresses have to be recorded before the task gets them. */
 export function awaitsRecord(tx: ReadTx, service: Service, { slot }: Task): boolean {
   if (slot > SLOTS_MAX || !keepsAddresses(tx, service)) return false
-  return networksOf(tx, service).some(({ target }) => !recordedAddress(service, slot, target))
+  return networksOf(tx, service).some(({ target }) => !recordedAddress(tx, service, slot, target))
 }
 
-function recordedAddress(service: Service, slot: number, id: string): MemberAddress | undefined {
-  return memberAddresses(service).find(each => each.slot === slot && each.networkId === id)
+/** Returns the slot's record, unless the slot has to give up the address. */
+function recordedAddress(
+  tx: ReadTx,
+  service: Service,
+  slot: number,
+  id: string,
+): MemberAddress | undefined {
+  const record = memberAddresses(service).find(each => each.slot === slot && each.networkId === id)
+  const isLost =
+    record && addressesOf(record).some(address => mustYield(tx, service, { ...record, address }))
+  return isLost ? undefined : record
 }
 
 function usedAddress(tasks: readonly Task[], networkId: string): MemberAddress | undefined {

@@ -16,6 +16,7 @@ import {
 import { isAllocated, isOverlay } from './allocated.ts'
 import { isIdleIngress } from './ingress.ts'
 import { chooseIpv6 } from './ipv6-subnet.ts'
+import { blocksAllocation, replacedAmong } from './replaced-networks.ts'
 import { takeVni } from './vni.ts'
 
 /**
@@ -60,6 +61,12 @@ export function allocateNetwork(tx: Tx, id: string): boolean {
 }
 
 function allocate(tx: Tx, network: Network): void {
+  const blocking = replacedAmong(tx.list('network')).find(old => blocksAllocation(old, network))
+  if (blocking)
+    throw new StatusError(
+      'Unavailable',
+      `network ${displayName(network)}: waiting for the tasks on network ${displayName(blocking)} to stop, because it has the subnet`,
+    )
   const cluster = tx.cluster()
   const used = new Set(tx.list('network').map(other => other.vni))
   const taken = takeVni(cluster.nextVni, used)
@@ -95,7 +102,7 @@ function defaultGateway({ spec }: Network, subnet: string): string {
   return isDefaultBridge && prefix <= GATEWAY_PREFIX_MAX ? numberToIp(first) : ''
 }
 
-function isToBeEncrypted({ spec: cluster }: Cluster, { spec }: Network): boolean {
+export function isToBeEncrypted({ spec: cluster }: Cluster, { spec }: Network): boolean {
   const isDeclined = spec?.driverOptions['encrypted'] === 'false'
   return spec?.encrypted === true || (cluster?.encryptNetworks === true && !isDeclined)
 }

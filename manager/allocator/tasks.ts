@@ -24,6 +24,7 @@ import { isStandby, isStandbyFor } from '../../services/model/standby.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import { withHostname } from './hostnames.ts'
 import { awaitsRecord, inheritedAddress } from './member-addresses.ts'
+import { bridgingAttachments } from './replaced-networks.ts'
 import { portsOfWorkingTask } from './working-ports.ts'
 
 /**
@@ -86,12 +87,30 @@ function allocated(
 ): Task {
   const wanted = wantedNetworks(tx, { ...task, endpoint })
   const service = task.serviceId === '' ? undefined : tx.get('service', task.serviceId)
+  const networks = wanted.flatMap(each => attachmentOf(tx, reservation, task, each) ?? [])
+  const bridging = service ? wanted.flatMap(each => bridgingAttachments(tx, service, each)) : []
   return {
     ...(service && mayWrite(tx, 'keptVolumes') ? withHostname(tx, service, task) : task),
-    networks: wanted.flatMap(each => attachmentOf(tx, reservation, task, each) ?? []),
+    networks: [...networks, ...bridging.flatMap(each => ifAvailable(tx, reservation, task, each))],
     localNetworks: localNetworks(tx, task),
     endpoint,
     status: statusIn(task, TaskState.PENDING, 'pending task scheduling', nowMs),
+  }
+}
+
+/** A network may be replaced because it is full, so a task does not wait for an address on it. */
+function ifAvailable(
+  tx: Tx,
+  reservation: AddressReservation,
+  task: Task,
+  wanted: NetworkAttachmentSpec,
+): readonly NetworkAttachment[] {
+  try {
+    const attachment = attachmentOf(tx, reservation, task, wanted)
+    return attachment ? [attachment] : []
+  } catch (error) {
+    if (error instanceof StatusError) return []
+    throw error
   }
 }
 

@@ -153,7 +153,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('wait groupWait routeHold ignoresFailure spared priority stackCreatedAtMs'),
+  ...status('wait groupWait routeHold ignoresFailure spared priority stackCreatedAtMs displaced'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
@@ -168,7 +168,7 @@ export const TASK = message<P.Task>({
 
 export const NETWORK = message<P.Network>({
   ...status('id meta owner vni subnet gateway gateways blockedBy encrypted routed mtu'),
-  ...status('ipv6Subnet ipv6Gateway retiring'),
+  ...status('ipv6Subnet ipv6Gateway retiring declaredSubnets'),
   spec: NETWORK_SPEC,
 })
 

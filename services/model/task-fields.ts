@@ -42,6 +42,7 @@ export const TASK_FIELDS = {
   spared: 731,
   routeHold: 841,
   ignoresFailure: 1110,
+  displaced: 1331,
   priority: 782,
   stackCreatedAtMs: 783,
   eviction: 561,
@@ -140,6 +141,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     routeHold: task.routeHold,
     ignoresFailure: task.ignoresFailure,
     wait: task.wait,
+    displaced: task.displaced,
   }
 }
 

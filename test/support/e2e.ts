@@ -33,6 +33,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   images: '10.80.17',
   ports: '10.80.18',
   subnets: '10.80.19',
+  renet: '10.80.133',
   stores: '10.80.27',
   soak: '10.80.60',
   compose: '10.80.20',

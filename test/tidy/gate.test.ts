@@ -68,6 +68,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/stopped.ts': 'request',
     'workloads/rollout/loop.ts': 'request',
     'workloads/scheduler/priority/evictions.ts': 'eviction',
+    'workloads/stack/network-moves.ts': 'request',
   })
 })
 

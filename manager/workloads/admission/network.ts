@@ -101,16 +101,24 @@ export function withSubnets(
   return ipam
 }
 
-/** @throws StatusError if the network conflicts with another network */
-export function checkFree(tx: ReadTx, spec: NetworkSpec, name: string): void {
+/**
+ * @param ignores selects the networks that are about to give up their subnets
+ * @throws StatusError if the network conflicts with another network
+ */
+export function checkFree(
+  tx: ReadTx,
+  spec: NetworkSpec,
+  name: string,
+  ignores?: (network: Network) => boolean,
+): void {
   const other = spec.ingress ? ingressNetwork(tx) : undefined
-  if (other) {
+  if (other && !ignores?.(other)) {
     const problem = `the cluster already has an ingress network (${displayName(other)})`
     throw objectError('AlreadyExists', `network ${name}`, problem)
   }
   const remedy = 'choose a different subnet, or omit it to have one allocated automatically'
-  checkSubnets(tx, spec.ipam, name, remedy)
-  checkIpv6Free(tx, spec, name, remedy)
+  checkSubnets(tx, spec.ipam, name, remedy, ignores)
+  checkIpv6Free(tx, spec, name, remedy, ignores)
 }
 
 /** @throws StatusError InvalidArgument if a subnet overlaps another network or a route on a host */
@@ -119,8 +127,10 @@ export function checkSubnets(
   requested: readonly IpamConfig[],
   name: string,
   remedy: string,
+  ignores?: (network: Network) => boolean,
 ): void {
   const taken = takenSubnets(tx, IPV4, network => {
+    if (ignores?.(network)) return []
     const given = subnetsOf(network)
     return (given.length > 0 ? given : (network.spec?.ipam ?? [])).map(({ subnet }) => subnet)
   })

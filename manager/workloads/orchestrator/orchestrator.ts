@@ -104,6 +104,7 @@ export function orchestrator(
       before?.status?.filesVersion === after?.status?.filesVersion &&
       !before?.status?.anonymousVolumes === !after?.status?.anonymousVolumes &&
       before?.desiredState === after?.desiredState &&
+      before?.displaced === after?.displaced &&
       before?.move?.sinceMs === after?.move?.sinceMs
     const serviceId = (after ?? before)?.serviceId
     if (same || !serviceId) return false

@@ -53,7 +53,7 @@ function isUndisturbed(task: Task, node: Node | undefined): boolean {
   if (task.desiredState !== TaskState.RUNNING || observedState(task) > TaskState.RUNNING)
     return false
   if (task.move !== null || task.joinedTaskId !== '' || task.refreshedAtMs !== 0) return false
-  if (task.groupWait) return false
+  if (task.groupWait || task.displaced) return false
   if (task.nodeId === '') return true
   const state = node?.status?.state ?? NodeState.DOWN
   if (state === NodeState.DOWN || state === NodeState.UNABLE) return false

@@ -5,6 +5,7 @@ import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import type { PartKind } from '../../../services/kinds/descriptors.ts'
 import { withPlainBinds } from '../../../services/model/bound-volume.ts'
+import { successorName } from '../../allocator/replaced-networks.ts'
 import type { ReadTx, Tables } from '../../state/store/types.ts'
 
 /** Returns the name of the object's stack, or undefined if it does not belong to a stack. */
@@ -38,9 +39,10 @@ export function revisionsOf(tx: ReadTx, stackId: string): readonly Revision[] {
 export function portable(tx: ReadTx, stored: ServiceSpec): ServiceSpec {
   const spec = withPlainBinds(stored)
   if (!spec.task) return spec
-  const networks = spec.task.networks.map(each => ({
-    ...each,
-    target: tx.get('network', each.target)?.spec?.annotations?.name ?? each.target,
-  }))
+  const networks = spec.task.networks.map(each => {
+    const network = tx.get('network', each.target)
+    const target = successorName(network) ?? network?.spec?.annotations?.name ?? each.target
+    return { ...each, target }
+  })
   return { ...spec, task: redacted(TASK_SPEC, { ...spec.task, networks }) }
 }

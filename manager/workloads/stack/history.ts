@@ -17,6 +17,7 @@ import {
 } from '../../../services/model/deploy-outcome.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
+import { successorName } from '../../allocator/replaced-networks.ts'
 import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
@@ -154,6 +155,7 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
     name,
     services: specs.map(spec => portable(tx, spec)),
     networks: partsOf(tx, 'network', name)
+      .filter(network => successorName(network) === undefined)
       .filter(({ id }) => !leaving.has(id) || specs.some(({ task }) => isOn(task, id)))
       .flatMap(({ spec }) => spec ?? []),
     payloads: [...payloads('secret'), ...payloads('config')],

@@ -5,6 +5,7 @@ import type { StoreChange } from '../../state/store/types.ts'
 import type { Service, Stack } from '../../../proto/index.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
+import { advanceNetworkMoves, networkMoves } from './network-moves.ts'
 import { advanceRemoval } from './removal.ts'
 import { removeRetired } from './retiring.ts'
 import { trafficHandovers } from '../../nodes/routes/retiring.ts'
@@ -14,6 +15,8 @@ import { advanceMovedRoutes } from './moved-routes.ts'
 const DEBOUNCE_MS = 50
 /** A successor that has crashed becomes ready by running for long enough, and names expire. */
 const RECHECK_MS = 10_000
+/** A network is left step by step, as tasks start and nodes fail or return. */
+const MOVE_RECHECK_MS = 500
 
 /**
  * Deletes resources that a stack no longer declares, once the last task that uses them has stopped.
@@ -55,6 +58,7 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
         subject: ({ id }) => ({ kind: 'service', id }),
         change: (tx, { id }) => advanceMovedRoutes(tx, id, clock.now()),
       })
+      await advanceNetworkMoves(store, writer, clock.now())
       let used: InUse | undefined
       const work: WriteWork<Stack, void> = {
         subject: ({ id }) => ({ kind: 'stack', id }),
@@ -77,6 +81,7 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
         subject: id => ({ kind: 'service', id }),
         change: (tx, id) => releasePredecessors(tx, id, clock.now()),
       })
+      if (store.view(networkMoves).length > 0) return clock.now() + MOVE_RECHECK_MS
       const isRetiring = store.view(tx => tx.list('service').some(({ retiring }) => retiring))
       return successors.size > 0 || isRetiring ? clock.now() + RECHECK_MS : undefined
     },

@@ -10,6 +10,7 @@ import { effectiveService } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { outgoingSpec } from '../../../services/model/working-revision.ts'
+import { replacedBy } from '../../allocator/replaced-networks.ts'
 import { dependsOn } from '../../gate/dependents.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -27,7 +28,12 @@ export interface AttachmentChange {
 
 /** Lists the networks that a service leaves, and the peers that it loses, even briefly. */
 export function lostPeerTexts(tx: ReadTx, change: AttachmentChange): readonly string[] {
-  const [had, has] = [networksOf(servingSpec(change.before)), networksOf(change.after.spec)]
+  const had = networksOf(servingSpec(change.before))
+  // A service stays on a replaced network for as long as its peers need that.
+  const has = networksOf(change.after.spec).flatMap(id => [
+    id,
+    ...replacedBy(tx, id).map(old => old.id),
+  ])
   const left = had.filter(id => !has.includes(id))
   if (left.length === 0) return []
   const parted: string[] = []
@@ -101,7 +107,7 @@ export function cachedAddressTexts(tx: ReadTx, change: AttachmentChange): readon
 
 function cachingPeers(tx: ReadTx, change: AttachmentChange): readonly Service[] {
   const { before, after } = change
-  if (releasedVirtualIps(before.spec, after.spec).length === 0) return []
+  if (releasedVirtualIps(before, after).length === 0) return []
   return peersOn(change, networksOf(before.spec)).filter(
     peer => mayCacheAddress(peer, before, after) && isRunning(tx, peer),
   )

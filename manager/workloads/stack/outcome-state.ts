@@ -8,6 +8,7 @@ import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hookName } from '../rollout/hook.ts'
 import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
+import { isLeavingNetwork } from './network-moves.ts'
 import { excusesOf } from './outcome-blame.ts'
 import { decideOutcome, hasChanged, type StackService } from './outcome.ts'
 
@@ -83,6 +84,7 @@ function stackServices(
   const successorIds = new Set(
     [...current.values()].flatMap(({ movingRoutes }) => movingRoutes.map(it => it.successorId)),
   )
+  const leavesNetwork = isLeavingNetwork(tx, stack?.name ?? '')
   for (const name of new Set([...deployed.keys(), ...current.keys()])) {
     const service = current.get(name)
     const volumes = service?.spec ? versionedVolumes(tx, stack?.name ?? '', [service.spec]) : []
@@ -97,6 +99,7 @@ function stackServices(
         .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),
       takesOverRoute: successorIds.has(service?.id ?? ''),
+      leavesNetwork,
       excuses: service && excusesOf(tx, service, atMs, nowMs),
     })
   }

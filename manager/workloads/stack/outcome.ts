@@ -71,6 +71,8 @@ export interface StackService {
   readonly files?: readonly SeedHistory[]
   /** True if a route is moving to the service, whose watch may begin only with the handover. */
   readonly takesOverRoute?: boolean
+  /** True while the stack's tasks are leaving a network that has been replaced. */
+  readonly leavesNetwork?: boolean
   readonly excuses?: FailureExcuses | undefined
 }
 
@@ -227,7 +229,7 @@ function evaluateService(
   if (found.files?.some(isReverting)) return as(ServiceResult.SERVICE_IN_PROGRESS)
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
-  if (!isDone) return as(ServiceResult.SERVICE_IN_PROGRESS)
+  if (!isDone || found.leavesNetwork) return as(ServiceResult.SERVICE_IN_PROGRESS)
   const isWatched =
     isWatchOpen(service) ||
     found.takesOverRoute ||

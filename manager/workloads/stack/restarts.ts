@@ -27,7 +27,7 @@ export function restartDependents(
   const ids = [...declared.keys()]
   const moved = [...declared].flatMap(([id, old]) => {
     const next = tx.get('service', id)
-    return old && next && releasedVirtualIps(old.spec, next.spec).length > 0 ? { old, next } : []
+    return old && next && releasedVirtualIps(old, next).length > 0 ? { old, next } : []
   })
   const isReplaced = (name: string): boolean =>
     plan.step({ kind: 'service', name })?.replacesTasks === true
@@ -70,7 +70,7 @@ export function mayCacheAddress(client: Service, old: Service, next: Service): b
     client.spec !== null &&
     !isJob(client.spec) &&
     !dependsOn(next, client) &&
-    releasedVirtualIps(old.spec, next.spec).some(isReached) &&
+    releasedVirtualIps(old, next).some(isReached) &&
     networksOf(next.spec).some(isReached)
   )
 }

@@ -1,13 +1,14 @@
+import { successorName } from '../../allocator/replaced-networks.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
 import { type PartKind, partsOf, sourceOf } from './labels.ts'
 
 /**
- * Returns the IDs of superseded secret and config versions. They are removed even without `prune`,
- * because no Compose file refers to them.
+ * Returns the IDs of superseded secret and config versions, and of replaced networks.
+ * They are removed even without `prune`, because no Compose file refers to them.
  * @param kept IDs of the versions that the deploy uses
  */
-export function supersededPayloads(
+export function supersededParts(
   tx: ReadTx,
   { name: stack, secrets, configs }: DeclaredStack,
   kept: Readonly<Record<PartKind, ReadonlySet<string>>>,
@@ -16,11 +17,12 @@ export function supersededPayloads(
     secret: new Set(secrets.map(({ name }) => name)),
     config: new Set(configs.map(({ name }) => name)),
   }
-  return new Set(
-    (['secret', 'config'] as const).flatMap(kind =>
+  return new Set([
+    ...partsOf(tx, 'network', stack).flatMap(each => (successorName(each) ? each.id : [])),
+    ...(['secret', 'config'] as const).flatMap(kind =>
       partsOf(tx, kind, stack)
         .filter(each => sources[kind].has(sourceOf(each)) && !kept[kind].has(each.id))
         .map(each => each.id),
     ),
-  )
+  ])
 }

@@ -5,7 +5,7 @@ import { autoscale, evict } from './capacity-actions.ts'
 import { forceHook, scaleUnshared } from './database-actions.ts'
 import { deployGroup } from './group-actions.ts'
 import { deployDuringMigration } from './migration-actions.ts'
-import { renameNetworks } from './network-actions.ts'
+import { changeNetworks, renameNetworks } from './network-actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
 import {
@@ -178,6 +178,8 @@ const HANDLERS: {
   },
 
   'rename-networks': renameNetworks,
+
+  'change-networks': changeNetworks,
 
   'deploy-during-migration': deployDuringMigration,
 

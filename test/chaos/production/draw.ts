@@ -69,6 +69,7 @@ const PARAMETERS: {
   'stop-and-start': (_, choose) => ({ by: choose('start', 'start', 'deploy') }),
   rename: (_, choose) => ({ prune: choose(true, false) }),
   'rename-networks': () => ({}),
+  'change-networks': () => ({}),
   'deploy-during-migration': (_, choose) => ({ isJob: choose(true, false) }),
   scale: () => ({}),
   'mistype-constraint': () => ({}),

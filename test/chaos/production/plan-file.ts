@@ -61,6 +61,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'stop-and-start': { by: ['start', 'deploy'] },
   rename: { prune: 'boolean' },
   'rename-networks': {},
+  'change-networks': {},
   'deploy-during-migration': { isJob: 'boolean' },
   scale: {},
   'mistype-constraint': {},

@@ -38,6 +38,8 @@ export interface App {
   readonly networkSuffix?: string
   /** The networks that it stays on while they are being renamed. */
   readonly formerNetworks?: readonly string[]
+  /** The MTU of its stack's networks, which only a new network can change. */
+  readonly networkMtu?: number
   /** The versions of the image, the configuration file and the environment. */
   readonly code: number
   readonly settings: number
@@ -79,6 +81,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'stop-and-start'; readonly by: 'start' | 'deploy' }
   | { readonly do: 'rename'; readonly prune: boolean }
   | { readonly do: 'rename-networks' }
+  | { readonly do: 'change-networks' }
   | { readonly do: 'deploy-during-migration'; readonly isJob: boolean }
   | { readonly do: 'scale' }
   | { readonly do: 'mistype-constraint' }

@@ -26,6 +26,12 @@ export const absolutePathOf = ({ id }: App): string => `/opt/${id}`
 const declaredNetworksOf = (app: App): readonly string[] =>
   networksOf(app).filter(name => name !== 'default')
 
+function networkSections(app: App): readonly (readonly [string, object | null])[] {
+  if (app.networkMtu === undefined) return declaredNetworksOf(app).map(name => [name, null])
+  const settings = { driver_opts: { 'com.docker.network.driver.mtu': app.networkMtu } }
+  return networksOf(app).map(name => [name, settings])
+}
+
 /** @returns the content of each file by its relative path */
 export function projectFiles(apps: readonly App[], registry: string): Map<string, string> {
   const services = Object.fromEntries(apps.map(app => [app.name, serviceSection(app, registry)]))
@@ -39,7 +45,7 @@ export function projectFiles(apps: readonly App[], registry: string): Map<string
   const volumes = apps
     .filter(app => app.storage === 'volume')
     .map(app => [app.id, POLICIES[app.protection]])
-  const networks = apps.flatMap(declaredNetworksOf).map(name => [name, null])
+  const networks = apps.flatMap(networkSections)
   const compose = {
     services,
     ...unlessEmpty('networks', Object.fromEntries(networks)),

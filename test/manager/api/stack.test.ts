@@ -305,10 +305,9 @@ t.test("changes to a network's settings are never silently ignored", async t => 
     name: 'shop_default',
     spec: { ...network('shop_default').spec, attachable: true },
   }
-  await t.rejects(b.control.deployStack(request({ ...whole(), networks: [changed] }), caller), {
-    code: 'FailedPrecondition',
-    message: /network shop_default: already exists with settings that differ.*skein stack rm shop/,
-  })
+  await b.control.deployStack(request({ ...whole(), networks: [changed] }), caller)
+  const { network: stored } = await b.control.getNetwork({ id: 'shop_default' }, caller)
+  t.equal(stored?.spec?.attachable, true)
 })
 
 t.test(
@@ -343,7 +342,7 @@ t.test(
       '10.2.0.0/24',
       '10.3.0.0/24',
     ])
-    await t.rejects(deployed('10.4.0.0/24'), /already exists with settings that differ/)
+    t.same(await deployed('10.4.0.0/24'), ['10.4.0.0/24', '10.2.0.0/24'])
   },
 )
 

@@ -26,7 +26,8 @@ export function causeOf(
   if (isMoving(task) && task.move?.volumeMove) return 'move'
   const move = moveCauseOf(draft, task)
   if (move && !isRunningMigration(draft, task)) return move
-  return isOutdated(draft, task) ? 'update' : undefined
+  if (isOutdated(draft, task)) return 'update'
+  return task.displaced && !isRunningMigration(draft, task) ? 'move' : undefined
 }
 
 function moveCauseOf(draft: PlanDraft, task: Task): ReplacementCause | undefined {

@@ -55,10 +55,11 @@ export function triesAgain(state: SlotState, task: Task): boolean {
   return !draft.isPausedAt(slot) && !draft.isDirty(task) && mayRestart(task, slot.tasks)
 }
 
-/** A task that has to leave its node does not pay for its failed successors with its attempts. */
+/** A task that has to leave its node or address does not pay for failed successors with attempts. */
 export function isFreeAttempt({ predecessor }: SlotState, task: Task): boolean {
-  const mustLeave = predecessor?.cause === 'drain' || predecessor?.cause === 'unfit'
-  return mustLeave && byAge(predecessor.task, task) < 0
+  if (!predecessor || byAge(predecessor.task, task) >= 0) return false
+  const { cause, task: old } = predecessor
+  return cause === 'drain' || cause === 'unfit' || (cause === 'move' && old.displaced)
 }
 
 /** Whether an up-to-date task has just completed work that is not meant to be repeated. */

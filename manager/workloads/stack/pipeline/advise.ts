@@ -12,6 +12,8 @@ import { addVolumeSteps } from '../effects/volumes.ts'
 import { groupWarnings, quorumWarnings } from '../group-checks.ts'
 import { groupSteps } from '../group-steps.ts'
 import { volumesOfDeploy, volumesWithPolicy } from '../volumes.ts'
+import { describeNetworkMoves } from '../network-steps.ts'
+import { describeTakenAddresses } from '../yielded-addresses.ts'
 import type { StackComparison } from './comparison.ts'
 import type { StackPlanBuilder } from './plan.ts'
 
@@ -21,6 +23,8 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
     const details = adviceFor(tx, { ...change, stored })
     plan.add({ kind: 'service', name: nameOf(change.after), details })
   }
+  describeNetworkMoves(tx, declared.name, plan)
+  describeTakenAddresses(tx, declared.name, plan)
   for (const step of groupSteps(tx, declared.name)) plan.add(step)
   if (!declared.isRollback) plan.warn(groupWarnings(tx, declared.name, groups))
   plan.warn(quorumWarnings(tx, earlier))

@@ -1,5 +1,6 @@
 // Compares the declared stack with the stored one, and stages every difference in the transaction.
 // The later phases of a deploy therefore see the stack as it will be.
+import type { Service, ServiceSpec } from '../../../../proto/index.ts'
 import { ErrorCollector } from '../../../../runtime/error-collector.ts'
 import { mapBackups } from '../../../../services/model/backup-destinations.ts'
 import { groupsOf } from '../../../../services/model/group.ts'
@@ -16,10 +17,12 @@ import { partsOf } from '../labels.ts'
 import { deployIgnoredErrors } from '../migration-errors.ts'
 import { recordMovedRoutes } from '../moved-routes.ts'
 import { deployRenames } from '../renames.ts'
+import { moveLeftOverServices } from '../network-steps.ts'
 import { reserveNames } from '../reserved-names.ts'
 import { restartDependents } from '../restarts.ts'
 import { retiringWarning } from '../retiring.ts'
 import { type ApplyBackupSettings, deployVolume } from '../volumes.ts'
+import { yieldAddresses } from '../yielded-addresses.ts'
 import type { StackComparison } from './comparison.ts'
 import { StackParts } from './parts.ts'
 import type { StackPlanBuilder } from './plan.ts'
@@ -50,9 +53,11 @@ export function compare(
   plan.warn(reserveNames(tx, name, stored, declared.isRollback))
   stageVolumes(tx, parts, declared, plan, applySettings)
   parts.stack([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
-  restartDependents(tx, plan, before, (service, spec) =>
-    updates.changed(service, spec, admitServiceUpdate),
-  )
+  const update = (service: Service, spec: ServiceSpec): Service | undefined =>
+    updates.changed(service, spec, admitServiceUpdate)
+  moveLeftOverServices(tx, name, before, update)
+  yieldAddresses(tx, name, plan)
+  restartDependents(tx, plan, before, update)
   plan.warn(deployIgnoredErrors(tx, declared, [...before.keys()]))
   plan.warn(dataWarnings(tx, earlier, before))
 

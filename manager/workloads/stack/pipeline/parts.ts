@@ -25,7 +25,7 @@ import { deployPayload, type PayloadKind, withVersions } from '../payloads.ts'
 import { reinstate, takeOutService } from '../retiring.ts'
 import { changedFileTargets } from '../seeded-files.ts'
 import { StackServiceUpdates } from '../service-updates.ts'
-import { supersededPayloads } from '../superseded.ts'
+import { supersededParts } from '../superseded.ts'
 import type { ServiceReplacement } from './comparison.ts'
 import type { StackPlanBuilder } from './plan.ts'
 
@@ -56,7 +56,7 @@ export class StackParts {
   }
 
   network(part: DeclaredResource<NetworkSpec>): void {
-    const deployed = deployNetwork(this.#tx, this.#declared.name, part)
+    const deployed = deployNetwork(this.#tx, this.#declared, part)
     if (!deployed) return
     const { id, change, details } = deployed
     this.#kept.network.add(id)
@@ -98,7 +98,7 @@ export class StackParts {
    */
   takeOutUndeclared(): readonly StackPart[] {
     const { prune, services, nowMs } = this.#declared
-    const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
+    const superseded = supersededParts(this.#tx, this.#declared, this.#kept)
     const earlier = new Set(this.#stack()?.leaving.map(({ id }) => id))
     const declared = new Set(services.map(({ spec }) => spec.annotations?.name.toLowerCase()))
     const leaving: StackPart[] = []

@@ -1,0 +1,61 @@
+// Stages and describes what the replacement of a network means for the services of its stack.
+import { make } from '../../../proto/codec.ts'
+import { type Service, type ServiceSpec, StackChange, v1 } from '../../../proto/index.ts'
+import { namesText } from '../../../services/format/counted.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { interruption } from '../../../services/model/step-marks.ts'
+import { isRunnable } from '../../../services/model/task.ts'
+import { isAllocated } from '../../allocator/allocated.ts'
+import { bridgingAttachments, servicesByNetwork } from '../../allocator/replaced-networks.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { isOn } from './attachments.ts'
+import { servicesOf } from './history.ts'
+import { type NetworkMove, networkMoves, onSuccessor } from './network-moves.ts'
+import type { ServicesBefore } from './pipeline/comparison.ts'
+import type { StackPlanBuilder } from './pipeline/plan.ts'
+
+/** A service that the file no longer declares, and that was not pruned, moves with the others. */
+export function moveLeftOverServices(
+  tx: Tx,
+  stack: string,
+  declared: ServicesBefore,
+  update: (service: Service, spec: ServiceSpec) => Service | undefined,
+): void {
+  for (const move of networkMoves(tx, stack))
+    for (const service of servicesOf(tx, stack)) {
+      const { id, spec, oneOff } = service
+      if (declared.has(id) || oneOff || !spec || !isOn(spec.task, move.old.id)) continue
+      const next = update(service, onSuccessor(spec, service, move))
+      if (next) tx.update('service', next, { spec: true })
+    }
+}
+
+/** Says how the services get to each network that this deploy replaces. */
+export function describeNetworkMoves(tx: ReadTx, stack: string, plan: StackPlanBuilder): void {
+  for (const move of networkMoves(tx, stack)) {
+    const step = { kind: 'network', name: nameOf(move.successor) }
+    if (plan.step(step)?.change === StackChange.KEEP) continue
+    const running = (servicesByNetwork(tx.list('service')).get(move.old.id) ?? []).filter(
+      ({ id }) =>
+        tx.tasksOfService(id).some(task => isRunnable(task) && isOn(task.spec, move.old.id)),
+    )
+    if (running.length === 0 || !isAllocated(move.old)) continue
+    const names = namesText(running.map(nameOf))
+    const text = `stops ${names} until it has been created again, because its old and new subnets overlap; to avoid that, choose a subnet that does not overlap ${move.old.subnet}`
+    if (move.stopsTogether)
+      plan.add({
+        ...step,
+        details: ['is replaced; a failed update falls back on the new network'],
+        marks: [interruption(text)],
+      })
+    else plan.add({ ...step, details: [movingText(tx, move, running)] })
+  }
+}
+
+function movingText(tx: ReadTx, { successor }: NetworkMove, services: readonly Service[]): string {
+  const wanted = make(v1.NetworkAttachmentSpec, { target: successor.id })
+  const names = namesText(services.map(nameOf))
+  return services.some(service => bridgingAttachments(tx, service, wanted).length > 0)
+    ? `is replaced; the tasks of ${names} are replaced twice, to join the new network and then to leave the old one`
+    : `is replaced; ${names} moves to the new network`
+}
