@@ -18,6 +18,7 @@ const APP: Rules<
     | 'autoscaleTo'
     | 'priority'
     | 'networkSuffix'
+    | 'networkMtu'
     | 'formerNetworks'
   >
 > = {
