@@ -23,6 +23,12 @@ import {
 import { hasUnreportedVolumes, volumeReport, leavesVolumes } from './volume-report.ts'
 import { applyUpdate, type AssignedTaskUpdate } from './update.ts'
 
+const WAIT_REASONS: ReadonlySet<Reason | undefined> = new Set([
+  'rate-limited',
+  'content-unavailable',
+  'awaiting-writer',
+])
+
 /**
  * Runs one task until it is done. Each iteration observes the container, calls step() and executes
  * the resulting step.
@@ -280,8 +286,7 @@ export class TaskManager {
     } catch (thrown) {
       if (this.#abortPrepare?.signal.aborted) return
       const error = toStatusError(thrown)
-      if (error.reason === 'rate-limited' || error.reason === 'content-unavailable')
-        return this.#waitForContent(error)
+      if (WAIT_REASONS.has(error.reason)) return this.#waitForContent(error)
       log.warn('task action failed', { action, error: error.message, attempt: this.#attempts })
       if (shouldRetry(action, error, this.#attempts)) {
         this.#note(error.message)

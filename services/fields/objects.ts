@@ -180,7 +180,7 @@ const FAILOVER = message<P.FailoverPolicy>(plain('afterMs maxAgeMs'))
 
 export const VOLUME = message<P.Volume>({
   ...status('lastFailover failoverObstacle policyStack marks dataId directory seed'),
-  ...status('failoverProblem awaitsInventory'),
+  ...status('failoverProblem awaitsInventory isRecreated outdatedNodeIds'),
   failover: FAILOVER,
   ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
   ...status('dataChangedAtMs dataRestored rolledBackAtMs'),

@@ -8,6 +8,7 @@ import { nodeMatches } from './task-constraints.ts'
 import { hasRoutePorts } from '../routes/servers.ts'
 import { hasFailedToListen } from './listening.ts'
 import { hasMovedPort, taskRoutes } from '../routes/moving.ts'
+import { hasFormerMode } from './mode-change.ts'
 
 /**
  * Whether a task differs from its service's current spec and must be replaced. A placement change
@@ -21,6 +22,7 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (task.specVersion === (service.meta?.specVersion ?? 0)) return hasMovedPort(task, service)
   // A resumed update tries again, with its current limit and failure action.
   if (hasFailedToListen(task)) return true
+  if (hasFormerMode(task, service)) return true
   const [have, want] = [task.spec, service.spec?.task]
   if (!have || !want) return false
   if (!equal(task.endpoint?.spec ?? null, service.spec?.endpoint ?? null)) return true

@@ -6,6 +6,7 @@ import { redacted } from '../fields/field.ts'
 import { TASK_SPEC } from '../fields/specs.ts'
 import { hasSamePorts } from '../routes/servers.ts'
 import { liveIds, withoutLiveFiles } from './live-files.ts'
+import { changesMode } from './service.ts'
 
 type Spec = ServiceSpec | null | undefined
 
@@ -14,7 +15,7 @@ type Spec = ServiceSpec | null | undefined
  * credentials, and to files that are updated in place, do not require a replacement.
  */
 export function hasSameTasks(a: Spec, b: Spec): boolean {
-  if (!a?.task || !b?.task) return false
+  if (!a?.task || !b?.task || changesMode(a, b)) return false
   const [have, want] = [a.task, b.task].map(task => withoutLiveFiles(redacted(TASK_SPEC, task)))
   return equal(have, want) && hasSamePorts(a, b)
 }

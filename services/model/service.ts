@@ -11,6 +11,13 @@ export function modeName(spec: ServiceSpec): ModeName {
   return 'replicated'
 }
 
+export function changesMode(
+  before: ServiceSpec | null | undefined,
+  after: ServiceSpec | null | undefined,
+): boolean {
+  return !!before && !!after && modeName(before) !== modeName(after)
+}
+
 /** Whether the service runs to completion instead of indefinitely. */
 export function isJob(spec: ServiceSpec): boolean {
   return spec.mode === 'replicatedJob' || spec.mode === 'globalJob'

@@ -10,6 +10,7 @@ import { hasSamePorts } from '../routes/servers.ts'
 import { routeId } from '../routes/identity.ts'
 import { isObject } from '../../runtime/json.ts'
 import { omitEmpty } from '../docker/json.ts'
+import { changesMode } from '../model/service.ts'
 
 /**
  * A field that differs between two specs. `before` or `after` is undefined if that spec does not
@@ -56,7 +57,7 @@ export function replacesTasks(before: ServiceSpec, after: ServiceSpec): boolean 
   const [had, has] = [before.task, after.task].map(
     task => task && withoutPull(withoutBindVolumes(withoutLiveFiles(task))),
   )
-  return !equal(had, has) || !hasSamePorts(before, after)
+  return !equal(had, has) || !hasSamePorts(before, after) || changesMode(before, after)
 }
 
 function withoutPull(task: TaskSpec): TaskSpec {

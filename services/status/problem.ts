@@ -66,6 +66,7 @@ export const PROBLEM_CODES = {
   'restore-failed': 'critical',
   'failover-blocked': 'critical',
   'copy-conflict': 'warning',
+  'volume-outdated': 'warning',
   'backup-failed': 'critical',
   'backup-overdue': 'critical',
   'backup-unprotected': 'warning',

@@ -23,6 +23,7 @@ import { retirementFinding, rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
 import { killedProcessFinding } from './memory.ts'
 import { outdatedFinding } from './outdated.ts'
+import { outdatedOptionsFinding } from './volume-options.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
 export interface StatusFacts {
@@ -71,6 +72,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   const restoredAtMs = state.list('cluster')[0]?.restores.at(-1)?.atMs ?? 0
   yield* problemsOfKind(state, 'volume', each => [
     copyConflictFinding(each, nodes, restoredAtMs),
+    outdatedOptionsFinding(each, nodes),
     ...volumeFindings(each, facts.groupWaitOf, nowMs),
   ])
   const failing = new Set<string>()

@@ -234,6 +234,25 @@ export class EngineAdapter {
     await this.#engine.call(post('create volume', '/volumes/create', { body }))
   }
 
+  /** Also succeeds if the volume does not exist. */
+  async removeVolume(name: string): Promise<void> {
+    await this.#engine.find(del('remove volume', `/volumes/${encodeURIComponent(name)}`))
+  }
+
+  /** Lists the containers that refer to a volume, including stopped ones. */
+  async usersOfVolume(name: string): Promise<readonly ContainerListEntry[]> {
+    const query = { all: true, filters: JSON.stringify({ volume: [name] }) }
+    const listed = await this.#engine.call<
+      readonly (ContainerListEntry & Dockerode.ContainerInfo)[]
+    >(get('list containers', '/containers/json', { query }))
+    return listed.filter(({ Mounts }) => Mounts.some(({ Name }) => Name === name))
+  }
+
+  /** Removes a container unless it is running, and keeps all of its volumes. */
+  async removeStopped(id: string): Promise<void> {
+    await this.#engine.find(del('remove container', `/containers/${id}`))
+  }
+
   async inspectVolume(name: string): Promise<Omit<LocalEngineVolume, 'name'>> {
     const request = get('inspect volume', `/volumes/${encodeURIComponent(name)}`)
     const { Driver, Options, Mountpoint, Labels } =

@@ -50,7 +50,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   readonly memory?: Pick<MemoryKeeper, 'scoreOf' | 'observed' | 'causeOfExit'>
   readonly processes: Pick<Processes, 'hasExited' | 'isRunning'>
   /** Copies the container's log into the node's archive. */
-  archiveLog?(container: string, task: Task): Promise<void>
+  archiveLog?(container: string, task?: Task): Promise<void>
   /** The engine's API version. */
   apiVersion(): Promise<string>
   /**

@@ -200,7 +200,7 @@ export class DockerExecutor implements Executor {
       processes: this.#processes,
       adapter: this.#adapter,
       logRotation: this.#logRotation,
-      archiveLog: (name: string, latest: Task) => this.archiveLog(name, latest),
+      archiveLog: (name: string, latest?: Task) => this.archiveLog(name, latest),
       images: this.#images,
       unpacked: this.#unpacked,
       files: this.#files,

@@ -11,9 +11,9 @@ import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
 import type { NewDirectories } from './new-directories.ts'
+import { type RecreateDeps, recreateVolumes } from './recreated-volumes.ts'
 
-export interface TaskMountDeps extends BundleMountDeps {
-  readonly adapter: EngineAdapter
+export interface TaskMountDeps extends BundleMountDeps, RecreateDeps {
   readonly fs: Fs
   readonly hostFiles: HostFiles
   readonly hostPaths: HostPaths
@@ -34,6 +34,7 @@ export async function prepareMounts(
   signal: AbortSignal,
 ): Promise<readonly Mount[]> {
   await requireTaskData(deps, task)
+  await recreateVolumes(deps, task, mounts)
   await createSources(deps, task, mounts)
   signal.throwIfAborted()
   return withUnpackedBundles(deps, task, mounts, signal).catch(failAs('mount'))

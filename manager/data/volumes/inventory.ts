@@ -10,6 +10,9 @@ import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
 import type { NodeLoopDeps } from './node-orders.ts'
 import { InventoryWait } from './inventory-wait.ts'
+import { changedChecks, needsCheck, recordCheck, type SettingsCheck } from './driver-options.ts'
+import { type Task, TaskState } from '../../../proto/index.ts'
+import { newId } from '../../../runtime/random.ts'
 
 /**
  * How often each engine's volumes are listed. A volume that is created manually between listings is
@@ -24,7 +27,7 @@ const LISTING_RATE = { times: 20, windowMs: 2_000, keys: 1 }
 
 /**
  * Lists the volumes in each node's engine when the node becomes ready and periodically after that,
- * and records any unknown volumes.
+ * and records any unknown volumes, and those whose driver options are outdated.
  */
 export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
@@ -34,6 +37,8 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
   const wait = new InventoryWait(deps)
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
+    if (kind === 'task' && after && hasStarted(before, after))
+      return store.view(tx => needsCheck(tx, after)) && due.delete(after.nodeId)
     if (kind !== 'node') return false
     const [was, is] = [isEngineUp(before), isEngineUp(after)]
     if (was && !is) due.delete(before?.id ?? '')
@@ -44,14 +49,21 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
     subject: ({ volume }) => ({ kind: 'volume', id: volume.Name }),
     change: (tx, each) => addFound(tx, each, random),
   }
+  const checks: WriteWork<SettingsCheck, void> = {
+    subject: ({ name }) => ({ kind: 'volume', id: name }),
+    change: (tx, check) => recordCheck(tx, check, newId(random)),
+  }
   const inventoryNode = async (writer: LoopWriter, nodeId: string): Promise<void> => {
     if (listings.waitMs('') > 0) return
     listings.count('')
     due.set(nodeId, clock.now() + PERIOD_MS)
     try {
-      const pending = listEngineVolumes(deps, nodeId).then(found => unrecorded(deps, found))
-      const newVolumes = await loop.untilStopped(pending)
-      await writer.all(newVolumes, work)
+      const listed = await loop.untilStopped(listEngineVolumes(deps, nodeId))
+      await writer.all(await loop.untilStopped(unrecorded(deps, listed)), work)
+      await writer.all(
+        store.view(tx => changedChecks(tx, nodeId, listed)),
+        checks,
+      )
       wait.listed(nodeId)
     } catch (error) {
       if (loop.isStopped) return
@@ -82,4 +94,8 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
     resyncMs: PERIOD_MS,
   })
   return loop
+}
+
+function hasStarted(before: Task | undefined, after: Task): boolean {
+  return after.status?.state === TaskState.RUNNING && before?.status?.state !== TaskState.RUNNING
 }

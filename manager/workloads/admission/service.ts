@@ -3,7 +3,7 @@ import { RolloutPhase, v1, type Service, type ServiceSpec } from '../../../proto
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
 import { displayName, specName } from '../../../services/model/object-names.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { modeName } from '../../../services/model/service.ts'
+import { changesMode, modeName } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import { withChosenOrders, withUpdateConfigs } from '../../../services/spec/default-order.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
@@ -70,6 +70,8 @@ export interface SpecOrigin {
   readonly nowMs: number
   readonly images: ResolvedImages
   readonly message?: string
+  /** Set by a stack deploy. As in Swarm, other updates cannot change the mode. */
+  readonly mayChangeMode?: boolean
 }
 
 /**
@@ -108,7 +110,7 @@ export function admitServiceUpdate(
   tx: ReadTx,
   service: Service,
   requested: ServiceSpec,
-  { nowMs, images, message = '' }: SpecOrigin,
+  { nowMs, images, message = '', mayChangeMode }: SpecOrigin,
 ): Service | undefined {
   requireChangeable(service)
   const before = service.spec
@@ -122,7 +124,7 @@ export function admitServiceUpdate(
       `renaming services is not supported (requested name: ${newName}); create a service with the new name and remove this one`,
     )
   }
-  if (before && modeName(before) !== modeName(submitted)) {
+  if (before && changesMode(before, submitted) && !mayChangeMode) {
     throw objectError(
       'Unimplemented',
       `service ${name}`,

@@ -53,6 +53,8 @@ export class PlanDraft {
   service: Service
   /** Whether the newest revision may not replace tasks yet. Canary slots already run it. */
   readonly isHeld: boolean
+  /** The tasks of the service's former mode, which `tasks` leaves out. See former-mode.ts. */
+  readonly formerTasks: readonly Task[]
   readonly #builder: TaskBuilder
   /** The slots that run the working revision. See update/slot-revision.ts. */
   readonly #working = new Map<SlotKey, Service>()
@@ -70,7 +72,8 @@ export class PlanDraft {
   #lastConnectionMs: number | undefined
   readonly #isDirty = new Map<Task, boolean>()
 
-  constructor(input: ReconcileInput) {
+  constructor(input: ReconcileInput, formerTasks: readonly Task[] = []) {
+    this.formerTasks = formerTasks
     this.situation = input
     this.isHeld = isRolloutHeld(input.service)
     this.service = releasedService(input.service)

@@ -26,6 +26,7 @@ import { hasOlderImage } from '../rollout/working.ts'
 import type { ServiceFacts, TaskFacts } from './plan.ts'
 import { isDataHome } from './slot/local-data.ts'
 import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
+import { recreatedVolumes } from '../../data/volumes/driver-options.ts'
 
 /** Read once for all the services of a transaction. */
 export interface ClusterFacts {
@@ -52,6 +53,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
   troubledUntilMs: undefined,
   failedPeer: undefined,
   sourcesTakenOver: NONE,
+  recreatedVolumes: [],
   groupedServiceIds: NONE,
   lostJoinIds: NONE,
   missingDataIds: NONE,
@@ -100,6 +102,7 @@ export function serviceFacts(
       : undefined,
     failedPeer: failedPeer(tx, service),
     sourcesTakenOver: sourcesTakenOver(tx, service),
+    recreatedVolumes: recreatedVolumes(tx, service.spec?.task),
     groupedServiceIds: new Set(grouped.map(task => task.serviceId)),
   }
 }

@@ -16,6 +16,10 @@ import { chooseRevisions } from './update/slot-revision.ts'
 import { stepUpdate } from './update/step.ts'
 import { advanceWatch } from './update/verdict.ts'
 import { reportWait } from './update/wait.ts'
+import { hasFormerMode } from '../../../services/model/mode-change.ts'
+import { releasedService } from '../../../services/model/rollout.ts'
+import { awaitsFormerTasks, stopFormerTasks } from './former-mode.ts'
+import { releaseOutdatedVolumes } from './recreated-volumes.ts'
 
 const PREDECESSOR_RECHECK_MS = 250
 
@@ -26,9 +30,18 @@ const PREDECESSOR_RECHECK_MS = 250
  */
 export function reconcile(input: ReconcileInput): ReconcilePlan {
   const service = withMigrations(input)
-  if (service === input.service) return planOf(new PlanDraft(input))
-  const plan = planOf(new PlanDraft({ ...input, service }))
+  if (service === input.service) return planOf(draftOf(input))
+  const plan = planOf(draftOf({ ...input, service }))
   return { ...plan, service: plan.service ?? service }
+}
+
+function draftOf(input: ReconcileInput): PlanDraft {
+  const released = releasedService(input.service)
+  const former = input.tasks.filter(task => hasFormerMode(task, released))
+  if (former.length === 0) return new PlanDraft(input)
+  const tasks = input.tasks.filter(task => !hasFormerMode(task, released))
+  const awaitsPredecessor = input.awaitsPredecessor || awaitsFormerTasks(input, former)
+  return new PlanDraft({ ...input, tasks, awaitsPredecessor }, former)
 }
 
 function planOf(draft: PlanDraft): ReconcilePlan {
@@ -36,11 +49,13 @@ function planOf(draft: PlanDraft): ReconcilePlan {
   // A service has no tasks while its first revision is waiting to be rolled out.
   if (!spec) return draft.plan()
   if (!draft.service.stopped && awaitsStart(draft)) return draft.plan()
+  if (!draft.service.oneOff && releaseOutdatedVolumes(draft)) return draft.plan()
   reconcileKeptVolumes(draft)
   if (draft.service.oneOff) runOnce(draft, draft.service.oneOff)
   else if (draft.service.stopped) stopSlots(draft)
   else if (draft.isJob) runJob(draft, isGlobal(spec))
   else runService(draft, isGlobal(spec))
+  stopFormerTasks(draft)
   return draft.plan()
 }
 

@@ -13,7 +13,7 @@ import {
 import { hasCrashed, isShortageVictim } from '../../../services/model/crash.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { BAKE_MS, isCanarySlot, WAIT_LIMIT_MS } from '../../../services/model/rollout.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
+import { changesMode, desiredReplicas } from '../../../services/model/service.ts'
 import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
 import { hasHigherFailureRate } from './connections.ts'
 import { countsToStore, hasMoreServerErrors } from './responses.ts'
@@ -45,7 +45,8 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
     ? (desiredReplicas(service.previousSpec, service.scaling) ?? 0)
     : 0
   // Skip the canary if the service has no other tasks to compare it with.
-  if (!config || others === 0) return { kind: 'pass' }
+  if (!config || others === 0 || changesMode(service.previousSpec, service.spec))
+    return { kind: 'pass' }
   const { canarySlot, canarySlots } =
     rollout.canarySlots > 0
       ? rollout

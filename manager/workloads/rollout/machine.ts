@@ -85,7 +85,14 @@ export function transition(service: Service, event: RolloutEvent, nowMs: number)
   if (!next.spec && equal(record.rollout, rollout)) return service
   const scaling = next.spec ? carriedScaling(service, next.spec) : service.scaling
   const result = { ...service, ...next, ...record, scaling }
-  return { ...result, ...watchAfter(service, result, nowMs) }
+  return { ...result, ...watchAfter(service, result, nowMs), ...runsAfter(service, result, nowMs) }
+}
+
+/** Begins or ends a job's runs when a change to or from a job mode is released or reverted. */
+function runsAfter(before: Service, after: Service, nowMs: number): Partial<Service> {
+  const [was, spec] = [releasedService(before).spec, releasedService(after).spec]
+  if (!was || !spec || isJob(was) === isJob(spec)) return {}
+  return isJob(spec) === (after.jobStatus !== null) ? {} : runsWith(after, was, spec, nowMs)
 }
 
 /** Returns how a transition changes the watch. working.ts begins it, and the orchestrator ends it. */
@@ -137,7 +144,8 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
       return to({ ...NO_UPDATE, stage: next, failed: false, logLines: [] })
     }
     case 'wait': {
-      const isUpdate = isHeld && service.previousSpec !== null && !isJob(service.previousSpec)
+      const isUpdate =
+        isHeld && [service.previousSpec, service.spec].every(spec => spec && !isJob(spec))
       const updateStartedAtMs = rollout.updateStartedAtMs || (isUpdate ? rollout.startedAtMs : 0)
       return to({ ...event.canary, reason, updateStartedAtMs })
     }
@@ -205,7 +213,7 @@ function passed(service: Service, rollout: Rollout, nowMs: number): Next {
   if (rollout.stage === Stage.STAGE_BEFORE)
     return { rollout: { ...next, stage: Stage.STAGE_CANARY } }
   if (rollout.stage === Stage.STAGE_CANARY) {
-    const runsAgain = spec !== null && isJob(spec) && !spec.schedule && previousSpec !== null
+    const runsAgain = [spec, previousSpec].every(each => each && isJob(each)) && !spec?.schedule
     const stage = rollout.updateStartedAtMs > 0 ? Stage.STAGE_UPDATING : Stage.STAGE_IDLE
     return {
       ...(runsAgain && beginRun(service, { dueAtMs: 0, nowMs })),

@@ -16,7 +16,7 @@ import { isDirty } from '../../../services/model/outdated.ts'
 import { isFailure } from '../../../services/model/restart.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
-import { isJob } from '../../../services/model/service.ts'
+import { changesMode, isJob } from '../../../services/model/service.ts'
 import { appliedAtMs, isDesired, isTerminal, observedState } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
 import {
@@ -40,6 +40,9 @@ export function withWorkingRevision(
   next: Service,
   nowMs: number,
 ): Service {
+  // A slot cannot run a revision of another mode, so a failed change of mode is rolled back instead.
+  if ([before.spec, before.workingSpec].some(spec => changesMode(spec, next.spec)))
+    return { ...next, ...NO_WATCH, rollbackVersion: 0 }
   if (!next.spec || isJob(next.spec)) return next
   const tasks = tx
     .tasksOfService(before.id)

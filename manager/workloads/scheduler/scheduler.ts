@@ -34,6 +34,7 @@ import {
   writeEviction,
 } from './priority/evictions.ts'
 import { isStandby } from '../../../services/model/standby.ts'
+import { withRecreatedVolumes } from '../../data/volumes/driver-options.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the
@@ -233,7 +234,7 @@ export function scheduler(
           placement,
           clock.now(),
         )
-        tx.update('task', withDataMarks(tx, written))
+        tx.update('task', withDataMarks(tx, withRecreatedVolumes(tx, written)))
         recordVolumes(tx, written, { volumes, newId: () => newId(random), nowMs: clock.now() })
         return true
       },

@@ -25,7 +25,9 @@ export function runsWith(
   if (!isJob(spec)) return { jobStatus: null, runs: null }
   // Pick out only these two fields, because callers pass in the whole service and then copy every
   // field of the result.
-  const { jobStatus: status, runs: known } = before
+  const { jobStatus: stored, runs: known } = before
+  // The tasks of a service that becomes a job must not count for the job's first run.
+  const status = stored ?? (was ? { iteration: 0, lastExecutionMs: 0 } : null)
   const changesOnlyPriority =
     was?.priority !== spec.priority && equal({ ...was, priority: 0 }, { ...spec, priority: 0 })
   if (changesOnlyPriority) return { jobStatus: status, runs: known }

@@ -93,6 +93,7 @@ export class StackServiceUpdates {
 
   origin(spec: ServiceSpec): Required<SpecOrigin> {
     const { nowMs, message, images = new Map() } = this.#declared
-    return { nowMs, message, images: this.#declared.isRollback ? restoredImages(spec) : images }
+    const resolved = this.#declared.isRollback ? restoredImages(spec) : images
+    return { nowMs, message, images: resolved, mayChangeMode: true }
   }
 }

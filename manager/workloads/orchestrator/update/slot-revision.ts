@@ -170,6 +170,8 @@ function hasOutdatedError(draft: PlanDraft, task: Task, old: Task): boolean {
 }
 
 function cannotBePrepared(task: Task): boolean {
+  // A returning task would use the old volume again, for whose recreation this task is waiting.
+  if (task.status?.reason === 'awaiting-writer') return false
   return observedState(task) < TaskState.READY && Boolean(task.status?.error) && !task.claim
 }
 

@@ -1,10 +1,10 @@
 // Begins, pauses, rolls back and completes rolling updates. An update stops and creates no tasks.
 // It gives slots their turn.
-import { RolloutCode, RolloutStage, type Task, type UpdateConfig } from '../../../../proto/index.ts'
+import { WaitReason, RolloutCode, RolloutStage, type Task, type UpdateConfig } from '../../../../proto/index.ts'
 import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import { isDesired, taskName } from '../../../../services/model/task.ts'
+import { isRunnable, isDesired, taskName } from '../../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
 import { revertTarget, type RolloutEvent, transition } from '../../rollout/machine.ts'
 import type { PlanDraft } from '../draft.ts'
@@ -24,6 +24,8 @@ const FILES_RECHECK_MS = 500
 /** Returns undefined unless the update has slots left to change, and may change them. */
 export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTurns | undefined {
   if (draft.isHeld || isPaused(draft.service)) return undefined
+  const hasFormer = draft.formerTasks.some(isRunnable)
+  if (hasFormer) beginUpdate(draft)
   if (isUpToDate(draft, all)) return undefined
   const progress = all.filter(slot => isServiceable(draft, slot)).map(s => progressOf(draft, s))
   // A crashed task counts, because the working revision restarts there until the node's turn.
@@ -33,12 +35,19 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   const failure = revisionFailure(draft, progress)
   if (failure) fail(draft, failure)
   if (failure || !isUpdating(draft.service)) return undefined
-  if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
+  if (hasFormer && progress.length === 0 && draft.service.spec?.mode === 'global')
+    reportWait(draft, draft.waitFor(WaitReason.WAIT_CONSTRAINTS))
+  else if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
   else if (draft.situation.awaitsFileRollback) {
     draft.due(draft.nowMs + FILES_RECHECK_MS)
     reportWait(draft, fileRollbackWait(draft))
   } else return chooseTurns(draft, progress)
   return undefined
+}
+
+/** Begins the update of a new spec whose outdated tasks are not replaced slot by slot. */
+export function beginUpdate(draft: PlanDraft): void {
+  if (rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE) raise(draft, { kind: 'replace' })
 }
 
 /** Whether there is no update to begin, continue or judge, so that no slot's progress matters. */

@@ -75,7 +75,10 @@ export function describeSplit(split: SplitData, view: ClusterView): string {
   return `the task's data is split across nodes (volume ${locations.join(', ')}); ${remedy}`
 }
 
-function allowsBesidesVolumes(task: Task, view: ClusterView): (info: SchedulerNodeInfo) => boolean {
+export function allowsBesidesVolumes(
+  task: Task,
+  view: ClusterView,
+): (info: SchedulerNodeInfo) => boolean {
   const filters = hardFilters(task, view).filter(({ name }) => name !== 'volume')
   return info => passesAll(filters, info)
 }

@@ -16,6 +16,7 @@ import { describeNetworkMoves } from '../network-steps.ts'
 import { describeTakenAddresses } from '../yielded-addresses.ts'
 import type { StackComparison } from './comparison.ts'
 import type { StackPlanBuilder } from './plan.ts'
+import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
 
 export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
   const { declared, stored, earlier, groups, before, replaced } = comparison
@@ -25,6 +26,12 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   }
   describeNetworkMoves(tx, declared.name, plan)
   describeTakenAddresses(tx, declared.name, plan)
+  const changed = [...before].flatMap(([id, old]) => {
+    const service = tx.get('service', id)
+    return service && service.spec !== old?.spec ? [service] : []
+  })
+  for (const [name, blocked] of blockedByData(tx, changed))
+    plan.add({ kind: 'service', name, blocked })
   for (const step of groupSteps(tx, declared.name)) plan.add(step)
   if (!declared.isRollback) plan.warn(groupWarnings(tx, declared.name, groups))
   plan.warn(quorumWarnings(tx, earlier))

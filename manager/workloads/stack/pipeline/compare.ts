@@ -26,6 +26,8 @@ import { yieldAddresses } from '../yielded-addresses.ts'
 import type { StackComparison } from './comparison.ts'
 import { StackParts } from './parts.ts'
 import type { StackPlanBuilder } from './plan.ts'
+import { deployModeChanges } from '../mode-changes.ts'
+import { deployVolumeOptions } from '../volume-options.ts'
 
 /** @throws StatusError if a declared object is invalid, or belongs to another stack */
 export function compare(
@@ -51,7 +53,9 @@ export function compare(
   plan.warn(retiring.map(retiringWarning))
   stopReplacedWriters(tx, earlier, before, nowMs)
   plan.warn(reserveNames(tx, name, stored, declared.isRollback))
+  deployModeChanges(tx, declared, before, plan)
   stageVolumes(tx, parts, declared, plan, applySettings)
+  deployVolumeOptions(tx, declared, { stored, before }, plan)
   parts.stack([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
   const update = (service: Service, spec: ServiceSpec): Service | undefined =>
     updates.changed(service, spec, admitServiceUpdate)
