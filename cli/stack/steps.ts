@@ -33,6 +33,7 @@ export function stepLines(steps: readonly StackStep[], flags: ValueFlags = {}): 
     return [
       text === '' ? head : `${head}   ${text}`,
       ...effectLines(step).map(line => `               ${line}`),
+      ...(step.blocked ? [`             ! cannot start: ${step.blocked}`] : []),
       ...step.marks.map(mark => `             ! ${markText(mark)}`),
       ...shownChanges(step.details, flags).map(detail => `               ${detail}`),
     ]
@@ -53,6 +54,7 @@ export function stepReports(steps: readonly StackStep[]): readonly object[] {
     ),
     Details: step.details,
     Effects: step.effects && effectsReport(step.effects),
+    ...(step.blocked && { Blocked: step.blocked }),
     Marks: step.marks.map(({ kind, text }) => ({ Kind: MARK_NAMES[kind], Text: text })),
   }))
 }

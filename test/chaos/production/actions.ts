@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { autoscale, evict } from './capacity-actions.ts'
 import { forceHook, scaleUnshared } from './database-actions.ts'
+import { changeDevice, changeMode } from './edit-actions.ts'
 import { deployGroup } from './group-actions.ts'
 import { deployDuringMigration } from './migration-actions.ts'
 import { changeNetworks, renameNetworks } from './network-actions.ts'
@@ -214,6 +215,10 @@ const HANDLERS: {
   'split-path': splitPath,
 
   'scale-database': scaleDatabase,
+  'change-mode': changeMode,
+
+  'change-device': changeDevice,
+
   'scale-unshared': scaleUnshared,
   'force-hook': forceHook,
 

@@ -78,6 +78,8 @@ const PARAMETERS: {
   'split-path': app => app.hasRoute && app.program === 'web' && hasData(app) && {},
   'move-route': app => app.hasRoute && !hasData(app) && {},
   'scale-database': ({ program }) => program === 'postgres' && {},
+  'change-mode': app => app.hasRoute && !hasData(app) && {},
+  'change-device': () => ({}),
   'scale-unshared': () => ({}),
   'force-hook': () => ({}),
   'remove-label': app => (app.storage === 'volume' || !hasData(app)) && {},

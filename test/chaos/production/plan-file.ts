@@ -71,6 +71,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'move-route': {},
   'split-path': {},
   'scale-database': {},
+  'change-mode': {},
+  'change-device': {},
   'scale-unshared': {},
   'force-hook': {},
   'remove-label': {},

@@ -46,6 +46,7 @@ export interface App {
   readonly environment: number
   readonly flaw?: Flaw
   readonly buildHangs?: boolean
+  readonly isGlobal?: boolean
   /** Whether the file gives the route to another service, which crashes. */
   readonly isRouteMoved?: boolean
   /** The maximum number of replicas, if the application scales by its requests. */
@@ -90,6 +91,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'move-route' }
   | { readonly do: 'split-path' }
   | { readonly do: 'scale-database' }
+  | { readonly do: 'change-mode' }
+  | { readonly do: 'change-device' }
   | { readonly do: 'scale-unshared' }
   | { readonly do: 'force-hook' }
   | { readonly do: 'remove-label' }

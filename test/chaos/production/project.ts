@@ -115,7 +115,7 @@ function serviceSection(app: App, registry: string): object {
     ...(declaredNetworksOf(app).length > 0 && { networks: networksOf(app) }),
     ...(app.hasHealthCheck && { healthcheck: { test, interval: '3s', retries: 8 } }),
     ...unlessEmpty('deploy', {
-      ...(app.replicas !== 1 && { replicas: app.replicas }),
+      ...(app.isGlobal ? { mode: 'global' } : app.replicas !== 1 && { replicas: app.replicas }),
       ...(app.priority && { resources: { reservations: { cpus: '0.25' } } }),
     }),
     ...unlessEmpty('x-skein', {

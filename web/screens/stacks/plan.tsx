@@ -61,7 +61,7 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
   return (
     <ul>
       {steps.map(step => {
-        const { kind, name, change, details, replacesTasks, marks } = step
+        const { kind, name, change, details, replacesTasks, marks, blocked } = step
         const [word = '', look = ''] = BADGES.get(change) ?? []
         return (
           <li key={`${kind} ${name}`}>
@@ -74,6 +74,7 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
                 {line}
               </p>
             ))}
+            {blocked && <p class="notice wait">cannot start: {blocked}</p>}
             {marks.map(markText).map(text => (
               <p key={text} class="notice wait">
                 {text}

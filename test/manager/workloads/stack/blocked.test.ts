@@ -81,7 +81,7 @@ t.test('services on different nodes share a new volume', async t => {
 t.test('a new constraint excludes the node that has the data', async t => {
   const { deploy, follow, running } = await aShop(t)
   const blocked = await deploy([app('a', ['a'], 'n3'), app('b', ['b'], 'n2')])
-  t.match(blocked.shop_a, /shop_a on n1.*node.hostname == n3.*move shop_a --to n3$/)
+  t.match(blocked['shop_a'], /shop_a on n1.*node.hostname == n3.*move shop_a --to n3$/)
   t.equal(running(), 'n1:1,n2:1')
   await follow(blocked)
   t.equal(running(), 'n3:1,n2:1')
@@ -90,5 +90,5 @@ t.test('a new constraint excludes the node that has the data', async t => {
 t.test('gives no command if the constraints keep the services apart', async t => {
   const { deploy } = await aShop(t)
   const blocked = await deploy([app('a', ['a'], 'n1'), app('b', ['b', 'a'], 'n2')], true)
-  t.match(blocked.shop_b, /no volume move resolves this/)
+  t.match(blocked['shop_b'], /no volume move resolves this/)
 })

@@ -1,0 +1,63 @@
+// Edits of a Compose file that a rolling update cannot apply: a service's mode, and the device of a
+// volume.
+import { stringify } from 'yaml'
+import { waitFor } from '../../lab/wait.ts'
+import type { StepContext } from './actions.ts'
+import { NODES } from './plan.ts'
+import type { Site } from './site.ts'
+import { WAIT } from './team.ts'
+
+const STACK = 'files'
+const SERVICE = `${STACK}_reader`
+const TIMEOUT_MS = 60_000
+
+/** Makes an application global, and replicated again. No request may fail. */
+export async function changeMode({ team, episode, app }: StepContext): Promise<boolean> {
+  const [apps, global] = [team.live, team.with(app, { isGlobal: true, replicas: NODES.length })]
+  const isChanged = await team.deploy(episode, global, 'laptop')
+  const isBack = await team.deploy(episode, apps, 'laptop')
+  // The other actions expect a replicated service, even after a rollback.
+  team.revisions = team.revisions.filter(each => !each.apps.some(({ isGlobal }) => isGlobal))
+  return isChanged && isBack
+}
+
+/** Points a volume to another directory, in a stack of its own. The new tasks must read that one. */
+export async function changeDevice({ site, team, oracle }: StepContext): Promise<boolean> {
+  const volume = `data${team.nextVersion()}`
+  const isDeployed = (await deploy(site, volume, 'old')) && (await deploy(site, volume, 'new'))
+  const seen = isDeployed ? await deviceSeenBy(site, `${volume}-new`) : undefined
+  if (seen !== undefined && seen !== 'new')
+    oracle.report({ check: 'wrong-version', evidence: `${SERVICE} still mounts the ${seen} device` })
+  await site.attempt(site.manager, `skein stack rm ${STACK}`)
+  await site.attempt(site.manager, `skein volume rm ${STACK}_${volume}`)
+  return seen !== undefined
+}
+
+async function deploy(site: Site, volume: string, device: string): Promise<boolean> {
+  const directory = `/srv/${STACK}/${device}`
+  const reader = {
+    image: `${site.registry}/base:1`,
+    stop_grace_period: '1s',
+    command: ['sh', '-c', `echo "${volume}-${device} found $$(cat /data/name)"; exec sleep 1d`],
+    volumes: [`${volume}:/data`],
+    deploy: { replicas: 2, placement: { constraints: [`node.hostname == ${site.manager.name}`] } },
+  }
+  const volumes = { [volume]: { driver_opts: { type: 'none', o: 'bind', device: directory } } }
+  const lines = [
+    `mkdir -p ${directory} && echo ${device} > ${directory}/name && cd /srv/${STACK}`,
+    `cat > compose.yaml <<'EOF'\n${stringify({ services: { reader }, volumes })}EOF`,
+    `skein deploy ${WAIT}`,
+  ]
+  return (await site.attempt(site.manager, lines.join('\n'))).code === 0
+}
+
+async function deviceSeenBy(site: Site, version: string): Promise<string | undefined> {
+  let device: string | undefined
+  const hasLogged = async (): Promise<boolean> => {
+    const { stdout } = await site.attempt(site.manager, `skein service logs ${SERVICE}`)
+    device = new RegExp(`\\b${version} found (\\w+)`).exec(stdout)?.[1]
+    return device !== undefined
+  }
+  await waitFor(hasLogged, TIMEOUT_MS, 2_000)
+  return device
+}
