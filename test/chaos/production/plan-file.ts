@@ -14,6 +14,7 @@ const APP: Rules<
     App,
     | 'flaw'
     | 'buildHangs'
+    | 'isGlobal'
     | 'isRouteMoved'
     | 'autoscaleTo'
     | 'priority'
