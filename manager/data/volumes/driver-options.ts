@@ -13,6 +13,7 @@ import {
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import {
+  isReplaceable,
   driverName,
   hasSameSettings,
   isMountOnly,
@@ -36,6 +37,20 @@ export function recreatedVolumes(tx: ReadTx, spec: TaskSpec | null | undefined):
     .filter(mount => isMountOnly(settingsOf(mount)))
     .filter(({ source }) => tx.byName('volume', source)[0]?.isRecreated)
     .map(({ source }) => source)
+}
+
+/** Returns one of the named volumes that has to be recreated between the two specs, if any. */
+export function outdatedVolume(
+  before: TaskSpec | null | undefined,
+  after: TaskSpec | null | undefined,
+  names: readonly string[],
+): string | undefined {
+  const wanted = declaredMounts(after).filter(({ source }) => names.includes(source))
+  return wanted.find(want =>
+    declaredMounts(before).some(
+      have => want.source === have.source && isReplaceable(settingsOf(have), settingsOf(want)),
+    ),
+  )?.source
 }
 
 export function withRecreatedVolumes(tx: ReadTx, task: Task): Task {

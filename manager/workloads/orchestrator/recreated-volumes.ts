@@ -6,8 +6,7 @@ import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isImageKnown } from '../../../services/model/standby.ts'
 import { createdAtMs, isRunnable } from '../../../services/model/task.ts'
 import { isPaused } from '../../../services/model/update.ts'
-import { isReplaceable, settingsOf } from '../../../services/model/volume-driver.ts'
-import { declaredMounts } from '../../data/volumes/driver-options.ts'
+import { outdatedVolume } from '../../data/volumes/driver-options.ts'
 import type { PlanDraft } from './draft.ts'
 import { beginUpdate } from './update/step.ts'
 
@@ -20,13 +19,8 @@ export function releaseOutdatedVolumes(draft: PlanDraft): boolean {
   const { service, recreatedVolumes } = draft.situation
   if (recreatedVolumes.length === 0 || isPaused(service)) return false
   const spec = service.spec?.task ?? null
-  const wanted = declaredMounts(spec).filter(({ source }) => recreatedVolumes.includes(source))
   const isOutdated = (task: Task): boolean =>
-    declaredMounts(task.spec).some(have =>
-      wanted.some(
-        want => want.source === have.source && isReplaceable(settingsOf(have), settingsOf(want)),
-      ),
-    )
+    outdatedVolume(task.spec, spec, recreatedVolumes) !== undefined
   // A later task with the old options is a deliberate return to the working revision.
   const sinceMs = changedAtMs(draft)
   const users = draft.tasks.filter(

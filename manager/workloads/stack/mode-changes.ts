@@ -1,4 +1,4 @@
-// Carries a service's data over to its new mode, and describes the change in the plan. A replica's
+// Carries a service's data over to its new mode, and says so in the plan. A replica's
 // data is recorded by slot, and a global service's by node. The records of the former mode are
 // kept, so that a rollback finds the data again.
 // @see docs/design/replacement.md#a-change-of-mode
@@ -10,7 +10,6 @@ import {
 } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
-import { modeConflict } from '../../../services/model/mode-change.ts'
 import { nodeNameOf, nameOf } from '../../../services/model/object-names.ts'
 import { changesMode, desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
@@ -22,7 +21,7 @@ import type { DeclaredStack } from './declared.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
 import type { StackPlanBuilder } from './pipeline/plan.ts'
 import { groupBy } from '../../../runtime/collections.ts'
-import { dataLeftBehind, interruption } from '../../../services/model/step-marks.ts'
+import { dataLeftBehind } from '../../../services/model/step-marks.ts'
 import { ensureVolume } from '../../data/volumes/driver-options.ts'
 
 interface ModeChange {
@@ -45,7 +44,6 @@ export function deployModeChanges(
     const service = tx.get('service', id)
     if (!old?.spec || !service?.spec || !changesMode(old.spec, service.spec)) continue
     const change = { old, service, spec: service.spec, nodeIds: usedNodes(tx, old) }
-    plan.add({ kind: 'service', name: nameOf(service), ...orderOf(tx, change) })
     if (isGlobal(old.spec) === isGlobal(service.spec)) {
       plan.add({ kind: 'service', name: nameOf(service), ...dataOf(tx, change, change.nodeIds) })
       continue
@@ -143,15 +141,6 @@ function recordCopies(tx: Tx, { service, spec }: ModeChange, order: CopyOrder): 
 interface StepNotes {
   readonly details?: readonly string[]
   readonly marks?: readonly StepMark[]
-}
-
-function orderOf(tx: ReadTx, { old, service }: ModeChange): StepNotes {
-  if (!old.spec || isJob(old.spec) || !tx.tasksOfService(old.id).some(isRunnable)) return {}
-  const reason = modeConflict(service, { spec: old.spec.task, endpoint: old.spec.endpoint })
-  if (reason === '')
-    return { details: ['the old tasks keep serving until the tasks of the new mode have started'] }
-  const text = `its mode changes, so all of its tasks stop before the new ones start: ${reason}`
-  return { marks: [interruption(text)] }
 }
 
 function dataOf(tx: ReadTx, change: ModeChange, homes: readonly string[]): StepNotes {

@@ -27,7 +27,10 @@ export async function changeDevice({ site, team, oracle }: StepContext): Promise
   const isDeployed = (await deploy(site, volume, 'old')) && (await deploy(site, volume, 'new'))
   const seen = isDeployed ? await deviceSeenBy(site, `${volume}-new`) : undefined
   if (seen !== undefined && seen !== 'new')
-    oracle.report({ check: 'wrong-version', evidence: `${SERVICE} still mounts the ${seen} device` })
+    oracle.report({
+      check: 'wrong-version',
+      evidence: `${SERVICE} still mounts the ${seen} device`,
+    })
   await site.attempt(site.manager, `skein stack rm ${STACK}`)
   await site.attempt(site.manager, `skein volume rm ${STACK}_${volume}`)
   return seen !== undefined

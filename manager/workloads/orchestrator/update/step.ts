@@ -1,6 +1,12 @@
 // Begins, pauses, rolls back and completes rolling updates. An update stops and creates no tasks.
 // It gives slots their turn.
-import { WaitReason, RolloutCode, RolloutStage, type Task, type UpdateConfig } from '../../../../proto/index.ts'
+import {
+  WaitReason,
+  RolloutCode,
+  RolloutStage,
+  type Task,
+  type UpdateConfig,
+} from '../../../../proto/index.ts'
 import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'

@@ -11,12 +11,14 @@ import { make } from '../../../../proto/codec.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
-import { desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
+import { changesMode, desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { watchConfig } from '../../../../services/model/working-revision.ts'
 import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
+import { outdatedVolume, recreatedVolumes } from '../../../data/volumes/driver-options.ts'
+import { modeConflict } from '../../../../services/model/mode-change.ts'
 
 const { Order } = v1.ServiceEffects
 
@@ -82,6 +84,26 @@ export function updateOrder(
     orderReason,
     interrupts: !isCovered || outdated.some(hasHostPort),
   }
+}
+
+/** Returns the order of a change that is not applied slot by slot, if this is one. */
+export function wholeServiceOrder(
+  tx: ReadTx,
+  old: Service,
+  service: Service,
+): UpdateOrderEffects | undefined {
+  const running = runningTasks(tx, old)
+  if (!old.spec || running.length === 0) return undefined
+  const [task, endpoint] = [old.spec.task, old.spec.endpoint]
+  const names = recreatedVolumes(tx, service.spec?.task)
+  const volume = outdatedVolume(task, service.spec?.task, names)
+  if (!volume && !changesMode(old.spec, service.spec)) return undefined
+  const reason = volume
+    ? `volume ${volume} is recreated`
+    : modeConflict(service, { spec: task, endpoint })
+  if (reason === '') return { order: Order.START_FIRST, orderReason: '', interrupts: false }
+  const orderReason = `${reason}, and all tasks stop at the same time`
+  return { order: Order.STOP_FIRST, orderReason, interrupts: true }
 }
 
 function handoverOrder(tx: ReadTx, service: Service, predecessor: Task): HandoverOrder {

@@ -22,7 +22,7 @@ import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { dataLocations, orphanedDataTexts } from './data.ts'
 import { failureOutcome } from './failure.ts'
-import { runningTasks, updateOrder } from './order.ts'
+import { wholeServiceOrder, runningTasks, updateOrder } from './order.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 
@@ -90,7 +90,8 @@ function updateEffects(
   if (!replacesTasks(old.spec, spec)) return make(v1.ServiceEffects, { data })
   const isSameName = imageOf(old.spec) === imageOf(spec)
   return make(v1.ServiceEffects, {
-    ...(isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group)),
+    ...(wholeServiceOrder(tx, old, service) ??
+      (isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group))),
     onFailure: failureOutcome(tx, service),
     updatedTag: isSameName && !hasSameImage(old.spec.task, spec.task) ? imageOf(spec) : '',
     data,
