@@ -109,7 +109,7 @@ t.test("a replica starts on a global service's copy of a volume, after its write
     [[1, 'n3']],
   )
   t.match(await change(web(GLOBAL, DATA)), { overlap: false })
-  t.same((await change(web(ONE, DATA))).marks, [INTERRUPTION, DATA_LEFT_BEHIND])
+  t.same((await change(web(ONE, DATA))).marks, [DATA_LEFT_BEHIND, INTERRUPTION])
   t.same(
     live().map(({ slot, nodeId }) => [slot, nodeId]),
     [[1, 'n3']],
