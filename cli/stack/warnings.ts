@@ -31,6 +31,6 @@ export function printPlanWarnings(
   printWarnings(context, caused)
   if (standing.length > 0)
     context.stderr.write(
-      `Not shown: ${standingCountText(standing.length)} (skein deploy --dry-run --all-warnings)\n`,
+      `Not shown: ${standingCountText(standing.length)}; to list them, deploy with --dry-run --all-warnings\n`,
     )
 }

@@ -2,8 +2,8 @@
 import { isObject } from '../../runtime/json.ts'
 import { isEmpty } from '../docker/json.ts'
 import { variableName } from '../fields/common.ts'
-import { humanDuration } from '../format/duration.ts'
 import { humanSize } from '../format/size.ts'
+import { formatDuration } from '../resource/parse.ts'
 import { describeChange, type SpecChange } from './diff.ts'
 
 /** Fields that follow from others, or that Skein sets for itself. */
@@ -53,7 +53,7 @@ function valueText(path: string, value: unknown, networkName: NetworkNames): str
 }
 
 function numberText(path: string, value: number): string {
-  if (value > 0 && path.endsWith('Ms')) return humanDuration(value)
+  if (value > 0 && path.endsWith('Ms')) return formatDuration(value)
   if (value > 0 && path.endsWith('Bytes')) return humanSize(value)
   return /\.(?:tmpfsM|m)ode$/.test(path) ? `0${value.toString(8)}` : String(value)
 }

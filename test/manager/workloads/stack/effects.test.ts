@@ -1,8 +1,9 @@
 // Goal: what a plan says about a service's order, interruption, failure and data comes true.
 // Method: deploy on a leader with in-memory agents, and compare the plan with what happens.
 import t from 'tap'
+import { make } from '../../../../proto/codec.ts'
 import {
-  type DeployStackResponse,
+  type DeployStackResponseInit,
   MountType,
   PublishMode,
   type ServiceSpecInit,
@@ -18,8 +19,8 @@ import { ATOMIC, aStack, spec } from './fixture.ts'
 const { Order, OnFailure } = v1.ServiceEffects
 const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
 
-const stepOf = ({ steps }: DeployStackResponse, name = 'web') =>
-  steps.find(step => step.kind === 'service' && step.name === name)
+const stepOf = (response: DeployStackResponseInit) =>
+  make(v1.DeployStackResponse, response).steps.find(({ name }) => name === 'web')
 const replicas = (count: number): ServiceSpecInit => ({ replicated: { replicas: count } })
 const volume = (source: string): ServiceSpecInit => ({
   task: { container: { mounts: [{ type: MountType.VOLUME, source, target: '/data', volumeLabels: { [STACK_LABEL]: 'shop' } }] } },
@@ -94,7 +95,7 @@ t.test('data is located, and marked when it is left behind', async t => {
   const { deploy, start, running } = await aStack(t)
   await deploy([spec('web', 'v1', volume('v'))])
   const plan = (services: ServiceSpecInit[]) => start(services, { dryRun: true, prune: true })
-  const leaves = (response: DeployStackResponse): boolean | undefined =>
+  const leaves = (response: DeployStackResponseInit): boolean | undefined =>
     stepOf(response)?.marks.some(({ kind }) => kind === DATA_LEFT_BEHIND)
   const updated = await plan([spec('web', 'v2', volume('v'))])
   t.match(stepOf(updated)?.effects?.data, [{ kind: 'volume', name: 'v', nodes: [/n1/] }])
