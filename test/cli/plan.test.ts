@@ -82,7 +82,7 @@ t.test('a plan lists routes and volumes, and has neither JSON nor variable value
   ]
   const full = file(`image: img:1, ${more.join(', ')}`, 'volumes: { data: }\nnetworks: { back: }\n')
   const first = await deploy(full, '--dry-run')
-  t.match(first, { stderr: "", stdout: /\+ volume {3}shop_data\n[^]*serves shop.example.com\n/ })
+  t.match(first, { stderr: '', stdout: /\+ volume {3}shop_data\n[^]*serves shop.example.com\n/ })
   await deploy(file('image: img:1'))
   const { stdout } = await deploy(full, '--dry-run')
   t.match(stdout, /healthcheck: \+ test CMD check, interval 5s/)

@@ -23,7 +23,18 @@ const stepOf = (response: DeployStackResponseInit) =>
   make(v1.DeployStackResponse, response).steps.find(({ name }) => name === 'web')
 const replicas = (count: number): ServiceSpecInit => ({ replicated: { replicas: count } })
 const volume = (source: string): ServiceSpecInit => ({
-  task: { container: { mounts: [{ type: MountType.VOLUME, source, target: '/data', volumeLabels: { [STACK_LABEL]: 'shop' } }] } },
+  task: {
+    container: {
+      mounts: [
+        {
+          type: MountType.VOLUME,
+          source,
+          target: '/data',
+          volumeLabels: { [STACK_LABEL]: 'shop' },
+        },
+      ],
+    },
+  },
 })
 const START_FIRST = { update: { order: UpdateOrder.START_FIRST, parallelism: 1 } }
 const HOST_PORT = { endpoint: { ports: [{ target: 80, published: 80, mode: PublishMode.HOST }] } }
