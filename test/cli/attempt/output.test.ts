@@ -28,7 +28,7 @@ t.test('warns only about an override file that a link has picked up automaticall
   const deploy = await start(t)
   const found = await deploy(FILES)
   t.match(found, /Warning: compose.override.yml is applied.*git link shop --file compose.yml\n/)
-  t.match(found, /shop_db\n +publishes \*:5432->5432\/tcp\n/)
+  t.match(found, /shop_db\n.*\n +publishes \*:5432->5432\/tcp\n/)
   const chosen = [
     await deploy({}, '--file=compose.yml', '--file=compose.override.yml'),
     await deploy({ '.env': 'COMPOSE_FILE=compose.yml:compose.override.yml' }),
