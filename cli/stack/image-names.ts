@@ -52,7 +52,7 @@ export async function withStackImages(
 
 /**
  * A file can refer to the build of its service `web` as `shop-web`, which is correct only while the
- * stack is named `shop`. Under another name, the stack runs the build of `shop`, which may be meant.
+ * stack is named `shop`. Under another name, the stack runs the build of `shop`.
  */
 export function buildNameWarnings(stack: Stack, readFile: ReadFile): readonly string[] {
   const warnings = new Set<string>()

@@ -13,7 +13,7 @@ export interface DataRisk {
 }
 
 /**
- * @param command the command that takes `--force`. Clients of Docker's API have no such flag.
+ * @param command a command line with `--force`, because Docker's clients have no such flag
  * @throws StatusError FailedPrecondition with one line for each risk
  */
 export function rejectRisks(risks: readonly DataRisk[], command: string): void {
@@ -46,5 +46,5 @@ export function needsForce(problem: string, command: string): StatusError {
 }
 
 function withOverride(problem: string, command: string): string {
-  return `${problem}; to do it anyway, add --force to ${command}`
+  return `${problem}; to do it anyway, add --force, as in: ${command}`
 }

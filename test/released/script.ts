@@ -104,7 +104,7 @@ function checkState(t: Test, cluster: SimulatedCluster, step: ScriptStep, title:
       .filter(task => task.serviceName === service && observedState(task) === TaskState.RUNNING)
       .filter(({ nodeId }) => !cluster.agent(nodeId).silent)
   for (const [service, expected] of Object.entries(step.runs ?? {})) {
-    const images = tasksOf(service).map(({ spec }) => spec?.container?.image.split('@')[0])
+    const images = tasksOf(service).map(({ spec }) => spec?.container?.image.split('@')[0] ?? '')
     t.strictSame(images.toSorted(), expected, `${title}: the images of ${service}`)
   }
   for (const [service, expected] of Object.entries(step.runsOn ?? {})) {

@@ -81,6 +81,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   restart: 'users must first make room on a node',
   'service resume':
     'it needs the loops of a manager; test/manager/workloads/rollout/pause.test.ts resumes updates',
+  'service create': 'it repeats the command with --force',
   'service rm': 'it removes the service instead of fixing a problem',
   'service rollback':
     'it needs the loops of a manager; test/manager/loops/updates.test.ts rolls back',

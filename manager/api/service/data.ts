@@ -23,10 +23,10 @@ export function admitServiceData(
   admitAddedReplicas(tx, changed)
   const risks = [...twinDatabaseRisks(tx, id, before), ...serviceRisks(tx, changed, rollback)]
   const command = !before
-    ? 'skein service create'
+    ? 'skein service create --force IMAGE'
     : rollback
-      ? 'skein service update --rollback'
-      : 'skein service update or skein service scale'
+      ? 'skein service update --rollback --force SERVICE'
+      : 'skein service update --force SERVICE'
   const accepted = acceptRisks(risks, force, command)
   checkBackedUpVolumes(tx, changed)
   const unchecked = rollback ? [] : awaitDownNodes(tx, changed, force)

@@ -36,7 +36,8 @@ export function checkOtherCopies(
     ...nodeIds.flatMap(nodeId => runningUse(deps, tx, volume, nodeId) ?? []),
   ]
   const database = uses.find(({ isDatabase }) => isDatabase)
-  if (database && !force) throw needsForce(database.text, 'skein volume settle')
+  if (database && !force)
+    throw needsForce(database.text, 'skein volume settle --force VOLUME --node NODE')
   return uses.map(({ text }) => text)
 }
 

@@ -64,7 +64,7 @@ export function awaitDownNodesForContainer(tx: Tx, task: Task): void {
 }
 
 export function uncheckedReason(path: string, nodes: string, isService: boolean): string {
-  const force = isService ? ', or add --force to skein deploy or skein service update' : ''
+  const force = isService ? ', or run: skein service update --force SERVICE' : ''
   return `no available node has path ${path}, and ${nodes} could not be checked; wait until all nodes are up or, to start empty, create the directory on the node where it should run${force}`
 }
 

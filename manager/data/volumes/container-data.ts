@@ -10,6 +10,11 @@ import { uploadLoss, writtenLoss } from './container-uploads.ts'
 import { containerVolumes } from './mounted.ts'
 import { tasksUsingAny } from './users.ts'
 
+const FORCED_COMMANDS = {
+  move: 'skein volume move --force VOLUME --to NODE',
+  restore: 'skein volume restore --force VOLUME',
+} as const
+
 type ContainerDataDeps = AgentStreamDeps & { readonly store: Pick<Store, 'view'> }
 
 /**
@@ -37,7 +42,7 @@ export async function requireRecreatableTask(
     (container && (await uploadLoss(deps, container, task))) ||
     (operation === 'move' && (await writtenLoss(deps, task))) ||
     (await anonymousVolumeLoss(deps, task))
-  if (loss) throw needsForce(loss, `skein volume ${operation}`)
+  if (loss) throw needsForce(loss, FORCED_COMMANDS[operation])
 }
 
 /** Returns a warning for each container that a forced operation recreates without these checks. */

@@ -17,7 +17,8 @@ const MARK_KINDS = {
 export function checkRisks(tx: ReadTx, comparison: StackComparison): void {
   const { force, commit, name } = comparison.declared
   if (force) return
-  rejectRisks(risksOf(tx, comparison), commit ? `skein git sync ${name}` : 'skein deploy')
+  const command = commit ? `skein git sync ${name} --force` : 'skein deploy --force'
+  rejectRisks(risksOf(tx, comparison), command)
 }
 
 /** Call this before the stack's data is assigned to nodes, like checkRisks(). */

@@ -16,7 +16,7 @@ export function rejectNewCiphertext(stack: Stack, services: readonly Service[]):
   const problems = added.map(({ message }) => message).join('\n')
   throw new StatusError(
     'InvalidArgument',
-    `${problems}; to do it anyway, add --force to skein deploy or skein git sync`,
+    `${problems}; to do it anyway, add --force, as in: skein deploy --force`,
   )
 }
 

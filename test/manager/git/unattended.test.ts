@@ -35,7 +35,7 @@ t.test('a mistyped mount target is rejected', async t => {
 t.test("a database's new mount target shows all risks at once, and can be forced", async t => {
   const s = await deployed(t, db({ target: '/var/lib/postgresql/data' }))
   await s.push('c2', [db({ target: '/var/lib/postgresql' })])
-  t.match(await s.message(), /may start without its data.*--force to skein git sync shop/)
+  t.match(await s.message(), /may start without its data.*skein git sync shop --force/)
   t.match(await s.message(), /a program that still uses/)
   await s.control.syncGit({ ...SHOP, force: true }, caller)
   await s.run(20 * SECOND)

@@ -40,7 +40,7 @@ export function checkSelected(
   // `--force` accepts all of them, so the user has to see them together.
   const fatal = flaws.flatMap(({ text, remedy }) => (remedy ? `${text}; ${remedy}` : []))
   if (fatal.length > 0 && !selection.request.force)
-    throw needsForce(fatal.join('\n'), 'skein volume restore')
+    throw needsForce(fatal.join('\n'), 'skein volume restore --force VOLUME')
   return flaws.map(({ text }) => text)
 }
 

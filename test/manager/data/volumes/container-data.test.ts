@@ -61,7 +61,7 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
 t.test('a forced move recreates a container that loses files', async t => {
   const { w, disks, home, move } = await aBox(t)
   disks.data.set(`abc on ${home}`, 1)
-  t.match(await move(), 'add --force to skein volume move')
+  t.match(await move(), 'skein volume move --force')
   t.equal(await move(true), '')
   t.not(
     w.store.view(tx => tx.resolve('task', tx.resolve('container', 'box').taskId).nodeId),
