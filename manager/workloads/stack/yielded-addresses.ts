@@ -1,8 +1,11 @@
 // Takes the addresses that a deploy declares away from the virtual IPs and tasks of its stack that
 // were allocated them. Workloads outside the stack keep theirs.
 // @see docs/design/network.md#declared-addresses
-import { type Service, StackChange, type Task } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type Service, StackChange, type StackStep, type Task, v1 } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { interruption } from '../../../services/model/step-marks.ts'
 import { isRunnable, taskName } from '../../../services/model/task.ts'
 import { type AddressUse, claimOn, mustYield } from '../../allocator/claims.ts'
 import {
@@ -34,8 +37,25 @@ export function yieldAddresses(tx: Tx, stack: string, plan: StackPlanBuilder): v
       ...step,
       change: change === StackChange.KEEP ? StackChange.CHANGE : change,
       details: [...texts, ...cachedAddressTexts(tx, { before, after, stored })],
-      replacesTasks: replacesTasks === true,
+      ...(tasks.length > 0 && !replacesTasks && replacementOf(tx, before)),
     })
+  }
+}
+
+/** Describes how a task is replaced by one with the same spec. */
+function replacementOf(tx: ReadTx, service: Service): Pick<StackStep, 'effects' | 'marks'> {
+  const { START_FIRST, STOP_FIRST } = v1.ServiceEffects.Order
+  const running = tx.tasksOfService(service.id).filter(isRunnable)
+  const hasVolumes = Boolean(service.keptVolumes?.slots.length)
+  const orderReason =
+    exclusiveReason(service.spec) ||
+    (hasVolumes ? 'only one task at a time may write to its anonymous volumes' : '')
+  const order = orderReason === '' ? START_FIRST : STOP_FIRST
+  const interrupts = order === STOP_FIRST && running.length === 1
+  const text = 'its only task is replaced; to avoid that, declare an address that is not in use'
+  return {
+    effects: make(v1.ServiceEffects, { order, orderReason, interrupts }),
+    marks: interrupts ? [interruption(text)] : [],
   }
 }
 

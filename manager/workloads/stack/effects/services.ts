@@ -51,6 +51,7 @@ export function addServiceEffects(
     const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
     const effects = {
       ...own,
+      ...(step.effects && { order: step.effects.order, orderReason: step.effects.orderReason }),
       interrupts: own.interrupts || isMarked,
       ...(isAtomic && { onFailure: OnFailure.STACK_ROLLS_BACK }),
       ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),

@@ -1,6 +1,7 @@
 // Goal: a static address that a deploy adds is taken from whatever had it dynamically in the stack.
 // Method: deploy to in-memory agents, declare an allocated address, and compare the running tasks.
 import t from 'tap'
+import { v1 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { after, aNetworkedStack, attached, FIRST, NET, shop } from './network-fixture.ts'
@@ -47,6 +48,8 @@ for (const [title, labels] of [
     const [address, [, ...others]] = [addressOf(s, 'web'), idsOf(s, 'web')]
     const { step } = await s.change(FIRST, [web, dnsAt(address)])
     t.match(step('web').details, [/replaces web\.\d, because dns declares/])
+    const { START_FIRST, STOP_FIRST } = v1.ServiceEffects.Order
+    t.equal(step('web').effects?.order, 'skein.group' in labels ? STOP_FIRST : START_FIRST)
     t.equal(addressOf(s, 'dns'), address)
     t.equal(idsOf(s, 'web').length, 3)
     t.same(

@@ -93,6 +93,7 @@ t.test('services stop together for an overlapping subnet, dependents first', asy
   const old = s.ids()
   const { moments, step } = await s.change(WIDER)
   t.match(step(NET).marks, [{ kind: v1.StepMark.Kind.INTERRUPTION, text: /stops db, web/ }])
+  t.match(step('web').effects, { order: v1.ServiceEffects.Order.STOP_FIRST, interrupts: true })
   const names = moments.map(tasks =>
     tasks.filter(({ id }) => old.includes(id)).map(({ serviceName }) => serviceName),
   )
