@@ -1,26 +1,10 @@
 // A stack deploy can change a service's mode. The service then has tasks of two modes for a while.
 // @see docs/design/replacement.md#a-change-of-mode
-import {
-  PublishMode,
-  type Service,
-  type ServiceSpec,
-  type Task,
-  TaskState,
-} from '../../proto/index.ts'
+import { PublishMode, type Service, type ServiceSpec, type Task } from '../../proto/index.ts'
 import { hasKeptVolumes } from './kept-volumes.ts'
 import { exclusiveReason } from './overlap.ts'
 import { portsConflict } from './port.ts'
-import { isGlobal, isJob } from './service.ts'
 import { isOnHostNetwork } from './task-shutdown.ts'
-import { isJobTask } from './task.ts'
-
-/** Whether the task was created for another mode than the one that the service has now. */
-export function hasFormerMode(task: Task, { spec, meta, jobStatus, oneOff }: Service): boolean {
-  if (!spec || oneOff || task.specVersion === meta?.specVersion) return false
-  if (isGlobal(spec) !== (task.slot === 0)) return true
-  if (!isJob(spec)) return isJobTask(task)
-  return task.desiredState === TaskState.RUNNING && task.jobIteration !== jobStatus?.iteration
-}
 
 /**
  * Returns why the service's new tasks must wait until all tasks of its former mode have stopped, or

@@ -1,6 +1,6 @@
 import { type Node, type Service, type Task, type TaskSpec, TaskState } from '../../proto/index.ts'
 import { liveIds, withoutLiveFiles } from './live-files.ts'
-import { observedState } from './task.ts'
+import { isJobTask, observedState } from './task.ts'
 import { memoized } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withoutBindVolumes } from './bound-volume.ts'
@@ -8,7 +8,7 @@ import { nodeMatches } from './task-constraints.ts'
 import { hasRoutePorts } from '../routes/servers.ts'
 import { hasFailedToListen } from './listening.ts'
 import { hasMovedPort, taskRoutes } from '../routes/moving.ts'
-import { hasFormerMode } from './mode-change.ts'
+import { isGlobal, isJob } from './service.ts'
 
 /**
  * Whether a task differs from its service's current spec and must be replaced. A placement change
@@ -34,6 +34,14 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (equal(have.placement, want.placement)) return false
   // The scheduler places a task by the task's own rules.
   return node === undefined || state < TaskState.ASSIGNED || !nodeMatches(service, node)
+}
+
+/** Whether the task was created for another mode than the one that the service has now. */
+export function hasFormerMode(task: Task, { spec, meta, jobStatus, oneOff }: Service): boolean {
+  if (!spec || oneOff || task.specVersion === meta?.specVersion) return false
+  if (isGlobal(spec) !== (task.slot === 0)) return true
+  if (!isJob(spec)) return isJobTask(task)
+  return task.desiredState === TaskState.RUNNING && task.jobIteration !== jobStatus?.iteration
 }
 
 /** The tasks of a revision share one spec, so each pair of specs is compared only once. */

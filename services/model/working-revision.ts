@@ -12,7 +12,6 @@ import { isPaused, isPausedManually, isRollback } from './update.ts'
 import { memoized } from '../../runtime/collections.ts'
 import { isJob, changesMode } from './service.ts'
 import { writtenVolumes } from './task-shutdown.ts'
-import { hasKeptVolumes } from './kept-volumes.ts'
 import { hasSameImage } from './same-tasks.ts'
 
 /** How long a revision is watched after its update has completed, unless `monitor` is set. */
@@ -169,6 +168,7 @@ function mayReturnToMode(service: Service): boolean {
   const { spec, previousSpec } = service
   if (!spec || !previousSpec || !changesMode(previousSpec, spec) || isJob(previousSpec))
     return false
-  const hasData = writtenVolumes({ spec: spec.task }).length > 0 || hasKeptVolumes(service)
+  const hasData =
+    writtenVolumes({ spec: spec.task }).length > 0 || !!service.keptVolumes?.slots.length
   return !hasData || hasSameImage(spec.task, previousSpec.task)
 }
