@@ -37,6 +37,8 @@ export class Transaction extends View implements Tx {
   readonly #nowMs: number
   readonly #written = new TableSet()
   readonly #writes = new Map<Kind, Map<string, Write>>()
+  /** The results of list(). Each is valid until an object of its kind is written. */
+  readonly #lists = new Map<Kind, Record<'committed' | 'merged', readonly StoreObject[]>>()
   /**
    * Committed objects that must remain unchanged for this transaction to commit, keyed by kind and
    * ID.
@@ -105,6 +107,7 @@ export class Transaction extends View implements Tx {
     const base = this.tables.of(kind).get(id)
     this.#record(kind, id, { base, replaced: false })
     this.#written.of(kind).remove(id)
+    this.#lists.delete(kind)
     this.writeCount += 1
     this.onWrite?.(kind, undefined, base)
   }
@@ -119,7 +122,12 @@ export class Transaction extends View implements Tx {
   }
 
   override list<K extends Kind>(kind: K): readonly Tables[K][] {
-    return this.#merge(kind, super.list(kind), () => this.#written.of(kind).list())
+    const committed = super.list(kind)
+    const known = this.#lists.get(kind)
+    if (known?.committed === committed) return known.merged as readonly Tables[K][]
+    const merged = this.#merge(kind, committed, () => this.#written.of(kind).list())
+    this.#lists.set(kind, { committed, merged })
+    return merged
   }
 
   override tasksOfService(serviceId: string): readonly Task[] {
@@ -228,6 +236,7 @@ export class Transaction extends View implements Tx {
     const written =
       kind === 'task' ? Object.assign(copyOfTask(object as Task), { meta }) : { ...object, meta }
     this.#written.put(kind, written as StoreObject)
+    this.#lists.delete(kind)
     this.writeCount += 1
     this.onWrite?.(kind, object, before)
   }
