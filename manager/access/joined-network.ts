@@ -84,6 +84,7 @@ export function admitJoin(
     requireFeature(tx, 'confinedJoins')
     return { ...requested, confinedJoin: true }
   }
+  if (!exposesHost(tx, task) && joinedServiceAccess(tx, task, stack).length === 0) return requested
   const name = nameOf(requested)
   const joiner = tx
     .list('service')
@@ -93,11 +94,7 @@ export function admitJoin(
         storedOwner(each) === stack &&
         joinedNames(tx, possibleSpecs(tx, each)).has(foldName(name)),
     )
-  if (
-    joiner &&
-    isChanged() &&
-    (exposesHost(tx, task) || joinedServiceAccess(tx, task, stack).length > 0)
-  )
+  if (joiner && isChanged())
     throw objectError(
       'FailedPrecondition',
       `service ${name}`,

@@ -8,6 +8,7 @@ import {
   type Service,
   v1,
 } from '../../../proto/index.ts'
+import { groupBy, memoized } from '../../../runtime/collections.ts'
 import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
@@ -40,37 +41,60 @@ export function saveService(
   if (before) tx.update('service', service, { spec })
   else tx.create('service', service)
   if (spec || before?.rollout?.verdict !== service.rollout?.verdict)
-    recordRevision(tx, service.id, author)
+    recordRevisions(tx, [service.id], author)
 }
 
 /**
- * Stores the revision history of a service that was updated in this transaction. Returns the IDs
+ * Stores the revision histories of services that were updated in this transaction. Returns the IDs
  * of the new revisions.
  */
-export function recordRevision(tx: Tx, id: string, author: string): readonly string[] {
-  const service = tx.get('service', id)
-  if (!service?.meta) return []
-  const origin = { objectId: id, version: SPEC_CHANGED, atMs: service.meta.updatedAtMs, author }
-  const usedBytes = retainedSpecs(service).reduce((sum, spec) => sum + serviceBytes(spec), 0)
-  return storeHistory(tx, service, [origin], usedBytes)
+export function recordRevisions(tx: Tx, ids: readonly string[], author: string): readonly string[] {
+  const all = tx.list('revision')
+  const wanted = new Set(ids)
+  const byService = groupBy(
+    all.filter(({ serviceId }) => wanted.has(serviceId)),
+    ({ serviceId }) => serviceId,
+  )
+  const added: string[] = []
+  for (const id of wanted) {
+    const service = tx.get('service', id)
+    if (!service?.meta) continue
+    const origin = { objectId: id, version: SPEC_CHANGED, atMs: service.meta.updatedAtMs, author }
+    const usedBytes = retainedSpecs(service).reduce((sum, spec) => sum + serviceBytes(spec), 0)
+    const usage = { usedBytes, revisions: all.length + added.length }
+    added.push(...writeHistory(tx, service, byService.get(id) ?? [], [origin], usage))
+  }
+  return added
 }
 
 /**
  * Stores the revisions that historyOf() returns, if they fit into the transaction. Returns the IDs
  * of the new revisions.
- * @param usedBytes the size of the specs that the transaction has already written
  */
 export function storeHistory(
   tx: Tx,
   service: Service,
   origins: readonly Origin[],
-  usedBytes = 0,
 ): readonly string[] {
-  const stored = storedOf(tx, service.id)
+  const usage = { usedBytes: 0, revisions: tx.list('revision').length }
+  return writeHistory(tx, service, storedOf(tx, service.id), origins, usage)
+}
+
+/**
+ * @param usedBytes the size of the specs that the transaction has already written
+ * @param revisions the number of revisions in the cluster
+ */
+function writeHistory(
+  tx: Tx,
+  service: Service,
+  stored: readonly Revision[],
+  origins: readonly Origin[],
+  { usedBytes, revisions }: { readonly usedBytes: number; readonly revisions: number },
+): readonly string[] {
   const history = completed(tx, service, stored, origins)
   const changed = history.filter(revision => !stored.includes(revision))
   const bytes = changed.reduce((sum, { spec }) => sum + serviceBytes(spec), usedBytes)
-  const isFull = tx.list('revision').length + changed.length > LIMITS.objects.most
+  const isFull = revisions + changed.length > LIMITS.objects.most
   if (isFull || bytes > 2 * LIMITS.specBytes.most) return []
   for (const { id } of stored) if (!history.some(kept => kept.id === id)) tx.delete('revision', id)
   for (const revision of changed) {
@@ -95,8 +119,10 @@ export function historyOf(
 }
 
 function storedOf(tx: ReadTx, id: string): readonly Revision[] {
-  return tx.list('revision').filter(({ serviceId }) => serviceId === id)
+  return byServiceId(tx.list('revision')).get(id) ?? []
 }
+
+const byServiceId = memoized((all: readonly Revision[]) => groupBy(all, each => each.serviceId))
 
 /**
  * Returns the spec version of a revision. A revision that was written together with its spec has

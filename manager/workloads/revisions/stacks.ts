@@ -1,5 +1,6 @@
 // Reads a stack's objects and revisions.
 import type { Revision, Service, ServiceSpec } from '../../../proto/index.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
@@ -19,8 +20,15 @@ export function partsOf<K extends PartKind>(
   kind: K,
   stack: string,
 ): readonly Tables[K][] {
-  return tx.list(kind).filter(part => stackOf(part) === stack)
+  const all = tx.list(kind)
+  const byStack = knownParts(all) as Map<string, readonly Tables[K][]>
+  const parts = byStack.get(stack) ?? all.filter(part => stackOf(part) === stack)
+  if (parts.length > 0) byStack.set(stack, parts)
+  return parts
 }
+
+/** The store returns the same list until an object changes, and a deploy asks for each service. */
+const knownParts = memoized((_: readonly object[]) => new Map<string, readonly object[]>())
 
 /** Returns a stack's services, excluding hook jobs and services that a deploy has removed. */
 export function servicesOf(tx: ReadTx, stack: string): readonly Service[] {

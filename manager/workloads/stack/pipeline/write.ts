@@ -1,6 +1,6 @@
 // Records a deploy in the history of the stack and its services.
 import type { Tx } from '../../../state/store/types.ts'
-import { recordRevision } from '../../revisions/history.ts'
+import { recordRevisions } from '../../revisions/history.ts'
 import { recordStackRevision } from '../history.ts'
 import { checkSize, fits } from '../size.ts'
 import { recordSource } from '../source.ts'
@@ -29,7 +29,7 @@ export function write(
       ? recordStackRevision(tx, stack, declared, [...changed, ...withNewFiles])
       : { revision: 0, warnings: [] }
   plan.warn(history.warnings)
-  const revisions = [...before.keys()].flatMap(id => recordRevision(tx, id, author))
+  const revisions = recordRevisions(tx, [...before.keys()], author)
   if (!fits(tx, author)) for (const id of revisions) tx.delete('revision', id)
   plan.warn(recordSource(tx, declared, isChanged))
   return history.revision
