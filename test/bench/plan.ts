@@ -30,7 +30,7 @@ const SCENARIOS: Readonly<Record<string, { readonly what: string; readonly edit:
 }
 
 export const planBenchmark: Benchmark = async ({ rounds, only, log }) => {
-  const scenarios = Object.keys(SCENARIOS).filter(name => only === undefined || only === name)
+  const scenarios = only?.split(',') ?? Object.keys(SCENARIOS)
   const clusters = [await SimulatedCluster.start(), await SimulatedCluster.start()] as const
   const rows: Row[] = []
   for (const [name, { what, edit }] of Object.entries(SCENARIOS)) {
@@ -72,7 +72,8 @@ function composeFile(count: number, edit: Edit): string {
       image: `example/image${index}:${tag}`,
       networks: [network],
       ...(member === 0 && { volumes: [`data${group}:/data`] }),
-      ...(member > 0 && { depends_on: [database], environment: { DATABASE: database } }),
+      ...(member > 0 && { environment: { DATABASE: database } }),
+      ...(member > 2 && { depends_on: [database] }),
       ...(member === 1 && { ports: [`${10_000 + group}:80`] }),
       ...(member >= 7 && { 'x-skein': { routes: [`app${group}.example.com/v${member}:80`] } }),
     }

@@ -21,6 +21,7 @@ import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { cachedAddressTexts, lostAliasTexts, lostPeerTexts, prunedPeerTexts } from './lost-peers.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { publishedTargets } from '../../../services/routes/address.ts'
@@ -31,11 +32,11 @@ import { namesText } from '../../../services/format/counted.ts'
 import { sharedFileChange } from '../rollout/returning-files.ts'
 import { areConnected, neighborsOf } from '../rollout/watch/dependencies.ts'
 import { partsOf, stackOf } from './labels.ts'
+import type { StackPeers } from './peers.ts'
 import type { ServiceReplacement } from './pipeline/comparison.ts'
 
 export interface AdviceInput extends ServiceReplacement {
-  /** All services of the stack before the deploy. */
-  readonly stored: readonly Service[]
+  readonly peers: StackPeers
 }
 
 /** Returns the risk and the line that removes it, or nothing. */
@@ -87,9 +88,11 @@ function dependsOnAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly st
   const hasData = ({ id }: Service): boolean => tx.tasksOfService(id).some(writesData)
   if (!after.watch || !mayFailRevision(after) || after.spec?.rollout?.dependsOn.length) return []
   if (hasData(after)) return []
-  const server = neighborsOf(tx, after)
-    .filter(({ watch }) => watch?.startedAtMs === after.watch?.startedAtMs)
-    .find(each => hasData(each) && !areConnected(tx, after, each))
+  const restartsToo = ({ watch }: Service): boolean =>
+    watch?.startedAtMs === after.watch?.startedAtMs
+  const server = neighborsOf(tx, after).find(
+    each => restartsToo(each) && hasData(each) && !areConnected(tx, after, each),
+  )
   if (!server) return []
   const name = nameOf(server).replace(`${stackOf(server)}_`, '')
   return [
@@ -151,6 +154,8 @@ function closedPortAdvice(tx: ReadTx, { before, after }: ServiceReplacement): re
   ]
 }
 
+const alikeAmong = memoized(alikeServices)
+
 /** Two alike services are no group, even if a third one without data votes with them. */
 function arbiterAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
   if (after.spec?.mode !== 'replicated' || after.spec.routes.length > 0) return []
@@ -159,7 +164,7 @@ function arbiterAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly stri
     mayBeInGroup(tx.get('service', after.id) ?? after)
   )
     return []
-  const holders = alikeServices(partsOf(tx, 'service', stackOf(after) ?? '')).find(
+  const holders = alikeAmong(partsOf(tx, 'service', stackOf(after) ?? '')).find(
     ({ services }) => services.length > 1 && services.every(each => runsSameProgram(each, after)),
   )
   return holders

@@ -1,15 +1,13 @@
 // Describes what a change of networks or aliases takes from the services of a stack. The change
 // itself is applied as it was declared.
 // @see docs/design/handover.md#networks-and-aliases
-import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import type { Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { serviceOfMode } from '../../../services/model/joined.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { isActive } from '../../../services/model/task.ts'
-import { outgoingSpec } from '../../../services/model/working-revision.ts'
 import { replacedBy } from '../../allocator/replaced-networks.ts'
 import { dependsOn } from '../../gate/dependents.ts'
 import { storedOwner } from '../../state/owner.ts'
@@ -17,13 +15,13 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { aliasesOf, isOn, networksOf, releasedVirtualIps } from './attachments.ts'
 import { partsOf, stackOf } from './labels.ts'
 import { acceptsConnections } from './name-users.ts'
+import { isOnAny, servingSpec, StackPeers } from './peers.ts'
 import { mayCacheAddress } from './restarts.ts'
 
 export interface AttachmentChange {
   readonly before: Service
   readonly after: Service
-  /** All services of the stack before the change. */
-  readonly stored: readonly Service[]
+  readonly peers: StackPeers
 }
 
 /** Lists the networks that a service leaves, and the peers that it loses, even briefly. */
@@ -36,14 +34,19 @@ export function lostPeerTexts(tx: ReadTx, change: AttachmentChange): readonly st
   ])
   const left = had.filter(id => !has.includes(id))
   if (left.length === 0) return []
-  const parted: string[] = []
-  const interrupted: string[] = []
-  for (const peer of isJoined(change.after) ? [] : peersOn(change, left)) {
-    const next = tx.get('service', peer.id)
-    if (!next || next.retiring || isJoined(next)) continue
-    if (!isOnAny(next.spec, has)) parted.push(nameOf(peer))
-    else if (!isOnAny(servingSpec(peer), has) && isRunning(tx, peer)) interrupted.push(nameOf(peer))
-  }
+  const losing = (question: string, matches: (peer: Service, next: Service) => boolean): string[] =>
+    change.peers
+      .on(change.before, isJoined(change.after) ? [] : left, `${question} ${has.join()}`, peer => {
+        const next = tx.get('service', peer.id)
+        return !!next && !next.retiring && !isJoined(next) && matches(peer, next)
+      })
+      .map(nameOf)
+  const parted = losing('parted from', (_, next) => !isOnAny(next.spec, has))
+  const interrupted = losing(
+    'late on',
+    (peer, next) =>
+      isOnAny(next.spec, has) && !isOnAny(servingSpec(peer), has) && isRunning(tx, peer),
+  )
   const names = namesText(left.map(id => nameOf(tx.get('network', id)) || id))
   const texts = [`leaves ${left.length > 1 ? 'networks' : 'network'} ${names}`]
   if (parted.length > 0)
@@ -59,7 +62,7 @@ export function lostPeerTexts(tx: ReadTx, change: AttachmentChange): readonly st
 
 /** Lists the short names that a service gives up while running tasks can resolve them. */
 export function lostAliasTexts(tx: ReadTx, change: AttachmentChange): readonly string[] {
-  const { before, after, stored } = change
+  const { before, after, peers } = change
   const has = aliasesOf(after.spec)
   const lost = (servingSpec(before)?.task?.networks ?? [])
     .filter(({ target }) => isOn(after.spec?.task, target))
@@ -67,9 +70,10 @@ export function lostAliasTexts(tx: ReadTx, change: AttachmentChange): readonly s
       aliases
         .filter(name => !name.includes('.') && !has.includes(name))
         .filter(
-          name => !stored.some(({ id }) => aliasesOf(tx.get('service', id)?.spec).includes(name)),
+          name =>
+            !peers.stored.some(({ id }) => aliasesOf(tx.get('service', id)?.spec).includes(name)),
         )
-        .filter(() => peersOn(change, [target]).some(peer => isRunning(tx, peer))),
+        .filter(() => runningPeers(tx, change, [target]).length > 0),
     )
   if (lost.length === 0) return []
   return [
@@ -79,7 +83,10 @@ export function lostAliasTexts(tx: ReadTx, change: AttachmentChange): readonly s
 
 /** Lists the removed services that the outgoing tasks of a service can reach until the change. */
 export function prunedPeerTexts(tx: ReadTx, change: AttachmentChange): readonly string[] {
-  const pruned = peersOn(change, networksOf(servingSpec(change.before))).filter(
+  const pruned = change.peers.on(
+    change.before,
+    networksOf(servingSpec(change.before)),
+    'pruned',
     peer =>
       !tx.get('service', peer.id) &&
       !!peer.spec &&
@@ -94,31 +101,29 @@ export function prunedPeerTexts(tx: ReadTx, change: AttachmentChange): readonly 
 
 /** Lists the possible clients that keep running while the service releases a virtual IP. */
 export function cachedAddressTexts(tx: ReadTx, change: AttachmentChange): readonly string[] {
-  const keepsRunning = (peer: Service): boolean => {
-    const next = tx.get('service', peer.id)
-    return !!next && !dependsOn(next, change.after) && equal(next.spec?.task, peer.spec?.task)
-  }
-  const clients = cachingPeers(tx, change).filter(keepsRunning).map(nameOf)
+  const { before, after, peers } = change
+  if (releasedVirtualIps(before, after).length === 0) return []
+  const isUnchanged = (peer: Service): boolean =>
+    equal(tx.get('service', peer.id)?.spec?.task, peer.spec?.task) && isRunning(tx, peer)
+  const clients = peers
+    .on(before, networksOf(before.spec), 'unchanged', isUnchanged)
+    .filter(peer => !dependsOn(tx.get('service', peer.id) ?? peer, after))
+    .filter(peer => mayCacheAddress(peer, before, after))
+    .map(nameOf)
   if (clients.length === 0) return []
   return [
     `releases a virtual IP that ${namesText(clients)} may have cached; to restart such a client with it, add ${nameOf(change.after)} to that client's depends_on`,
   ]
 }
 
-function cachingPeers(tx: ReadTx, change: AttachmentChange): readonly Service[] {
-  const { before, after } = change
-  if (releasedVirtualIps(before, after).length === 0) return []
-  return peersOn(change, networksOf(before.spec)).filter(
-    peer => mayCacheAddress(peer, before, after) && isRunning(tx, peer),
-  )
-}
-
 /** Returns the warnings for one service whose update has been written to `tx`. */
 export function attachmentWarnings(tx: ReadTx, before: Service): readonly string[] {
   const [stack, after] = [stackOf(before), tx.get('service', before.id)]
   if (stack !== storedOwner(before) || !after || after.spec?.task === before.spec?.task) return []
-  const change = { before, after, stored: partsOf(tx, 'service', stack) }
-  const clients = cachingPeers(tx, change).map(nameOf)
+  const change = { before, after, peers: new StackPeers(partsOf(tx, 'service', stack)) }
+  const clients = runningPeers(tx, change, networksOf(before.spec))
+    .filter(peer => mayCacheAddress(peer, before, after))
+    .map(nameOf)
   const cached = `releases a virtual IP that ${namesText(clients)} may have cached; to restart a client, run: skein service update --force ${clients[0]}`
   return [
     ...lostPeerTexts(tx, change).slice(1),
@@ -127,21 +132,13 @@ export function attachmentWarnings(tx: ReadTx, before: Service): readonly string
   ].map(text => `service ${nameOf(before)}: ${text}`)
 }
 
-function peersOn({ before, stored }: AttachmentChange, ids: readonly string[]): readonly Service[] {
-  return stored.filter(
-    peer =>
-      peer.id !== before.id &&
-      !peer.oneOff &&
-      !peer.rollout?.hookOf &&
-      isOnAny(servingSpec(peer), ids),
-  )
+function runningPeers(
+  tx: ReadTx,
+  { before, peers }: AttachmentChange,
+  networkIds: readonly string[],
+): readonly Service[] {
+  return peers.on(before, networkIds, 'running', peer => isRunning(tx, peer))
 }
-
-const servingSpec = (service: Service): ServiceSpec | null =>
-  outgoingSpec(service) ?? effectiveService(service).spec
-
-const isOnAny = (spec: ServiceSpec | null, ids: readonly string[]): boolean =>
-  ids.some(id => isOn(spec?.task, id))
 
 const isRunning = (tx: ReadTx, { id }: Service): boolean => tx.tasksOfService(id).some(isActive)
 

@@ -18,6 +18,7 @@ import { hasStaticAddress } from '../../allocator/settle.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { partsOf, stackOf } from './labels.ts'
 import { cachedAddressTexts } from './lost-peers.ts'
+import { StackPeers } from './peers.ts'
 import { workloadText } from './network-users.ts'
 import type { StackPlanBuilder } from './pipeline/plan.ts'
 
@@ -33,10 +34,11 @@ export function yieldAddresses(tx: Tx, stack: string, plan: StackPlanBuilder): v
     const step = { kind: 'service', name: nameOf(before) }
     const { change, replacesTasks } = plan.step(step) ?? {}
     if (change === undefined) continue
+    const peers = new StackPeers(stored)
     plan.add({
       ...step,
       change: change === StackChange.KEEP ? StackChange.CHANGE : change,
-      details: [...texts, ...cachedAddressTexts(tx, { before, after, stored })],
+      details: [...texts, ...cachedAddressTexts(tx, { before, after, peers })],
       ...(tasks.length > 0 && !replacesTasks && replacementOf(tx, before)),
     })
   }

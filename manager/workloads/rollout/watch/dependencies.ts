@@ -1,5 +1,6 @@
 // The services whose outage could make a good revision fail.
 // @see docs/design/fallback.md#excuses
+import { memoized } from '../../../../runtime/collections.ts'
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { hasCrashed, STABLE_RUN_MS } from '../../../../services/model/crash.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
@@ -16,7 +17,7 @@ import { referencedService } from '../../../state/name-binding.ts'
 import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { revisionsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
+import { revisionsOf, partsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
 
 /** How long one outage of a dependency or a node excuses failures. */
 export const EXCUSE_MAX_MS = WAIT_LIMIT_MS
@@ -65,13 +66,20 @@ export function neighborsOf(tx: ReadTx, service: Service): readonly Service[] {
   const stack = stackOf(service)
   const networks = new Set(service.spec?.task?.networks.map(({ target }) => target))
   if (stack === undefined || networks.size === 0) return []
-  return servicesOf(tx, stack).filter(
-    each =>
-      each.id !== service.id &&
-      isLongRunning(each) &&
-      each.spec?.task?.networks.some(({ target }) => networks.has(target)),
-  )
+  const known = knownMembers(partsOf(tx, 'service', stack))
+  const key = [...networks].join()
+  const members =
+    known.get(key) ??
+    servicesOf(tx, stack).filter(
+      each =>
+        isLongRunning(each) && each.spec?.task?.networks.some(({ target }) => networks.has(target)),
+    )
+  known.set(key, members)
+  return members.filter(({ id }) => id !== service.id)
 }
+
+/** The members of each set of networks, because most services of a stack have the same networks. */
+const knownMembers = memoized((_: readonly Service[]) => new Map<string, readonly Service[]>())
 
 /**
  * Returns a cached function for the time until which failures are excused, which is undefined if no

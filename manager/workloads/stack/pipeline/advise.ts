@@ -11,6 +11,7 @@ import { addServiceEffects } from '../effects/services.ts'
 import { addVolumeSteps } from '../effects/volumes.ts'
 import { groupWarnings, quorumWarnings } from '../group-checks.ts'
 import { groupSteps } from '../group-steps.ts'
+import { StackPeers } from '../peers.ts'
 import { volumesOfDeploy, volumesWithPolicy } from '../volumes.ts'
 import { describeNetworkMoves } from '../network-steps.ts'
 import { describeTakenAddresses } from '../yielded-addresses.ts'
@@ -20,8 +21,9 @@ import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
 
 export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
   const { declared, stored, earlier, groups, before, replaced } = comparison
+  const peers = new StackPeers(stored)
   for (const change of replaced) {
-    const details = adviceFor(tx, { ...change, stored })
+    const details = adviceFor(tx, { ...change, peers })
     plan.add({ kind: 'service', name: nameOf(change.after), details })
   }
   describeNetworkMoves(tx, declared.name, plan)
