@@ -94,7 +94,7 @@ function unfinished(cluster: SimulatedCluster, includesWatch: boolean): Map<Serv
 
 /** Whether the plan said that each of the services is blocked, or one that it depends on. */
 function wasAnnounced(waiting: readonly Service[], steps: readonly StackStep[]): boolean {
-  const blocked = new Set(steps.flatMap(step => (Reflect.get(step, 'blocked') ? step.name : [])))
+  const blocked = new Set(steps.flatMap(step => (step.blocked ? step.name : [])))
   // The iteration includes the names that it adds.
   for (const name of blocked)
     for (const service of waiting)
