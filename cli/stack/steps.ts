@@ -1,6 +1,12 @@
-import { type ServiceEffects, StackChange, type StackStep, v1 } from '../../proto/index.ts'
-import { effectLines, stepSummary } from '../../services/format/plan.ts'
-import { MARK_NAMES, markText } from '../../services/model/step-marks.ts'
+import { type ServiceEffects, StackChange, type StackStep } from '../../proto/index.ts'
+import {
+  effectLines,
+  FAILURE_NAMES,
+  MARK_NAMES,
+  markText,
+  ORDER_NAMES,
+  stepSummary,
+} from '../../services/format/plan.ts'
 import { fieldReport } from '../output/report.ts'
 import { shownChanges, type ValueFlags } from '../output/values.ts'
 
@@ -64,17 +70,11 @@ function inOrder(steps: readonly StackStep[]): readonly StackStep[] {
 }
 
 function effectsReport(effects: ServiceEffects): object {
-  const { Order, OnFailure } = v1.ServiceEffects
   return {
-    Order: enumName(Order, effects.order),
+    Order: ORDER_NAMES[effects.order],
     Interrupts: effects.interrupts,
-    OnFailure: enumName(OnFailure, effects.onFailure),
+    OnFailure: FAILURE_NAMES[effects.onFailure],
     Data: effects.data.map(({ kind, name, nodes }) => ({ Kind: kind, Name: name, Nodes: nodes })),
     UpdatedTag: effects.updatedTag,
   }
-}
-
-function enumName(values: object, value: number): string {
-  const [name = ''] = Object.entries(values).find(([, each]) => each === value) ?? []
-  return name.toLowerCase().replaceAll('_', '-')
 }

@@ -2,35 +2,53 @@
 import {
   type DataLocation,
   type DeployStackResponse,
-  type ServiceEffects,
   StackChange,
   type StackStep,
-  v1,
+  type StepMark,
 } from '../../proto/index.ts'
 import { namesText, pluralize } from './counted.ts'
 
-const { Order, OnFailure } = v1.ServiceEffects
+// The names of the enum values in numeric order, as JSON output has them.
+export const MARK_NAMES = ['interruption', 'data-left-behind', 'second-writer'] as const
+export const ORDER_NAMES = [
+  'no-restart',
+  'start',
+  'start-first',
+  'stop-first',
+  'by-member',
+  'stop',
+] as const
+export const FAILURE_NAMES = [
+  'not-watched',
+  'falls-back',
+  'rolls-back',
+  'stack-rolls-back',
+  'new-service',
+  'no-working-revision',
+  'data-may-be-migrated',
+  'migration-runs',
+  'continues',
+] as const
 
-const ORDERS: Readonly<Record<ServiceEffects['order'], string>> = {
-  [Order.NO_RESTART]: 'no restart',
-  [Order.START]: 'starts',
-  [Order.START_FIRST]: 'start-first',
-  [Order.STOP_FIRST]: 'stop-first',
-  [Order.BY_MEMBER]: 'member by member',
-  [Order.STOP]: 'stops',
+const ORDERS: Readonly<Record<(typeof ORDER_NAMES)[number], string>> = {
+  'no-restart': 'no restart',
+  start: 'starts',
+  'start-first': 'start-first',
+  'stop-first': 'stop-first',
+  'by-member': 'member by member',
+  stop: 'stops',
 }
 
-const FAILURES: Readonly<Record<ServiceEffects['onFailure'], string>> = {
-  [OnFailure.NOT_WATCHED]: '',
-  [OnFailure.FALLS_BACK]: 'a failure is undone',
-  [OnFailure.ROLLS_BACK]: 'a failure rolls the service back',
-  [OnFailure.STACK_ROLLS_BACK]: 'a failure rolls the whole stack back',
-  [OnFailure.NEW_SERVICE]: 'a failure is not undone (new service)',
-  [OnFailure.NO_WORKING_REVISION]: 'a failure is not undone (no revision to fall back to)',
-  [OnFailure.DATA_MAY_BE_MIGRATED]:
-    'a failure is not undone once the new version has run on the data',
-  [OnFailure.MIGRATION_RUNS]: 'a failure is not undone once the migration has run',
-  [OnFailure.CONTINUES]: 'a failure is not undone (failure_action: continue)',
+const FAILURES: Readonly<Record<(typeof FAILURE_NAMES)[number], string>> = {
+  'not-watched': '',
+  'falls-back': 'a failure is undone',
+  'rolls-back': 'a failure rolls the service back',
+  'stack-rolls-back': 'a failure rolls the whole stack back',
+  'new-service': 'a failure is not undone (new service)',
+  'no-working-revision': 'a failure is not undone (no revision to fall back to)',
+  'data-may-be-migrated': 'a failure is not undone once the new version has run on the data',
+  'migration-runs': 'a failure is not undone once the migration has run',
+  continues: 'a failure is not undone (failure_action: continue)',
 }
 
 /** Returns the text that follows the name of a step's object. */
@@ -55,18 +73,23 @@ export function stepSummary(step: StackStep): string {
 /** Says what happens to a service, and where its data is. A 0.5 leader reports no effects. */
 export function effectLines({ effects }: StackStep): readonly string[] {
   if (!effects) return []
-  const { order, orderReason, interrupts, onFailure, updatedTag, data } = effects
-  const isUpdate = order !== Order.START && order !== Order.STOP && order !== Order.NO_RESTART
+  const { orderReason, interrupts, onFailure, updatedTag, data } = effects
+  const order = ORDER_NAMES[effects.order]
+  const isUpdate = order === 'start-first' || order === 'stop-first' || order === 'by-member'
   const parts = [
     orderReason === '' ? ORDERS[order] : `${ORDERS[order]}, because ${orderReason}`,
     isUpdate && !interrupts ? 'no interruption' : '',
-    FAILURES[onFailure],
+    FAILURES[FAILURE_NAMES[onFailure]],
   ]
   return [
     parts.filter(Boolean).join('; '),
     data.length > 0 ? `data: ${data.map(locationText).join('; ')}` : '',
     updatedTag && `${updatedTag} now resolves to a newer image`,
   ].filter(Boolean)
+}
+
+export function markText({ kind, text }: StepMark): string {
+  return `${MARK_NAMES[kind].replaceAll('-', ' ')}: ${text}`
 }
 
 function locationText({ kind, name, nodes }: DataLocation): string {

@@ -1,18 +1,12 @@
 // A marked step of a plan interrupts a service or leaves data behind.
 import { make } from '../../proto/codec.ts'
 import { type DeployStackRequest, type StackStep, type StepMark, v1 } from '../../proto/index.ts'
+import { markText } from '../format/plan.ts'
 
 /** The kinds of marks that make a deploy fail. */
 export type FatalMarks = Pick<DeployStackRequest, 'failOnInterruption' | 'failOnDataLeftBehind'>
 
-const { INTERRUPTION, DATA_LEFT_BEHIND, SECOND_WRITER } = v1.StepMark.Kind
-
-/** The names of the kinds in `--fail-on` and in JSON output. */
-export const MARK_NAMES: Readonly<Record<StepMark['kind'], string>> = {
-  [INTERRUPTION]: 'interruption',
-  [DATA_LEFT_BEHIND]: 'data-left-behind',
-  [SECOND_WRITER]: 'second-writer',
-}
+const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
 
 export function interruption(text: string): StepMark {
   return make(v1.StepMark, { kind: INTERRUPTION, text })
@@ -20,10 +14,6 @@ export function interruption(text: string): StepMark {
 
 export function dataLeftBehind(text: string): StepMark {
   return make(v1.StepMark, { kind: DATA_LEFT_BEHIND, text })
-}
-
-export function markText({ kind, text }: StepMark): string {
-  return `${MARK_NAMES[kind].replaceAll('-', ' ')}: ${text}`
 }
 
 /** Returns one line for each fatal mark. */

@@ -1,7 +1,11 @@
 import { type DeployStackResponse, StackChange, type StackStep } from '../../../proto/index.ts'
-import { effectLines, planWarnings, standingCountText } from '../../../services/format/plan.ts'
+import {
+  effectLines,
+  markText,
+  planWarnings,
+  standingCountText,
+} from '../../../services/format/plan.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
-import { markText } from '../../../services/model/step-marks.ts'
 import { Changes } from '../../parts/changes.tsx'
 
 const BADGES = new Map<number, readonly [word: string, look: string]>([

@@ -1,6 +1,6 @@
 // Predicts whether a failed update is undone, by asking the fallback about tasks that have run.
 // @see docs/design/fallback.md
-import { type Service, type ServiceEffects, type Task, v1 } from '../../../../proto/index.ts'
+import { type Service, type ServiceEffects, v1 } from '../../../../proto/index.ts'
 import { migrationJobOf } from '../../../../services/model/migrations.ts'
 import { hasSameImage } from '../../../../services/model/same-tasks.ts'
 import { isJob } from '../../../../services/model/service.ts'
@@ -27,11 +27,11 @@ export function failureOutcome(tx: ReadTx, service: Service): ServiceEffects['on
   if (!mayFailRevision(service)) return OnFailure.CONTINUES
   if (rollsBackOnFailure(service, spec.update)) return OnFailure.ROLLS_BACK
   if (!watch || !service.workingSpec) return OnFailure.NO_WORKING_REVISION
-  const tasks: readonly Task[] = runningTasks(tx, service).map(old => ({
-    ...successorOf(old, service),
-    desiredState: old.desiredState,
-    status: old.status,
-  }))
+  // Each slot as it will be once the new revision runs there.
+  const tasks = runningTasks(tx, service).map(old => {
+    const { spec: task, specVersion, storage } = successorOf(old, service)
+    return { ...old, spec: task, specVersion, storage }
+  })
   const migrated = migratedTasks(service, {
     tasks,
     hasOlderImage: isRollback(service) && hasOlderImage(tx, service),
