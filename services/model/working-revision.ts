@@ -10,9 +10,6 @@ import {
 } from '../../proto/index.ts'
 import { isPaused, isPausedManually, isRollback } from './update.ts'
 import { memoized } from '../../runtime/collections.ts'
-import { isJob, changesMode } from './service.ts'
-import { writtenVolumes } from './task-shutdown.ts'
-import { hasSameImage } from './same-tasks.ts'
 
 /** How long a revision is watched after its update has completed, unless `monitor` is set. */
 export const WATCH_MS = 60_000
@@ -151,24 +148,4 @@ export function mayFailRevision(service: Service): boolean {
     !isLastResort(service) &&
     configs.every(each => each?.failureAction !== UpdateFailureAction.FAILURE_CONTINUE)
   )
-}
-
-/** Whether a failed update is rolled back. Otherwise it pauses, and its failed slots fall back. */
-export function rollsBackOnFailure(service: Service, config?: UpdateConfig | null): boolean {
-  const action = config?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
-  const isAllowed = action !== UpdateFailureAction.FAILURE_PAUSE || mayReturnToMode(service)
-  return isAllowed && !isRollback(service)
-}
-
-/**
- * A paused update falls back to the working revision. A change of mode has none, so it is rolled
- * back instead, unless that would run a job again or put an older image on changed data.
- */
-function mayReturnToMode(service: Service): boolean {
-  const { spec, previousSpec } = service
-  if (!spec || !previousSpec || !changesMode(previousSpec, spec) || isJob(previousSpec))
-    return false
-  const hasData =
-    writtenVolumes({ spec: spec.task }).length > 0 || !!service.keptVolumes?.slots.length
-  return !hasData || hasSameImage(spec.task, previousSpec.task)
 }

@@ -40,7 +40,7 @@ export function withWorkingRevision(
   next: Service,
   nowMs: number,
 ): Service {
-  // A slot cannot run a revision of another mode, so a failed change of mode is rolled back instead.
+  // A slot cannot run a revision of another mode, so a failed change of mode is rolled back.
   if ([before.spec, before.workingSpec].some(spec => changesMode(spec, next.spec)))
     return { ...next, ...NO_WATCH, rollbackVersion: 0 }
   if (!next.spec || isJob(next.spec)) return next

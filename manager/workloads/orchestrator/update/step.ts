@@ -23,7 +23,7 @@ import { completionObstacle, fileRollbackWait, reportWait } from './wait.ts'
 import { type RevisionFailure, revisionFailure } from './verdict.ts'
 import { failsHealthCheck } from '../../../../services/model/group-health.ts'
 import { hasMovedPort } from '../../../../services/routes/moving.ts'
-import { rollsBackOnFailure } from '../../../../services/model/working-revision.ts'
+import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
 
 const FILES_RECHECK_MS = 500
 

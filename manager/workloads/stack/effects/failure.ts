@@ -9,7 +9,6 @@ import {
   isLastResort,
   mayFailRevision,
   mayReturn,
-  rollsBackOnFailure,
 } from '../../../../services/model/working-revision.ts'
 import { referencedService } from '../../../state/name-binding.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -17,6 +16,7 @@ import { sourcesTakenOver } from '../../orchestrator/facts.ts'
 import { migratedTasks } from '../../orchestrator/update/migration.ts'
 import { hasOlderImage } from '../../rollout/working.ts'
 import { runningTasks, successorOf } from './order.ts'
+import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
 
 const { OnFailure } = v1.ServiceEffects
 

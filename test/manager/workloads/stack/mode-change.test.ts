@@ -99,6 +99,14 @@ t.test('a host-mode port makes the change stop-first', async t => {
   t.equal(layout(), 'n1,n2,n3')
 })
 
+t.test('a stop-first change whose tasks fail returns to the old mode', async t => {
+  const { deploy, change, layout } = await aShop(t)
+  const endpoint = { ports: [{ target: 80, published: 8080, mode: PublishMode.HOST }] }
+  await deploy([web({ ...ONE, endpoint })])
+  t.match(await change(web({ ...GLOBAL, endpoint }, { image: 'bad' })), { overlap: false })
+  t.equal(layout(), 'slot 1')
+})
+
 t.test("a replica starts on a global service's copy of a volume, after its writer", async t => {
   const { deploy, change, live } = await aShop(t)
   await deploy([web(GLOBAL, DATA, ['node.hostname == n3'])])
