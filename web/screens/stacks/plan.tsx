@@ -25,7 +25,10 @@ export function differences({ steps }: DeployStackResponse): readonly StackStep[
 export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
   const paths = plan.steps.filter(({ kind }) => kind === 'path' || kind === 'group')
   const changes = differences(plan)
-  const listed = new Set([...changes, ...plan.steps.filter(({ marks }) => marks.length > 0)])
+  const listed = new Set([
+    ...changes,
+    ...plan.steps.filter(({ marks, blocked }) => marks.length > 0 || blocked),
+  ])
   const kept = plan.steps.length - new Set([...paths, ...listed]).size
   const { caused, standing } = planWarnings(plan)
   return (

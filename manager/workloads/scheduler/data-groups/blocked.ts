@@ -15,14 +15,25 @@ import { allowsBesidesVolumes, type PlacedVolume } from './split.ts'
 import { make } from '../../../../proto/codec.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { isHeldForBackup, isHeldForRollback } from '../../../data/volumes/home.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { isDesired } from '../../../../services/model/task.ts'
 
-/** Returns why each blocked service cannot start and what resolves it, by service name. */
+/**
+ * Returns why each blocked service cannot start and what resolves it, by service name.
+ * @param before the deploy's services as they were before it, by ID
+ */
 export function blockedByData(
   tx: ReadTx,
-  services: readonly Service[],
+  before: ReadonlyMap<string, Service | undefined>,
 ): ReadonlyMap<string, string> {
-  const members = services
-    .filter(service => !service.stopped)
+  // An unchanged service may still be waiting since an earlier deploy.
+  const needsNode = (service: Service): boolean =>
+    service.spec !== before.get(service.id)?.spec ||
+    isRolloutHeld(service) ||
+    tx.tasksOfService(service.id).some(task => isDesired(task) && task.nodeId === '')
+  const members = [...before.keys()]
+    .flatMap(id => tx.get('service', id) ?? [])
+    .filter(service => !service.stopped && needsNode(service))
     .flatMap(service => memberOf(service) ?? [])
     .filter(({ replicas, volumes }) => replicas > 0 && volumes.length > 0)
   return members.length > 0 ? new DataForecast(tx, members).blocked() : new Map()

@@ -28,11 +28,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   }
   describeNetworkMoves(tx, declared.name, plan)
   describeTakenAddresses(tx, declared.name, plan)
-  const changed = [...before].flatMap(([id, old]) => {
-    const service = tx.get('service', id)
-    return service && service.spec !== old?.spec ? [service] : []
-  })
-  for (const [name, blocked] of blockedByData(tx, changed))
+  for (const [name, blocked] of blockedByData(tx, before))
     plan.add({ kind: 'service', name, blocked })
   for (const step of groupSteps(tx, declared.name)) plan.add(step)
   if (!declared.isRollback) plan.warn(groupWarnings(tx, declared.name, groups))

@@ -64,6 +64,7 @@ t.test('a service mounts the volume of a service on another node', async t => {
       'its volumes are on different nodes (shop_b on n2; shop_a on n1); after the deploy, run: skein volume move shop_b --to n1',
   })
   t.same(await deploy(next), blocked)
+  t.same(await deploy(next, true), blocked, 'a later plan repeats it')
   t.equal(running(), 'n1:1,n2:1')
   await follow(blocked)
   t.equal(running(), 'n1:1,n1:2')

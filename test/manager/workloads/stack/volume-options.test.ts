@@ -59,7 +59,8 @@ t.test('stops all users of a share whose export changes, and can be rolled back'
   })
   t.notMatch(warnings.join(), /not in effect/)
   t.notOk(await mixes())
-  const state = () => tasks().map(task => `${deviceOf(task)} ${task.storage?.recreatedVolumes.join()}`)
+  const state = () =>
+    tasks().map(task => `${deviceOf(task)} ${task.storage?.recreatedVolumes.join()}`)
   t.same(state(), Array(3).fill(':/new shop_data'))
   await back(1)
   await run(15 * SECOND)
