@@ -28,7 +28,7 @@ export function partsOf<K extends PartKind>(
 }
 
 /** The store returns the same list until an object changes, and a deploy asks for each service. */
-const knownParts = memoized((_: readonly object[]) => new Map<string, readonly object[]>())
+const knownParts = memoized<readonly object[], Map<string, readonly object[]>>(() => new Map())
 
 /** Returns a stack's services, excluding hook jobs and services that a deploy has removed. */
 export function servicesOf(tx: ReadTx, stack: string): readonly Service[] {

@@ -79,7 +79,7 @@ export function neighborsOf(tx: ReadTx, service: Service): readonly Service[] {
 }
 
 /** The members of each set of networks, because most services of a stack have the same networks. */
-const knownMembers = memoized((_: readonly Service[]) => new Map<string, readonly Service[]>())
+const knownMembers = memoized<readonly Service[], Map<string, readonly Service[]>>(() => new Map())
 
 /**
  * Returns a cached function for the time until which failures are excused, which is undefined if no

@@ -106,7 +106,10 @@ t.test('an unchanged file restarts nothing if 0.5 stored its read-only paths as 
   await deployAll(cluster, { ...asData, ...CERTS, 'certs.conf': 'one' })
   await cluster.store.update(tx => {
     for (const path of tx.list('path'))
-      tx.update('path', { ...path, copies: path.copies.map(({ unwritten: _, ...copy }) => copy) })
+      tx.update('path', {
+        ...path,
+        copies: path.copies.map(copy => ({ ...copy, unwritten: false })),
+      })
   })
   const before = taskIds(cluster)
   await deployAll(cluster, files, files)
