@@ -71,8 +71,8 @@ export function deployNetwork(
 
   if (!found?.spec || !next.spec) return { id: next.id, change: StackChange.ADD, details: [] }
   const details = [...changedSettings(found.spec, next.spec)]
-  if (details.includes('subnets') && spec.ipam.length === 0 && next.subnet !== '')
-    details.push(`keeps subnet ${next.subnet}`)
+  const isUndeclared = spec.ipam.length === 0 && !equal(found.spec.ipam, next.spec.ipam)
+  if (isUndeclared && next.subnet !== '') details.push(`keeps subnet ${next.subnet}`)
   const isSame = details.length === 0 && next.id === found.id
   return { id: next.id, change: isSame ? StackChange.KEEP : StackChange.CHANGE, details }
 }

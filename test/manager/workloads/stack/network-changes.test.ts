@@ -1,11 +1,18 @@
-// Goal: a deploy applies any change of a network's settings, with as little disturbance as possible.
+// Goal: a deploy applies any change of a network's settings with the least disturbance.
 // Method: deploy to in-memory agents, and look at the running tasks after every write.
 import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { StackChange, type Task, TaskState, v1 } from '../../../../proto/index.ts'
+import {
+  MountType,
+  type NetworkSpecInit,
+  StackChange,
+  type Task,
+  TaskState,
+  v1,
+} from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
-import { ATOMIC } from './fixture.ts'
+import { ATOMIC, spec } from './fixture.ts'
 import { aNetworkedStack, attached, FIRST, NET, shop, subnets } from './network-fixture.ts'
 
 const SECOND_SUBNET = subnets('10.2.0.0/24')
@@ -196,4 +203,48 @@ t.test('a network with outside workloads changes only in place', async t => {
   })
   await s.change({ ...FIRST, attachable: true })
   t.equal(s.networks()[0]?.spec?.attachable, true)
+})
+
+t.test('global services, volumes and groups survive either kind of move', async t => {
+  const group = { name: 'ring', labels: { 'skein.group': 'ring' } }
+  const mounts = [
+    { type: MountType.VOLUME, source: 'data', target: '/data', volumeDriver: 'local' },
+  ]
+  const db = spec('db', 'v1', { task: { container: { mounts }, networks: [{ target: NET }] } })
+  const services = [
+    attached('agent', { global: {} }),
+    attached('ring', { replicated: { replicas: 3 }, annotations: group }),
+    db,
+  ]
+  const s = await aNetworkedStack(t, services)
+  const { moments } = await s.change(SECOND_SUBNET, services)
+  t.ok(moments.every(tasks => tasks.filter(task => task.serviceName === 'ring').length >= 2))
+  t.ok(moments.every(areConnected))
+  t.same([s.summary(), s.prefixes()], [[`${NET} 10.2.0.0/24`], Array(6).fill('10.2.0')])
+  await s.change(subnets('10.2.0.0/16'), services)
+  t.same([s.summary(), s.live().length], [[`${NET} 10.2.0.0/16`], 6])
+  t.match(s.results(), [/succeeded/, /succeeded/, /succeeded/])
+})
+
+t.test('a lost node does not hold up an overlapping subnet', async t => {
+  const s = await aNetworkedStack(t)
+  s.w.agent('n2').silent = true
+  await s.run(60 * SECOND)
+  await s.change(WIDER)
+  t.same(s.summary(), [`${NET} 10.1.0.0/16`])
+  t.match(s.results(), [/succeeded/, /succeeded/])
+})
+
+t.test('two networks exchange their subnets', async t => {
+  const s = await aNetworkedStack(t)
+  const both = (own: NetworkSpecInit, other: NetworkSpecInit) => ({
+    networks: [
+      { name: NET, spec: own },
+      { name: 'shop_back', spec: other },
+    ],
+  })
+  await s.deploy(shop(), both(FIRST, SECOND_SUBNET))
+  await s.deploy(shop(), both(SECOND_SUBNET, FIRST))
+  t.same(s.summary().toSorted(), ['shop_back 10.1.0.0/24', `${NET} 10.2.0.0/24`])
+  t.same(s.prefixes(), thrice('10.2.0'))
 })
