@@ -11,7 +11,7 @@ import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
 import { isTerminal, observedState, stateName, taskName } from '../../services/model/task.ts'
 import { pauseText } from '../../services/model/update.ts'
 import { hasFallenBack } from '../../services/model/working-revision.ts'
-import { watchLimitMs } from '../../services/routes/moving.ts'
+import { watchEndMs } from '../../services/model/working-revision.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
 import type { Api } from '../connection.ts'
 import { unlessMissing } from '../failure.ts'
@@ -93,7 +93,7 @@ export async function whyServiceReport(
     service,
     tasks.filter(task => !names.isLost(task.nodeId)),
   )
-  const [cause, watchEnd] = [failedTask(service, tasks), watchLimitMs(service)]
+  const [cause, watchEnd] = [failedTask(service, tasks), watchEndMs(service)]
   return {
     Service: {
       ID: service.id,

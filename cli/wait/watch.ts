@@ -3,16 +3,16 @@ import { type Service, type Task, WaitReason } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { appliedAtMs } from '../../services/model/task.ts'
 import { WATCH_MS } from '../../services/model/working-revision.ts'
-import { watchLimitMs } from '../../services/routes/moving.ts'
+import { watchEndMs } from '../../services/model/working-revision.ts'
 import { waitCause, waitOf } from '../../services/model/wait.ts'
 
 /** Returns the notice that the watch continues, or '' if none of the services is watched. */
 export function watchNotice(services: readonly Service[], nowMs: number): string {
-  const watched = services.filter(service => watchLimitMs(service) !== undefined)
+  const watched = services.filter(service => watchEndMs(service) !== undefined)
   if (watched.length === 0) return ''
   // The client's clock may differ from the leader's.
   const leftMs = (service: Service): number =>
-    (watchLimitMs(service) ?? 0) - Math.max(nowMs, service.watch?.completedAtMs ?? 0)
+    (watchEndMs(service) ?? 0) - Math.max(nowMs, service.watch?.completedAtMs ?? 0)
   return watchText(watched.map(displayName).join(', '), Math.max(...watched.map(leftMs)))
 }
 

@@ -61,20 +61,27 @@ export function inheritedHostnames(
   if (!old.spec || !next.spec || isGlobal(old.spec) !== isGlobal(next.spec)) return []
   const { task: spec } = old.spec
   const tasks = tx.tasksOfService(old.id)
-  // The new slots are numbered from 1, while scaling down may have left gaps in the old ones.
-  const isNumbered = spec?.container?.mounts.some(({ source }) => source.includes('.Task.Slot'))
-  const used = isNumbered ? [] : tasks.filter(isDesired).map(({ slot }) => slot)
-  const numbers = new Set(used.sort((a, b) => a - b))
   const count = Math.max(1, maxReplicas(old.spec) ?? 0, maxReplicas(next.spec) ?? 0)
-  for (let slot = 1; numbers.size < count; slot++) numbers.add(slot)
   const slots: readonly Slot[] = isGlobal(old.spec)
     ? tx.list('node').map(({ id }) => ({ slot: 0, nodeId: id }))
-    : [...numbers].map(slot => ({ slot, nodeId: '' }))
+    : inheritedSlots(tx, old, count).map(slot => ({ slot, nodeId: '' }))
   return slots.slice(0, KEPT_SLOTS_MAX).flatMap((from, index) => {
     if (!keepsHostname(old, from, spec)) return []
     const own = tasks.filter(task => isSameSlot(task, from))
     return { ...from, slot: from.slot && index + 1, hostname: hostnameOf(tx, old, from, own) }
   })
+}
+
+/**
+ * Returns the slots of `old` that the slots of a new service take over. Those are numbered from 1,
+ * while scaling down may have left gaps in the old ones.
+ */
+export function inheritedSlots(tx: ReadTx, old: Service, count: number): readonly number[] {
+  const isNumbered = old.spec?.task?.container?.mounts.some(it => it.source.includes('.Task.Slot'))
+  const used = isNumbered ? [] : tx.tasksOfService(old.id).filter(isDesired)
+  const numbers = new Set(used.map(({ slot }) => slot).sort((a, b) => a - b))
+  for (let slot = 1; numbers.size < count; slot++) numbers.add(slot)
+  return [...numbers]
 }
 
 /** Returns the name that the slot keeps while it has no task, if it keeps one. */

@@ -31,8 +31,9 @@ export function isMeshPort(port: Port): boolean {
  * Whether the service publishes routing mesh ports. This includes ports from the previous spec,
  * which tasks continue to serve until the new spec has replaced them.
  */
-export function publishesMeshPorts({ spec, endpoint, watch }: Service): boolean {
+export function publishesMeshPorts({ spec, endpoint, watch, movingPorts }: Service): boolean {
   return (
+    movingPorts.length > 0 ||
     spec?.endpoint?.ports.some(isMeshPort) === true ||
     endpoint?.ports.some(isMeshPort) === true ||
     Boolean(watch?.workingPorts.length)

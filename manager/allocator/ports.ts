@@ -9,7 +9,7 @@ import {
   type Task,
 } from '../../proto/index.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
-import { PortSet } from '../../services/model/port.ts'
+import { PortSet, portsConflict } from '../../services/model/port.ts'
 import { hasProcess, isActive } from '../../services/model/task.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -23,6 +23,9 @@ export const DYNAMIC_PORT_MAX = 32_767
 /** How long the ports of a starting container stay reserved without a response from the engine. */
 const START_LIMIT_MS = 60_000
 
+/** Whether the change that is being admitted takes a port away from a service. */
+export type PortRelease = (service: Service, port: Port) => boolean
+
 /**
  * Returns the reason why the ports in `spec` conflict with ports that are already published, or
  * undefined if there is no conflict. A routing mesh port conflicts with the same port of any other
@@ -34,6 +37,7 @@ export function findPortConflict(
   tx: ReadTx,
   spec: ServiceSpec,
   serviceId: string,
+  isReleased?: PortRelease,
 ): string | undefined {
   const ports = spec.endpoint?.ports ?? []
   if (ports.length === 0) return undefined
@@ -42,7 +46,9 @@ export function findPortConflict(
     if (own.has(port)) return `port '${port.published}' is published twice`
     own.add(port)
   }
-  const conflict = conflictWithServices(tx, own, serviceId, portsOf)
+  const conflict = conflictWithServices(tx, own, serviceId, other =>
+    portsOf(other).filter(port => !isReleased?.(other, port)),
+  )
   if (conflict !== undefined) return conflict
   for (const container of tx.list('container')) {
     const { spec: other, id, taskId } = container
@@ -59,9 +65,13 @@ export function findPortConflict(
  * @throws StatusError FailedPrecondition, with the other service in the message
  */
 export function checkUnallocated(tx: ReadTx, ports: readonly Port[], serviceId: string): void {
-  if (ports.length === 0 || tx.get('service', serviceId)?.retiring) return
+  const service = tx.get('service', serviceId)
+  if (ports.length === 0 || service?.retiring) return
+  // A rollout that is held still asks for the ports that the service has given away.
+  const moving = new PortSet(service?.movingPorts.flatMap(({ port }) => port ?? []) ?? [])
+  const own = new PortSet(ports.filter(port => !moving.has(port)))
   const allocated = ({ endpoint }: Service): readonly Port[] => endpoint?.ports ?? []
-  const conflict = conflictWithServices(tx, new PortSet(ports), serviceId, allocated)
+  const conflict = conflictWithServices(tx, own, serviceId, allocated)
   if (conflict !== undefined) throw new StatusError('FailedPrecondition', conflict)
 }
 
@@ -76,6 +86,10 @@ function conflictWithServices(
     for (const port of held(other)) {
       const mine = own.find(port)
       if (!mine || (mine.mode === PublishMode.HOST && port.mode === PublishMode.HOST)) continue
+      const isMoving = other.movingPorts.some(
+        it => it.successorId === serviceId && it.port && portsConflict(it.port, port),
+      )
+      if (isMoving) continue
       const name = nameOf(other)
       const mode = port.mode === PublishMode.HOST ? 'a host-published' : 'an ingress'
       return `port '${port.published}' is already in use by service '${name}' (${other.id}) as ${mode} port`
@@ -136,9 +150,15 @@ export function portsOfServices(tx: ReadTx, exceptId: string): readonly Port[] {
     .flatMap(portsOf)
 }
 
-/** Returns the service's allocated ports, together with the ports in its spec. */
-function portsOf({ endpoint, spec }: Service): readonly Port[] {
-  return [...(endpoint?.ports ?? []), ...(spec?.endpoint?.ports ?? [])]
+/** Returns the ports that the service no longer declares, but still serves. */
+export function keptPorts({ movingPorts }: Service): readonly Port[] {
+  return movingPorts.flatMap(({ port, handedOver }) => (port && !handedOver ? port : []))
+}
+
+/** Returns the service's allocated ports, together with those in its spec and those that it passes on. */
+function portsOf({ endpoint, spec, movingPorts }: Service): readonly Port[] {
+  const moving = movingPorts.flatMap(({ port }) => port ?? [])
+  return [...(endpoint?.ports ?? []), ...(spec?.endpoint?.ports ?? []), ...moving]
 }
 
 /**
@@ -211,8 +231,13 @@ function lowestFree(port: Port, isFree: (port: Port) => boolean): number {
 }
 
 /** @throws StatusError InvalidArgument if another service already publishes one of the ports */
-export function checkPorts(tx: ReadTx, spec: ServiceSpec, serviceId: string): void {
-  const conflict = findPortConflict(tx, spec, serviceId)
+export function checkPorts(
+  tx: ReadTx,
+  spec: ServiceSpec,
+  serviceId: string,
+  isReleased?: PortRelease,
+): void {
+  const conflict = findPortConflict(tx, spec, serviceId, isReleased)
   if (conflict !== undefined) {
     throw objectError('InvalidArgument', `service ${specName(spec)}`, conflict)
   }

@@ -1,5 +1,6 @@
 import { messageOf, StatusError } from '../../runtime/errors.ts'
 import type {
+  Endpoint,
   LocalNetwork,
   NetworkAttachment,
   NetworkAttachmentSpec,
@@ -9,6 +10,7 @@ import type {
 import { TaskState, v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
 import { displayName, specName } from '../../services/model/object-names.ts'
+import { PortSet } from '../../services/model/port.ts'
 import { isDesired, observedState } from '../../services/model/task.ts'
 import { macOf } from '../../services/net/ip.ts'
 import { isNodeLocal } from '../../services/net/local.ts'
@@ -17,6 +19,7 @@ import { equal } from '../../runtime/equal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { AddressReservation } from './address-reservation.ts'
 import { holdsAddresses } from './held-addresses.ts'
+import { keptPorts } from './ports.ts'
 import { ingressNetwork, isMeshPort } from './ingress.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { statusIn } from '../state/task-status.ts'
@@ -82,11 +85,12 @@ function allocated(
   tx: Tx,
   reservation: AddressReservation,
   task: Task,
-  endpoint: Task['endpoint'],
+  own: Task['endpoint'],
   nowMs: number,
 ): Task {
-  const wanted = wantedNetworks(tx, { ...task, endpoint })
   const service = task.serviceId === '' ? undefined : tx.get('service', task.serviceId)
+  const endpoint = own && service?.movingPorts.length ? withKeptPorts(own, service) : own
+  const wanted = wantedNetworks(tx, { ...task, endpoint })
   const networks = wanted.flatMap(each => attachmentOf(tx, reservation, task, each) ?? [])
   const bridging = service ? wanted.flatMap(each => bridgingAttachments(tx, service, each)) : []
   return {
@@ -112,6 +116,13 @@ function ifAvailable(
     if (error instanceof StatusError) return []
     throw error
   }
+}
+
+/** A new task also serves the ports of the mesh that its service keeps for a successor. */
+function withKeptPorts(endpoint: Endpoint, service: Service): Endpoint {
+  const own = new PortSet(endpoint.ports)
+  const kept = keptPorts(service).filter(port => isMeshPort(port) && !own.has(port))
+  return { ...endpoint, ports: [...endpoint.ports, ...kept] }
 }
 
 function endpointOf(tx: ReadTx, task: Task, service: Service | undefined): Task['endpoint'] {

@@ -10,7 +10,7 @@ import {
 } from '../../services/model/group-members.ts'
 import { nodeReference } from '../../services/model/node.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
-import { groupBy } from '../../runtime/collections.ts'
+import { groupBy, memoized } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { statusIn } from '../state/task-status.ts'
 import { waitOf } from '../../services/model/wait.ts'
@@ -102,17 +102,27 @@ export function isHeldBy(tx: ReadTx, task: Task, serviceId: string): boolean {
 
 /** Returns all members of the groups that lose one if the tasks stop. */
 function affectedMembers(tx: ReadTx, stopping: readonly Task[]): readonly GroupMember[] {
-  const groups = groupsOfTasks(tx, [...stopping, ...joinersOf(tx, stopping)])
-  return groups.flatMap(([group]) => storedMembers(tx, group))
+  return affectedGroups(tx, stopping).flatMap(group => storedMembers(tx, group))
+}
+
+export function affectedGroups(tx: ReadTx, stopping: readonly Task[]): readonly MemberGroup[] {
+  return groupsOfTasks(tx, [...stopping, ...joinersOf(tx, stopping)]).map(([group]) => group)
 }
 
 /** Returns the tasks that stop with these, because they join their namespaces, even indirectly. */
 function joinersOf(tx: ReadTx, tasks: readonly Task[]): readonly Task[] {
-  const direct = tasks.flatMap(({ id, nodeId }) =>
-    tx.tasksOnNode(nodeId).filter(other => other.joinedTaskId === id && isRunnable(other)),
+  const direct = tasks.flatMap(
+    ({ id, nodeId }) => joinersAmong(tx.tasksOnNode(nodeId)).get(id) ?? [],
   )
   return direct.length > 0 ? [...direct, ...joinersOf(tx, direct)] : []
 }
+
+const joinersAmong = memoized((tasks: readonly Task[]) =>
+  groupBy(
+    tasks.filter(task => task.joinedTaskId !== '' && isRunnable(task)),
+    task => task.joinedTaskId,
+  ),
+)
 
 /** Returns the tasks whose namespaces the task joins, even indirectly. */
 function joinedBy(tx: ReadTx, { joinedTaskId }: Task): readonly Task[] {

@@ -1,61 +1,206 @@
-// @see docs/design/handover.md#data-and-host-ports
-import { RolloutStage, type Service, type Wait, WaitReason } from '../../proto/index.ts'
-import { groupWait, isWorkingMember } from '../../services/model/group-members.ts'
-import { rolloutOf } from '../../services/model/rollout-record.ts'
-import { holdsResources, isDesired } from '../../services/model/task.ts'
-import type { ReadTx, Tx } from '../state/store/types.ts'
-import { deleteService } from '../state/delete-service.ts'
-import { groupObstacle, groupsOfTasks, requireMembers, storedMembers } from './group.ts'
-import { isWrittenOff } from './handover.ts'
+// The gate between two services: stops the old holder of what a successor needs, and keeps the
+// successor's tasks from starting before that.
+// @see docs/design/handover.md#between-services
+import {
+  type Predecessor,
+  type Service,
+  type Task,
+  type Wait,
+  WaitReason,
+} from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import type { MemberGroup } from '../../services/model/group.ts'
+import { groupWait, holdsSlot, isWorkingMember } from '../../services/model/group-members.ts'
+import { isLostNode } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
+import { isDirty } from '../../services/model/outdated.ts'
+import { isRolloutHeld } from '../../services/model/rollout.ts'
+import { holdsResources, isDesired, isRunnable } from '../../services/model/task.ts'
 import { waitOf } from '../../services/model/wait.ts'
+import { deleteService } from '../state/delete-service.ts'
+import type { ReadTx, Tx } from '../state/store/types.ts'
+import {
+  affectedGroups,
+  groupObstacle,
+  groupsOfTasks,
+  requireMembers,
+  storedMembers,
+} from './group.ts'
+import { isWrittenOff } from './handover.ts'
+import { stopTask, stopTogether } from './stop.ts'
 
-/** Whether a pruned service may still be using the service's data or host ports. */
-export function awaitsPredecessor(tx: ReadTx, { predecessors }: Service): boolean {
-  return predecessors.some(({ serviceId }) => {
-    const old = tx.get('service', serviceId)
-    if (old) return old.retiring
-    return tx
-      .tasksOfService(serviceId)
-      .filter(holdsResources)
-      .some(task => isDesired(task) || !isWrittenOff(task, tx.get('node', task.nodeId)))
+/** Returns the records of the predecessors that may still be using what the service needs. */
+export function awaitedPredecessors(tx: ReadTx, service: Service): readonly AwaitedPredecessor[] {
+  return service.predecessors.flatMap(record => {
+    const old = tx.get('service', record.serviceId)
+    const isWhole = old !== undefined && Boolean(old.retiring || service.retiring)
+    const tasks = old && !isWhole ? heldTasks(tx, old, record) : tx.tasksOfService(record.serviceId)
+    const holders = tasks.filter(task => (isWhole && holdsSlot(task)) || mayHold(tx, task))
+    if (holders.length === 0 && !old?.retiring) return []
+    return { ...record, heldSlots: new Set(holders.map(({ slot }) => slot)) }
   })
 }
 
-/**
- * Deletes a retiring service, unless a group cannot spare it.
- * @returns the wait, if nothing was written
- */
-export function deleteIfSpared(tx: Tx, old: Service): Wait | undefined {
-  const tasks = tx.tasksOfService(old.id)
-  // Without a handover, the tasks that join its namespaces have not moved to its successor yet.
-  const interrupted = old.retirement?.lacksHandover ? tasks : []
-  const wait = renameObstacle(tx, old) ?? groupObstacle(tx, interrupted, { overlaps: true })
-  if (wait) return wait
-  requireMembers(tx, interrupted)
-  deleteService(tx, old.id)
-  return undefined
+export interface AwaitedPredecessor extends Predecessor {
+  readonly heldSlots: ReadonlySet<number>
 }
 
-function renameObstacle(tx: Tx, old: Service): Wait | undefined {
-  const working = tx
+/** Whether a task must only be prepared for now. */
+export function awaitsPredecessor(
+  awaited: readonly AwaitedPredecessor[],
+  { slot, specVersion }: Pick<Task, 'slot' | 'specVersion'>,
+): boolean {
+  return awaited.some(({ slots, heldSlots, unaffectedVersion }) => {
+    if (unaffectedVersion && specVersion <= unaffectedVersion) return false
+    const counterpart = slots[slot - 1]
+    return counterpart === undefined || heldSlots.has(counterpart)
+  })
+}
+
+/** Returns the tasks with which a service that stays still holds what the successor needs. */
+export function heldTasks(
+  tx: ReadTx,
+  old: Service,
+  { lastVersion = 0 }: Predecessor,
+): readonly Task[] {
+  return tx
     .tasksOfService(old.id)
-    .filter(task => isWorkingMember(task, tx.get('node', task.nodeId)))
-  const [group] = groupsOfTasks(tx, working)[0] ?? []
-  if (!group) return undefined
-  const declared = group.services.filter(({ retiring }) => !retiring)
-  const successors = declared.filter(({ predecessors }) =>
-    predecessors.some(({ serviceId }) => serviceId === old.id),
+    .filter(task => task.specVersion <= lastVersion && (isRunnable(task) || mayHold(tx, task)))
+    .filter(task => isDirty(task, old, tx.get('node', task.nodeId)))
+}
+
+function mayHold(tx: ReadTx, task: Task): boolean {
+  return (
+    holdsResources(task) && (isDesired(task) || !isWrittenOff(task, tx.get('node', task.nodeId)))
   )
+}
+
+/** Stops outdated tasks of a service that stays, unless their group cannot spare them. */
+export function stopRevision(tx: Tx, old: Service, tasks: readonly Task[], nowMs: number): void {
+  const stop = { cause: 'update', stopFirst: 'another service takes over what it holds' } as const
+  const wait = stopTogether(tx, tasks, () => stop, { nowMs, spec: old.spec })
+  if (!wait) tx.update('service', { ...old, yieldedVersion: old.previousSpecVersion })
+}
+
+/** Whether another service has taken over what this revision needs. */
+export function hasYielded({ meta, yieldedVersion }: Service): boolean {
+  return meta !== null && meta.specVersion > 0 && meta.specVersion <= (yieldedVersion ?? 0)
+}
+
+/**
+ * A node starts a task only after stopping tasks have released its data. The reaper would stop the
+ * tasks of a deleted service too, but possibly after the new task has reached the node.
+ */
+export function stopDeletedTasks(tx: Tx, { id, spec }: Service, nowMs: number): void {
+  removeTasks(tx, tx.tasksOfService(id).filter(isRunnable), spec, nowMs)
+}
+
+/**
+ * Deletes pruned services. One whose group cannot spare all of its replicas loses one slot instead.
+ * @param successors by the ID of their predecessor
+ * @returns the waits of the services that a group keeps
+ */
+export function stopPruned(
+  tx: Tx,
+  pruned: readonly Service[],
+  successors: ReadonlyMap<string, readonly Service[]>,
+  nowMs: number,
+): ReadonlyMap<Service, Wait> {
+  const waits = new Map<Service, Wait>()
+  const stops = new Map<Service, readonly Task[] | undefined>()
+  // Every write makes the next check derive all groups again, so the decisions come first. They do
+  // not see each other's stops, so each group loses one member in a transaction.
+  const reduced = new Set<MemberGroup>()
+  for (const old of pruned) {
+    const next = successors.get(old.id) ?? []
+    const all = tx.tasksOfService(old.id)
+    const [group] = groupsOfTasks(tx, all)[0] ?? []
+    const slot = group && nextSlot(tx, old, group, next)
+    const tasks = slot ?? all
+    const working = tasks.filter(task => isWorkingMember(task, tx.get('node', task.nodeId)))
+    const affected = affectedGroups(tx, working)
+    const wait =
+      (group && working.length > 0 ? memberWait(tx, old, group, working, next) : undefined) ??
+      groupObstacle(tx, tasks, { overlaps: true })
+    if (wait) waits.set(old, wait)
+    if (wait || affected.some(each => reduced.has(each))) continue
+    for (const each of affected) reduced.add(each)
+    requireMembers(tx, working)
+    stops.set(old, slot)
+  }
+  for (const [old, slot] of stops) if (slot) removeSlot(tx, old, slot, nowMs)
+  deleteService(tx, ...[...stops].flatMap(([old, slot]) => (slot ? [] : old.id)))
+  return waits
+}
+
+/** Returns the tasks of the slot that passes next, or undefined if all stop together. */
+function nextSlot(
+  tx: ReadTx,
+  old: Service,
+  { maxUnavailable }: MemberGroup,
+  successors: readonly Service[],
+): readonly Task[] | undefined {
+  const isPaired = successors.some(({ predecessors }) =>
+    predecessors.some(({ serviceId, slots }) => serviceId === old.id && slots.length > 0),
+  )
+  const bySlot = groupBy(tx.tasksOfService(old.id).filter(holdsSlot), ({ slot }) => slot)
+  if (!isPaired || bySlot.size <= maxUnavailable) return undefined
+  const slots = [...bySlot].sort(([a], [b]) => b - a).map(([, tasks]) => tasks)
+  // A slot that is down would keep the others from stopping.
+  const works = (task: Task): boolean => isWorkingMember(task, tx.get('node', task.nodeId))
+  return slots.find(tasks => !tasks.some(works)) ?? slots[0]
+}
+
+/** The lower replica count keeps every leader, even one of 0.5, from filling the slot again. */
+function removeSlot(tx: Tx, old: Service, tasks: readonly Task[], nowMs: number): void {
+  removeTasks(tx, tasks, old.spec, nowMs)
+  const left = new Set(
+    tx
+      .tasksOfService(old.id)
+      .filter(holdsSlot)
+      .map(({ slot }) => slot),
+  )
+  const scaled = (spec: Service['spec']): Service['spec'] =>
+    spec?.mode === 'replicated'
+      ? { ...spec, autoscale: null, replicated: { ...spec.replicated, replicas: left.size } }
+      : spec
+  const previousSpec = isRolloutHeld(old) ? scaled(old.previousSpec) : old.previousSpec
+  tx.update(
+    'service',
+    { ...old, spec: scaled(old.spec), previousSpec, scaling: null },
+    { spec: true },
+  )
+}
+
+function removeTasks(tx: Tx, tasks: readonly Task[], spec: Service['spec'], nowMs: number): void {
+  for (const task of tasks) {
+    const isLost = isLostNode(tx.get('node', task.nodeId))
+    tx.update('task', stopTask(task, { cause: 'request', removes: true }, { nowMs, spec, isLost }))
+  }
+}
+
+/** Returns why the group cannot spare the working tasks of a pruned service. */
+function memberWait(
+  tx: ReadTx,
+  old: Service,
+  group: MemberGroup,
+  working: readonly Task[],
+  successors: readonly Service[],
+): Wait | undefined {
+  const declared = group.services.filter(({ retiring }) => !retiring)
+  const heirs = successors.filter(({ id }) => declared.some(each => each.id === id))
   // Members that were added with the successors, or later, may be waiting for them.
-  const addedAtMs = Math.min(...successors.map(({ meta }) => meta?.createdAtMs ?? 0))
+  const addedAtMs = Math.min(...heirs.map(({ meta }) => meta?.createdAtMs ?? 0))
   const services = group.services.filter(
-    ({ meta, keptGroup, retiring }) =>
-      retiring || keptGroup || (meta?.createdAtMs ?? 0) < addedAtMs,
+    ({ meta, keptGroup, retiring, predecessors }) =>
+      retiring ||
+      keptGroup ||
+      predecessors.some(({ slots }) => slots.length > 0) ||
+      (meta?.createdAtMs ?? 0) < addedAtMs,
   )
   const members = storedMembers(tx, { ...group, services })
   // The limit can only be raised on a service that is still declared.
-  const service = nameOf(successors[0] ?? declared[0])
+  const service = nameOf(heirs[0] ?? declared[0])
   const waitFor = (subject: string, trouble: string, count: number): Wait =>
     waitOf(WaitReason.WAIT_GROUP, {
       subject,
@@ -63,28 +208,16 @@ function renameObstacle(tx: Tx, old: Service): Wait | undefined {
       service,
       count,
     })
-  if (successors.some(({ keptGroup }) => keptGroup) && working.length > group.maxUnavailable)
+  if (heirs.some(({ keptGroup }) => keptGroup) && working.length > group.maxUnavailable)
     return waitFor(nameOf(old), 'would stop all of its replicas together', working.length)
-  const lacksHandover = old.retirement?.lacksHandover === true
-  // Its dependency may be another member's successor, which has to go first.
-  const held = successors.find(each => rolloutOf(each).stage === RolloutStage.STAGE_WAITING)
-  if (lacksHandover && held) return waitFor(nameOf(held), 'is waiting for its dependencies', 1)
-  // A member without data is replaced by a service that starts beside it.
-  // Without a handover, a successor may have no task for a while after its predecessor has gone.
-  const isExpected = (each: Service): boolean =>
-    successors.length === 0 ||
-    (lacksHandover &&
-      services.includes(each) &&
-      !each.predecessors.some(({ serviceId }) => tx.get('service', serviceId)))
-  const unplaced = declared.filter(
+  // A member that passes nothing on is replaced by a service that starts beside it.
+  const unplaced = (heirs.length === 0 ? declared : []).filter(
     each =>
-      isExpected(each) &&
       each.spec?.replicated?.replicas !== 0 &&
       !members.some(({ task }) => task.serviceId === each.id),
   )
   if (unplaced.length >= group.maxUnavailable)
     return waitFor(nameOf(unplaced[0]), 'is not running', unplaced.length + 1)
-  requireMembers(tx, working)
   const stopping = working.map(task => ({ ...task, serviceName: service }))
   return groupWait(group, members, stopping, group.maxUnavailable)
 }

@@ -6,7 +6,8 @@ import { nameOf } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { routesInForce } from './routes/in-force.ts'
 import { allClaims, type RouteClaim, type RoutedWorkload } from './routes/claims.ts'
-import { trafficHandovers } from './routes/retiring.ts'
+import { trafficHandoversOf } from './routes/handovers.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { routeId } from '../../services/routes/identity.ts'
 import { pendingMoves } from './routes/moves.ts'
 
@@ -17,16 +18,17 @@ import { pendingMoves } from './routes/moves.ts'
 export function routedWorkloads(tx: ReadTx): readonly RoutedWorkload[] {
   const found: RoutedWorkload[] = []
   let claims: readonly RouteClaim[] | undefined
-  const handovers = trafficHandovers(tx)
-  const moves = pendingMoves(tx)
+  const moves = groupBy(pendingMoves(tx), ({ from }) => from.id)
   for (const service of tx.list('service')) {
     const own = service.retiring ? [] : routesInForce(tx, service, () => (claims ??= allClaims(tx)))
     // A retiring service serves these routes even while the successor's rollout is held.
-    const inherited = handovers.flatMap(each => (each.to.id === service.id ? each.routes : []))
+    const inherited = trafficHandoversOf(tx, service).flatMap(each =>
+      each.to.id === service.id ? each.routes : [],
+    )
     const routes = [
       ...own,
       ...inherited.filter(route => !own.some(it => routeId(it) === routeId(route))),
-      ...moves.flatMap(({ from, route }) => (from.id === service.id ? route : [])),
+      ...(moves.get(service.id) ?? []).map(({ route }) => route),
     ]
     const { id, owner } = service
     if (routes.length > 0) found.push({ kind: 'service', id, name: nameOf(service), owner, routes })

@@ -1,12 +1,11 @@
 import type { Tx } from './store/types.ts'
 
-/**
- * Deletes a service and its revisions. Also cleans up the revisions of a service that is already
- * gone.
- */
-export function deleteService(tx: Tx, id: string): void {
+/** Deletes services and their revisions, including the revisions of a service that is gone. */
+export function deleteService(tx: Tx, ...ids: readonly string[]): void {
+  if (ids.length === 0) return
+  const deleted = new Set(ids)
   // Delete the revisions first, because access to them is authorized through their service.
-  const revisions = tx.list('revision').filter(({ serviceId }) => serviceId === id)
+  const revisions = tx.list('revision').filter(({ serviceId }) => deleted.has(serviceId))
   for (const revision of revisions) tx.delete('revision', revision.id)
-  tx.delete('service', id)
+  for (const id of ids) tx.delete('service', id)
 }

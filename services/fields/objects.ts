@@ -134,7 +134,8 @@ export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
-  ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases'),
+  ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases movingPorts yieldedVersion'),
+  ...status('reservedStackNames'),
   movingRoutes: list(
     message<P.MovingRoute>({
       ...status('successorId handedOver lastVersion splitFromId'),

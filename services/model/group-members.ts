@@ -38,18 +38,24 @@ export interface GroupMember {
 }
 
 /**
- * A slot that never had a node, or whose work is done, is not a member. A renamed service is the
- * member until it is deleted, and its successor from then on.
+ * A slot that never had a node, or whose work is done, is not a member. A slot of a renamed
+ * service is the member until it is removed, and its successor's slot from then on.
  */
 export function membersOf(group: MemberGroup, state: GroupState): readonly GroupMember[] {
-  const retiring = new Set(group.services.filter(each => each.retiring).map(({ id }) => id))
+  const retiring = new Map(group.services.filter(it => it.retiring).map(it => [it.id, it]))
+  const awaitsTurn = ({ predecessors }: Service, slot: number): boolean =>
+    predecessors.some(({ serviceId, slots }) => {
+      const [old, counterpart] = [retiring.get(serviceId), slots[slot - 1]]
+      if (!old || counterpart === undefined) return old !== undefined
+      return state.tasksOf(old).some(task => task.slot === counterpart && holdsSlot(task))
+    })
   return group.services.flatMap(service => {
-    if (service.predecessors.some(({ serviceId }) => retiring.has(serviceId))) return []
     const tasks = state
       .tasksOf(service)
-      .filter(task => task.desiredState < TaskState.REMOVE)
+      .filter(holdsSlot)
       .filter(task => !isCanarySlot(service.rollout, task.slot))
     return [...groupBy(tasks.toSorted(byAge), task => task.slot)].flatMap(([slot, all]) => {
+      if (!all.some(isUp) && awaitsTurn(service, slot)) return []
       const healthy = all.find(each => troubleOf(each, state.node(each.nodeId)) === '')
       const task = healthy ?? all.findLast(isUp) ?? all.at(-1)
       if (!task || (hasCompleted(task) && !mayRestart(task, all))) return []
@@ -64,6 +70,9 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
     })
   })
 }
+
+/** A slot exists until its tasks are removed, even if none of them runs. */
+export const holdsSlot = (task: Task): boolean => task.desiredState < TaskState.REMOVE
 
 /** Another attempt after a failed start is not progress. @param slot its tasks, oldest first */
 function progressAtMs(task: Task, slot: readonly Task[], node: Node | undefined): number {

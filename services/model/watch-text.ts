@@ -1,16 +1,13 @@
 // Describes the watch of a new revision. The console imports this, so it has few dependencies.
 import { type Service, UpdateFailureAction } from '../../proto/index.ts'
-import { awaitsSuccessorUntilMs, watchLimitMs } from '../routes/moving.ts'
 import { isRollback } from './update.ts'
+import { watchEndMs } from './working-revision.ts'
 
 /** Describes the watch that follows a completed update, or returns '' if none is running. */
 export function watchText(service: Service, nowMs: number): string {
-  const seconds = Math.ceil(((watchLimitMs(service) ?? 0) - nowMs) / 1_000)
+  const seconds = Math.ceil(((watchEndMs(service) ?? 0) - nowMs) / 1_000)
   if (seconds <= 0) return ''
-  const duration = awaitsSuccessorUntilMs(service)
-    ? `up to ${seconds}s, together with the service that took over its route`
-    : `another ${seconds}s`
-  return `the new revision is being watched for ${duration}; if it fails, ${failureEffect(service)}`
+  return `the new revision is being watched for another ${seconds}s; if it fails, ${failureEffect(service)}`
 }
 
 function failureEffect(service: Service): string {

@@ -31,7 +31,7 @@ import { isRoutine, type WaitFacts, waitOf, waitText } from '../model/wait.ts'
 import { formatDuration } from '../resource/parse.ts'
 import type { NodesById } from './replicas.ts'
 import { startOrderWait, stopOrderWait } from '../model/stack-order.ts'
-import { watchLimitMs } from '../routes/moving.ts'
+import { watchEndMs } from '../model/working-revision.ts'
 import { FENCED_AFTER_MS, hasExclusiveVolume, outlivesLease } from '../model/fencing.ts'
 import { isLostNode } from '../model/node.ts'
 import { awaitsPorts } from '../model/listening.ts'
@@ -113,7 +113,7 @@ export function queuedRunWait(service: Service): Wait | undefined {
 }
 
 export function watchWait(service: Service, nowMs: number): Wait | undefined {
-  const deadlineMs = watchLimitMs(service) ?? 0
+  const deadlineMs = watchEndMs(service) ?? 0
   if (nowMs >= deadlineMs) return undefined
   return waitOf(WaitReason.WAIT_WATCH, { subject: nameOf(service), deadlineMs })
 }

@@ -54,6 +54,8 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'data/cluster-restore/state.ts': 'restore',
     'data/volumes/move/successors.ts': 'volume',
     'data/volumes/stop-tasks.ts': 'volume,backup',
+    // The old holder in a handover. A pruned service is stopped after its own group check.
+    'gate/predecessors.ts': 'update,request',
     'workloads/orchestrator/draft.ts': '',
     // Standalone containers.
     'workloads/orchestrator/enforcer.ts': 'unfit',
@@ -109,11 +111,11 @@ t.test(
       'manager/workloads/one-off/loop.ts',
       // The job of a hook.
       'manager/workloads/rollout/loop.ts',
+      // A pruned service without a serving task.
+      'manager/workloads/stack/handover/begin.ts',
       // The user removes the stack.
       'manager/workloads/stack/removal.ts',
       'manager/workloads/stack/removal.ts',
-      // A pruned service without a serving task.
-      'manager/workloads/stack/retiring.ts',
     ])
   },
 )

@@ -28,7 +28,7 @@ import {
 import { nameOf } from '../../../services/model/object-names.ts'
 import { pauseLink, renewPause } from '../../git/stack-changes.ts'
 import { stackOf } from '../../workloads/stack/labels.ts'
-import { withMovedRoutes } from '../../workloads/stack/moved-routes.ts'
+import { withMovedRoutes } from '../../workloads/stack/handover/routes.ts'
 import { requireNoRemoval } from '../../workloads/stack/removal.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'

@@ -1,6 +1,7 @@
 // Decides which aliases lead to a service after it or one of its aliases was renamed.
 // @see docs/design/handover.md#names
 import type { NetworkAttachmentSpec, Service } from '../../../proto/index.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { storedOwner } from '../../state/owner.ts'
@@ -12,21 +13,51 @@ export function namedAttachments(service: Service): readonly NetworkAttachmentSp
   return spec?.task?.networks.filter(({ aliases }) => aliases.length > 0) ?? []
 }
 
+/** Holds "OWNER NAME" for each service, and "OWNER ALIAS NETWORK" for each of its aliases. */
+const declaredNames = memoized((services: readonly Service[]): ReadonlySet<string> => {
+  const namesOf = (service: Service): readonly string[] => [
+    nameOf(service),
+    ...namedAttachments(service).flatMap(it => it.aliases.map(alias => `${alias} ${it.target}`)),
+  ]
+  return new Set(services.flatMap(it => namesOf(it).map(name => `${storedOwner(it)} ${name}`)))
+})
+
+/** Returns the names that the service's tasks resolve only within their stack. */
+export function reservedNamesOf(tx: ReadTx, service: Service): readonly string[] {
+  if (!service.reservedStackNames) return service.reservedNames
+  const [owner, services] = [storedOwner(service), tx.list('service')]
+  const known = stackNames(services).get(owner)
+  if (known) return known
+  const own = services.filter(each => storedOwner(each) === owner)
+  const declared = own
+    .flatMap(({ spec }) => spec?.task?.networks.flatMap(({ aliases }) => aliases) ?? [])
+    .filter(name => !name.includes('.'))
+    .map(name => name.toLowerCase())
+  const former = tx.byName('stack', owner)[0]?.formerNames ?? []
+  const names = [
+    ...new Set([...declared, ...former, ...own.flatMap(it => it.reservedNames)]),
+  ].sort()
+  stackNames(services).set(owner, names)
+  return names
+}
+
+const stackNames = memoized((_: readonly Service[]) => new Map<string, readonly string[]>())
+
 export function aliasesOn(tx: ReadTx, service: Service, networkId: string): readonly string[] {
   const declared = (each: Service): readonly string[] =>
     namedAttachments(each).find(({ target }) => target === networkId)?.aliases ?? []
   if (service.predecessors.length + service.formerAliases.length === 0) return declared(service)
   const serving = service.predecessors
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
+    .filter(({ retiring }) => retiring)
     .flatMap(declared)
-  const taken = tx
-    .list('service')
-    .filter(each => storedOwner(each) === storedOwner(service))
-    .flatMap(each => [nameOf(each), ...declared(each)])
+  const taken = declaredNames(tx.list('service'))
+  const isTaken = (name: string): boolean =>
+    [name, `${name} ${networkId}`].some(key => taken.has(`${storedOwner(service)} ${key}`))
   const inherited = service.predecessors
     .filter(({ serviceId }) => !tx.get('service', serviceId))
     .flatMap(({ aliases }) => aliases)
     .concat(service.formerAliases)
-    .flatMap(each => (each.networkId === networkId && !taken.includes(each.name) ? each.name : []))
+    .flatMap(each => (each.networkId === networkId && !isTaken(each.name) ? each.name : []))
   return [...declared(service).filter(name => !serving.includes(name)), ...inherited]
 }

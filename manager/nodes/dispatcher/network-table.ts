@@ -38,8 +38,7 @@ import { awaitsPorts, hasFailedToListen } from '../../../services/model/listenin
 import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
-import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
-import { aliasesOn } from './aliases.ts'
+import { aliasesOn, reservedNamesOf } from './aliases.ts'
 import { lastGoodVersion } from '../../../services/model/working-revision.ts'
 import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
@@ -55,7 +54,6 @@ export function tableOf(
 ): NetworkTable {
   const owners = rows.owners()
   for (const id of services) owners.add(id)
-  const handovers = network.spec?.ingress ? trafficHandovers(tx) : []
   return {
     networkId: network.id,
     name: displayName(network),
@@ -67,7 +65,7 @@ export function tableOf(
     internal: network.spec?.internal ?? false,
     gateways: network.gateways,
     endpoints: rows.entries,
-    services: [...owners].sort().flatMap(id => serviceEntry(tx, id, network, handovers) ?? []),
+    services: [...owners].sort().flatMap(id => serviceEntry(tx, id, network) ?? []),
     ingress: network.spec?.ingress ?? false,
     addedSubnets: subnetsOf(network)
       .slice(1)
@@ -240,12 +238,7 @@ function shortIdOf(task: Task): string {
  * Builds a service's table entry. On ordinary networks its ports are used to answer SRV queries; on
  * the ingress network they are load-balanced.
  */
-function serviceEntry(
-  tx: ReadTx,
-  id: string,
-  network: Network,
-  handovers: readonly TrafficHandover[],
-): ServiceEntry | undefined {
+function serviceEntry(tx: ReadTx, id: string, network: Network): ServiceEntry | undefined {
   const service = tx.get('service', id)
   if (!service) return containerEntry(tx, id, network)
   const { spec } = effectiveService(service)
@@ -259,13 +252,11 @@ function serviceEntry(
     name: nameOf(service),
     virtualIp: virtualIp?.address ?? '',
     mode: spec?.endpoint?.mode ?? EndpointMode.VIP,
-    ports: network.spec?.ingress
-      ? openMeshPorts(tx, service, handovers)
-      : (service.endpoint?.ports ?? []),
+    ports: network.spec?.ingress ? openMeshPorts(tx, service) : (service.endpoint?.ports ?? []),
     aliases: aliasesOn(tx, service, network.id),
     project: projectOfService(service),
     group: groupEntries(service).get(network.id) ?? null,
-    reservedNames: network.spec?.ingress ? [] : (source ?? service).reservedNames,
+    reservedNames: network.spec?.ingress ? [] : reservedNamesOf(tx, source ?? service),
   }
 }
 

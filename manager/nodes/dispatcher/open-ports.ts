@@ -1,23 +1,26 @@
 // Decides which of a service's ports the routing mesh opens.
 // @see docs/design/handover.md
 import type { Port, Service } from '../../../proto/index.ts'
-import { portKey, portsConflict } from '../../../services/model/port.ts'
+import { PortSet, portKey, portsConflict } from '../../../services/model/port.ts'
 import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
 import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { takesRequests } from '../routes/in-force.ts'
-import type { TrafficHandover } from '../routes/retiring.ts'
-import { proxyPortAmong } from '../../allocator/ports.ts'
+import { trafficHandoversOf } from '../routes/handovers.ts'
+import { keptPorts, proxyPortAmong } from '../../allocator/ports.ts'
 
-export function openMeshPorts(
-  tx: ReadTx,
-  service: Service,
-  handovers: readonly TrafficHandover[],
-): readonly Port[] {
-  const side = service.retiring ? 'from' : 'to'
-  const handed = handovers.flatMap(each => (each[side].id === service.id ? each.ports : []))
-  if (service.retiring) return handed.filter(isMeshPort)
-  return ownPorts(tx, service).filter(port => !handed.some(each => portsConflict(each, port)))
+export function openMeshPorts(tx: ReadTx, service: Service): readonly Port[] {
+  const handovers = trafficHandoversOf(tx, service)
+  const served = handovers.flatMap(({ from, ports }) => (from.id === service.id ? ports : []))
+  if (service.retiring) return served.filter(isMeshPort)
+  const changing = new PortSet([
+    ...handovers.flatMap(({ ports }) => ports),
+    ...service.movingPorts.flatMap(({ port }) => port ?? []),
+  ])
+  // Its successor was rolled back, or the service has declared the port again.
+  const unclaimed = keptPorts(service).filter(port => !served.some(it => portsConflict(it, port)))
+  const own = ownPorts(tx, service).filter(port => !changing.has(port))
+  return [...own, ...[...served, ...unclaimed].filter(isMeshPort)]
 }
 
 function ownPorts(tx: ReadTx, service: Service): readonly Port[] {

@@ -11,7 +11,7 @@ import { authFallbackResolver } from './auth-fallbacks.ts'
 import { areRivals, type RoutedWorkload, serviceClaim } from './claims.ts'
 import { authResolver } from './forward-auth.ts'
 import { middlewareResolver } from './middlewares.ts'
-import { trafficHandovers } from './retiring.ts'
+import { trafficHandovers } from './handovers.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { withBackendOf, withRulesOf } from '../../../services/routes/working.ts'
@@ -43,7 +43,13 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
   const withMiddlewares = middlewareResolver(tx)
   const withAuthOwner = authResolver(tx, workloads)
   const withFallbacks = authFallbackResolver(tx)
-  const handovers = trafficHandovers(tx)
+  const servers = new Map(
+    trafficHandovers(tx)
+      .flatMap(({ from, to, routes }) =>
+        routes.map(route => [`${to.id} ${routeId(route)}`, from] as const),
+      )
+      .toReversed(),
+  )
   const moves = new Map(pendingMoves(tx).map(move => [routeId(move.route), move]))
   const resolve = ({ workload, route: given }: Declaration): RouteRules => {
     const { route, authStack } = withMiddlewares(given, workload.owner)
@@ -58,9 +64,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const peers = others
       .map(other => other.workload)
       .filter(other => other.id !== first.workload.id && !areRivals(first.workload, other))
-    const retiring = handovers.find(
-      ({ to, routes }) => to.id === first.workload.id && routes.some(each => routeId(each) === id),
-    )?.from
+    const retiring = servers.get(`${first.workload.id} ${id}`)
     const served = retiring ? servedBy(tx, retiring, first) : first
     const { workload } = served
     const successor =

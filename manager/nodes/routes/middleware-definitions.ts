@@ -10,7 +10,7 @@ import { runsWithHostAccess } from '../../state/host-access.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { trafficSpec } from '../../../services/routes/working.ts'
-import { trafficHandovers } from './retiring.ts'
+import { trafficHandovers } from './handovers.ts'
 import { pendingMoves } from './moves.ts'
 
 export interface MiddlewareDefinition {

@@ -1,9 +1,8 @@
 // Pairs the services that have lost a route with those that will take it over.
-// @see docs/design/handover.md#moved-routes
+// @see docs/design/handover.md#routes
 import type { Service, WebRoute } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isRollback } from '../../../services/model/update.ts'
-import { isLastResort } from '../../../services/model/working-revision.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { narrowed, receiverAmong } from '../../../services/routes/receivers.ts'
 import { storedOwner } from '../../state/owner.ts'
@@ -21,8 +20,6 @@ export interface RouteMove {
   /** True if `route` is a part of a wider route that `from` still declares. */
   readonly isSplit: boolean
   readonly handedOver: boolean
-  /** Once a newer revision of `from` has left the route's port, the last version that has it. */
-  readonly lastVersion: number
   /** True if a rollback of `to` alone has removed `declared`, which the stack still has. */
   readonly isUndone: boolean
 }
@@ -38,6 +35,8 @@ export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly 
       const from = isSplit ? tx.get('service', splitFromId) : service
       const to = tx.get('service', successorId)
       if (!stored || !from || !to || to.retiring) return []
+      // Release 0.5 kept the record after `from` had left the route's port.
+      if (handedOver && lastVersion > 0) return []
       const current = to.spec?.routes.find(each => routeId(each) === routeId(stored))
       const declared = current ?? stored
       if ((!current && !isRollback(to)) || declared.redirectHost !== '') return []
@@ -49,7 +48,7 @@ export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly 
       const kept = { ...old, tls, certificate, allowHttp }
       const isReserved = current && routeId(current) === routeId(old)
       const route = isReserved ? kept : unclaimed(tx, to, kept, claims())
-      const progress = { handedOver, lastVersion, isUndone: !current }
+      const progress = { handedOver, isUndone: !current }
       return route ? { from, to, route, declared, isSplit, ...progress } : []
     }),
   )
@@ -70,19 +69,9 @@ export function pendingMoves(tx: ReadTx): readonly RouteMove[] {
   return routeMoves(tx).filter(({ handedOver }) => !handedOver)
 }
 
-/**
- * Whether the previous service has gone back for the route's sake. The successor may need the
- * revision that was undone, so it waits until that one is deployed or resumed.
- */
-export function isRecalled({ from, lastVersion, handedOver }: RouteMove): boolean {
-  if (lastVersion === 0) return false
-  return isLastResort(from) ? !handedOver : Boolean(from.watch?.failedSuccessor)
-}
-
 /** @param hidden the side of the move that the reader may not view */
 export function routeMoveText(move: RouteMove, hidden?: 'from' | 'to'): string {
   const from = hidden === 'from' ? 'another stack' : `service ${nameOf(move.from)}`
   const to = hidden === 'to' ? 'another stack' : nameOf(move.to)
-  const end = isRecalled(move) ? 'the stack is deployed again' : `${to} can take over`
-  return `${from} keeps serving it until ${end}`
+  return `${from} keeps serving it until ${to} can take over`
 }

@@ -18,7 +18,7 @@ import { LIMITS, serviceBytes, unstorableBytes } from '../../../services/spec/li
 import { bundlesOf } from '../../../services/model/bundle.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { immediateEndpoint } from '../../allocator/endpoints.ts'
-import { checkPorts } from '../../allocator/ports.ts'
+import { checkPorts, type PortRelease } from '../../allocator/ports.ts'
 import { withRollout } from '../rollout/begin.ts'
 import { withWorkingRevision } from '../rollout/working.ts'
 import { runsWith } from '../schedules/runs.ts'
@@ -72,6 +72,8 @@ export interface SpecOrigin {
   readonly message?: string
   /** Set by a stack deploy. As in Swarm, other updates cannot change the mode. */
   readonly mayChangeMode?: boolean
+  /** Set by a deploy, which changes several services together. */
+  readonly isReleased?: PortRelease
 }
 
 /**
@@ -82,12 +84,12 @@ export function admitNewService(
   tx: ReadTx,
   id: string,
   requested: ServiceSpec,
-  { nowMs, images, message }: SpecOrigin,
+  { nowMs, images, message, isReleased }: SpecOrigin,
 ): Service {
   checkFeatures(tx, requested)
   const resolved = resolveReferences(tx, withHiddenValues(requested, null))
   const spec = withImageId(withChosenOrders(resolved, null), undefined, images)
-  checkPorts(tx, spec, '')
+  checkPorts(tx, spec, '', isReleased)
   checkVolumes(tx, spec)
   checkAutoscale(spec)
   return newService(id, spec, nowMs, message)
@@ -110,7 +112,7 @@ export function admitServiceUpdate(
   tx: ReadTx,
   service: Service,
   requested: ServiceSpec,
-  { nowMs, images, message = '', mayChangeMode }: SpecOrigin,
+  { nowMs, images, message = '', mayChangeMode, isReleased }: SpecOrigin,
 ): Service | undefined {
   requireChangeable(service)
   const before = service.spec
@@ -137,7 +139,7 @@ export function admitServiceUpdate(
     service,
     images,
   )
-  if (!equal(spec.endpoint, before?.endpoint)) checkPorts(tx, spec, service.id)
+  if (!equal(spec.endpoint, before?.endpoint)) checkPorts(tx, spec, service.id, isReleased)
   const isStopped = service.rollout?.phase === RolloutPhase.ROLLOUT_STOPPED
   if (equal(spec, before) && !isStopped)
     return isPaused(service) ? transition(service, { kind: 'amend' }, nowMs) : undefined

@@ -26,6 +26,7 @@ import {
   type TaskStop,
   type UncheckedCause,
 } from '../../gate/stop.ts'
+import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
@@ -124,9 +125,10 @@ export class PlanDraft {
     return isUpdating(this.service) ? activeConfig(this.service) : this.service.spec?.update
   }
 
-  /** The state that the service's tasks should reach: RUNNING, or COMPLETE for a job. */
-  get #goal(): TaskState {
-    if (this.situation.awaitsPredecessor) return TaskState.READY
+  /** The state that a task should reach: RUNNING, or COMPLETE for a job. */
+  #goalOf(task: Pick<Task, 'slot' | 'specVersion'>): TaskState {
+    const { predecessors, awaitsFormerMode } = this.situation
+    if (awaitsFormerMode || awaitsPredecessor(predecessors, task)) return TaskState.READY
     return this.isJob ? TaskState.COMPLETE : TaskState.RUNNING
   }
 
@@ -186,8 +188,10 @@ export class PlanDraft {
   }
 
   create(init: NewTask): Task {
-    const desired = init.desired === TaskState.RUNNING ? this.#goal : init.desired
-    const task = this.#builder.build(this.serviceOf(init), { ...init, desired })
+    const service = this.serviceOf(init)
+    const goal = this.#goalOf({ slot: init.slot, specVersion: service.meta?.specVersion ?? 0 })
+    const desired = init.desired === TaskState.RUNNING ? goal : init.desired
+    const task = this.#builder.build(service, { ...init, desired })
     this.#created.add(task.id)
     this.#put(task)
     return task
@@ -196,9 +200,9 @@ export class PlanDraft {
   /** Allows a prepared task to run. */
   start(task: Task): void {
     const current = this.latest(task)
-    if (current.desiredState >= this.#goal) return
+    if (current.desiredState >= this.#goalOf(current)) return
     const startAfterMs = Math.min(current.startAfterMs, this.nowMs)
-    this.#put({ ...current, desiredState: this.#goal, startAfterMs })
+    this.#put({ ...current, desiredState: this.#goalOf(current), startAfterMs })
   }
 
   /**

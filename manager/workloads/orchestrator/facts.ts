@@ -16,7 +16,7 @@ import { isHeldForRollback } from '../../data/volumes/home.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 import { groupsOfTasks } from '../../gate/group.ts'
-import { awaitsPredecessor } from '../../gate/predecessors.ts'
+import { awaitedPredecessors } from '../../gate/predecessors.ts'
 import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -43,7 +43,7 @@ const NONE: ReadonlySet<string> = new Set()
 
 /** For a preview, which predicts where tasks end up and skips the waits on the way there. */
 export const NO_FACTS: ServiceFacts & TaskFacts = {
-  awaitsPredecessor: false,
+  predecessors: [],
   awaitsFileRollback: false,
   isMigration: false,
   hasOlderImage: false,
@@ -88,7 +88,7 @@ export function serviceFacts(
   const oneOfEach = new Map([...tasks.slice(0, 1), ...sidecars].map(task => [task.serviceId, task]))
   const grouped = groupsOfTasks(tx, [...oneOfEach.values()]).flatMap(([, members]) => members)
   return {
-    awaitsPredecessor: awaitsPredecessor(tx, service),
+    predecessors: awaitedPredecessors(tx, service),
     awaitsFileRollback: literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
       isHeldForRollback(tx.byName('volume', name)[0]),
     ),

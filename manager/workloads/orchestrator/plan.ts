@@ -2,9 +2,12 @@
 import type { LogDriver, Node, Service, ServiceSpec, Task, Wait } from '../../../proto/index.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { GroupCheckOptions } from '../../gate/group.ts'
+import type { AwaitedPredecessor } from '../../gate/predecessors.ts'
 
 /** The input to one reconciliation. Every field is required, because most turn on a safety check. */
 export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
+  /** Set by reconcile() while tasks of the service's former mode have what new tasks need. */
+  readonly awaitsFormerMode?: boolean
   readonly service: Service
   /** All tasks of the service, including stopped and removed tasks. */
   readonly tasks: readonly Task[]
@@ -28,8 +31,8 @@ export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
 
 /** What other objects mean for the service. See facts.ts. */
 export interface ServiceFacts {
-  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
-  readonly awaitsPredecessor: boolean
+  /** The services that still hold what new tasks need, so that those are only prepared. */
+  readonly predecessors: readonly AwaitedPredecessor[]
   /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
   readonly awaitsFileRollback: boolean
   /** Whether another service waits for this one to complete. */

@@ -1,4 +1,5 @@
 import { isGlobal } from '../../../services/model/service.ts'
+import { hasYielded } from '../../gate/predecessors.ts'
 import { PlanDraft } from './draft.ts'
 import { coverNodes } from './global.ts'
 import { runJob } from './job.ts'
@@ -40,8 +41,8 @@ function draftOf(input: ReconcileInput): PlanDraft {
   const former = input.tasks.filter(task => hasFormerMode(task, released))
   if (former.length === 0) return new PlanDraft(input)
   const tasks = input.tasks.filter(task => !hasFormerMode(task, released))
-  const awaitsPredecessor = input.awaitsPredecessor || awaitsFormerTasks(input, former)
-  return new PlanDraft({ ...input, tasks, awaitsPredecessor }, former)
+  const awaitsFormerMode = awaitsFormerTasks(input, former)
+  return new PlanDraft({ ...input, tasks, awaitsFormerMode }, former)
 }
 
 function planOf(draft: PlanDraft): ReconcilePlan {
@@ -49,6 +50,9 @@ function planOf(draft: PlanDraft): ReconcilePlan {
   // A service has no tasks while its first revision is waiting to be rolled out.
   if (!spec) return draft.plan()
   if (!draft.service.stopped && awaitsStart(draft)) return draft.plan()
+  if (draft.isHeld && hasYielded(draft.service) && !draft.service.stopped) return draft.plan()
+  const { predecessors, awaitsFormerMode } = draft.situation
+  if (predecessors.length > 0 || awaitsFormerMode) draft.due(draft.nowMs + PREDECESSOR_RECHECK_MS)
   if (!draft.service.oneOff && releaseOutdatedVolumes(draft)) return draft.plan()
   reconcileKeptVolumes(draft)
   if (draft.service.oneOff) runOnce(draft, draft.service.oneOff)
@@ -60,7 +64,6 @@ function planOf(draft: PlanDraft): ReconcilePlan {
 }
 
 function runService(draft: PlanDraft, global: boolean): void {
-  if (draft.situation.awaitsPredecessor) draft.due(draft.nowMs + PREDECESSOR_RECHECK_MS)
   if (global) coverNodes(draft)
   else scale(draft)
   adoptConstraints(draft)

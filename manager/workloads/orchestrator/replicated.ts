@@ -22,7 +22,9 @@ export function scale(draft: PlanDraft): void {
   const replicas = (spec && desiredReplicas(spec, scaling)) ?? 1
   const all = slotsOf(draft, false)
   const slots = draft.isHeld ? withCanary(draft, all) : all
-  if (slots.length < replicas) fill(draft, slots, replicas - slots.length)
+  // A slot without a counterpart would be placed on a copy of the data that another one takes over.
+  const paired = draft.situation.predecessors.map(each => each.slots.length || Infinity)
+  if (slots.length < replicas) fill(draft, slots, Math.min(replicas, ...paired) - slots.length)
   else if (slots.length > replicas) shrink(draft, slots, slots.length - replicas)
 }
 

@@ -1,11 +1,17 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
-import { checkPorts } from '../../allocator/ports.ts'
+import { checkPorts, type PortRelease } from '../../allocator/ports.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { transition } from './machine.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { withWorkingRevision } from './working.ts'
+
+interface RestoreOrigin {
+  readonly nowMs: number
+  readonly message: string
+  readonly isReleased?: PortRelease
+}
 
 /**
  * Returns the service rolled back to an earlier spec. The rollback skips all phases and hooks.
@@ -15,11 +21,11 @@ export function restored(
   tx: ReadTx,
   service: Service,
   spec: ServiceSpec,
-  { nowMs, message }: { readonly nowMs: number; readonly message: string },
+  { nowMs, message, isReleased }: RestoreOrigin,
   cause = '',
 ): Service {
   // Another service may have published the earlier spec's ports in the meantime.
-  checkPorts(tx, spec, service.id)
+  checkPorts(tx, spec, service.id, isReleased)
   const next = transition(
     withoutUnplaced(service, tx.tasksOfService(service.id)).service,
     {

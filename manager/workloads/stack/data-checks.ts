@@ -1,5 +1,6 @@
 // Catches mistakes in a deploy that would give data a second writer, or leave it behind.
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { groupBy } from '../../../runtime/collections.ts'
 import { writableCopies } from '../../../services/model/carried-files.ts'
 import { normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -15,9 +16,7 @@ import {
 import { leftVolumesText } from '../../data/left-volumes.ts'
 import type { DataRisk } from '../../data/risks.ts'
 import { imageOf } from '../../nodes/engines/image-id.ts'
-import { nodesById } from '../../state/nodes-by-id.ts'
-import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { reap } from '../orchestrator/reaper.ts'
+import type { ReadTx } from '../../state/store/types.ts'
 import { perSlotWarnings } from '../../data/volumes/replica-copies.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
 
@@ -38,18 +37,6 @@ export function leftOverWriterRisks(
         isRenamed(old, service) ? leftOverWriters(old, service).slice(0, 1) : [],
       ),
     )
-}
-
-/** Stops the tasks of the deleted services whose data a new service writes to. */
-export function stopReplacedWriters(
-  tx: Tx,
-  earlier: readonly Service[],
-  declared: ServicesBefore,
-  nowMs: number,
-): void {
-  const added = addedServices(tx, declared)
-  for (const old of earlier.filter(({ id }) => !tx.get('service', id)))
-    if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
 }
 
 function addedServices(tx: ReadTx, declared: ServicesBefore): readonly Service[] {
@@ -87,9 +74,11 @@ export function dataWarnings(
       ...renamed.map(each => `service ${nameOf(each)}: starts with new, empty anonymous volumes`),
     ]
   })
-  const emptied = earlier
-    .filter(({ id }) => !declared.has(id))
-    .flatMap(old => added.flatMap(service => emptySuccessorWarnings(tx, old, service)))
+  const emptied = emptySuccessorWarnings(
+    tx,
+    earlier.filter(({ id }) => !declared.has(id)),
+    added,
+  )
   return [...changed, ...missed, ...emptied]
 }
 
@@ -103,20 +92,31 @@ export function leftAnonymousTexts(tx: ReadTx, { keptVolumes }: Service): readon
 }
 
 /** A service that is renamed together with its volume shares nothing with the old one. */
-function emptySuccessorWarnings(tx: ReadTx, old: Service, added: Service): readonly string[] {
-  if (!hasSameRepository(old, added)) return []
-  const isEmptied = ({ mount, location }: DataMount): boolean =>
-    dataMounts(added.spec).some(
-      each =>
-        normalPath(each.mount.target) === normalPath(mount.target) &&
-        each.location !== location &&
-        holdersOf(tx, each.mount).length === 0,
-    )
-  return dataMounts(old.spec)
-    .filter(data => !data.mount.readOnly && holdersOf(tx, data.mount).length > 0 && isEmptied(data))
-    .map(
-      data =>
-        `service ${nameOf(added)}: ${data.mount.target} starts empty, because ${dataName(data)} of service ${nameOf(old)} is not copied; to keep the data, mount that instead`,
+function emptySuccessorWarnings(
+  tx: ReadTx,
+  undeclared: readonly Service[],
+  added: readonly Service[],
+): readonly string[] {
+  const mountsOf = (service: Service) =>
+    dataMounts(service.spec).map(data => ({
+      service,
+      data,
+      key: `${repositoryOf(imageOf(service.spec))} ${normalPath(data.mount.target)}`,
+      isEmpty: holdersOf(tx, data.mount).length === 0,
+    }))
+  if (undeclared.length === 0) return []
+  const empty = groupBy(
+    added.flatMap(mountsOf).filter(it => it.isEmpty),
+    it => it.key,
+  )
+  return undeclared
+    .flatMap(mountsOf)
+    .filter(({ data, isEmpty }) => !data.mount.readOnly && !isEmpty)
+    .flatMap(({ service: old, data, key }) =>
+      (empty.get(key) ?? []).map(
+        ({ service }) =>
+          `service ${nameOf(service)}: ${data.mount.target} starts empty, because ${dataName(data)} of service ${nameOf(old)} is not copied; to keep the data, mount that instead`,
+      ),
     )
 }
 
@@ -155,16 +155,6 @@ export function sharedData(a: Service, b: Service): readonly (readonly [DataMoun
       .filter(second => pathsOverlap(first.location, second.location))
       .map(second => [first, second] as const),
   )
-}
-
-/**
- * A node starts a task only after stopping tasks have released its data. The reaper would stop the
- * tasks of the removed service too, but possibly after the new task has reached the node.
- */
-export function stopTasks(tx: Tx, { id, spec: lastSpec }: Service, nowMs: number): void {
-  const [tasks, nodes] = [tx.tasksOfService(id), nodesById(tx)]
-  const plan = reap({ service: undefined, tasks, nodes, historyLimit: 0, nowMs, lastSpec })
-  for (const task of plan.remove) tx.update('task', task)
 }
 
 /** Returns a warning for each writable uploaded path. */

@@ -11,7 +11,6 @@ import { sharedData } from './data-checks.ts'
 import { partsOf } from './labels.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { settledServices } from './kept-groups.ts'
-import { successorsOf } from './takeover.ts'
 
 interface MemberChange {
   readonly before: Service
@@ -30,8 +29,7 @@ export function groupWarnings(
 ): readonly string[] {
   const updated = settledServices(partsOf(tx, 'service', stack))
   return groups.flatMap(group => {
-    const renames = group.services.flatMap(old => renameWarnings(tx, old))
-    if (group.services.length < 2) return renames
+    if (group.services.length < 2) return []
     const members = group.services.flatMap(before => {
       const after = updated.find(({ id }) => id === before.id)
       return after && groupSettings(after.spec).name !== NO_GROUP ? { before, after } : []
@@ -41,11 +39,7 @@ export function groupWarnings(
       .filter(({ spec }) => !groupSettings(spec).name)
       .filter(({ id }) => (groupOf(updated, id, [])?.services.length ?? 0) < 2)
     const text = `group ${group.name}: after this deploy, ${namesText(leaving.map(nameOf))} would leave the group, which needs three services with the same image and data path. Set x-skein.group to ${group.name} on all members to keep the group, or to false if they are independent`
-    return [
-      ...renames,
-      ...sharedDataWarnings(group, members),
-      ...(leaving.length > 0 ? [text] : []),
-    ]
+    return [...sharedDataWarnings(group, members), ...(leaving.length > 0 ? [text] : [])]
   })
 }
 
@@ -66,17 +60,6 @@ export function quorumWarnings(tx: ReadTx, earlier: readonly Service[]): readonl
     if (left === 0 || left >= sum(had) || 2 * left > members || isDeclared) return []
     return `group ${name} keeps ${left} of its ${members} members, which is not a majority. If the application needs a quorum, restore the count, and remove members from its own configuration before you stop them`
   })
-}
-
-/** A service is handed over as a whole, which its group does not permit without a higher limit. */
-function renameWarnings(tx: ReadTx, old: Service): readonly string[] {
-  const replicas = (old.spec && desiredReplicas(old.spec, old.scaling)) ?? 0
-  const [next] = replicas > 1 && tx.get('service', old.id)?.retiring ? successorsOf(tx, old) : []
-  const group = next && groupOf(tx.list('service'), next.id, tx.list('volume'))
-  if (!group || replicas <= group.maxUnavailable) return []
-  return [
-    `group ${group.name}: the rename of ${nameOf(old)} waits, because its replicas stop together. Keep its name or, to accept the downtime, set x-skein.group.max_unavailable to ${replicas} on ${nameOf(next)}`,
-  ]
 }
 
 function sharedDataWarnings(

@@ -14,8 +14,8 @@ import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { aliasesOf, isOn, networksOf, releasedVirtualIps } from './attachments.ts'
 import { partsOf, stackOf } from './labels.ts'
-import { acceptsConnections } from './name-users.ts'
 import { isOnAny, servingSpec, StackPeers } from './peers.ts'
+import { acceptsConnections } from './handover/names.ts'
 import { mayCacheAddress } from './restarts.ts'
 
 export interface AttachmentChange {

@@ -11,6 +11,15 @@ import { partsOf, stackOf } from './labels.ts'
 
 type Names = ReadonlySet<string>
 
+/** Storing more for each service would make a large rename too large for a transaction. */
+const STORED_NAMES_MAX = 64
+
+interface AddedNames {
+  readonly added: readonly string[]
+  /** Whether there were too many to list. */
+  readonly isPartial: boolean
+}
+
 /** Calls reserveNames() for one service whose update or removal has been written to `tx`. */
 export function reserveNamesAfter(tx: Tx, old: Service): readonly string[] {
   const stack = stackOf(old)
@@ -52,18 +61,29 @@ export function reserveNames(
     const views = [has, namesEarly(after), ...(before ? [namesAfter(before)] : [])]
     return known.filter(name => views.some(names => !names.has(name)))
   }
-  const byNetworks = new Map<string, readonly string[]>()
+  const listed = (before: ServiceSpec | null, after: ServiceSpec): AddedNames => {
+    const [names, foreign] = [endangered(before, after), namesOutside(after)]
+    const isPartial = names.length > STORED_NAMES_MAX
+    return { added: isPartial ? names.filter(name => foreign.has(name)) : names, isPartial }
+  }
+  const byNetworks = new Map<string, AddedNames>()
   return all.flatMap(client => {
     const { spec } = client
     if (!spec?.task?.networks.length) return []
     const before = previous.get(client.id)?.spec ?? null
     const key = `${networksOf(before).join()} ${networksOf(spec).join()}`
-    const added = byNetworks.get(key) ?? endangered(before, spec)
-    byNetworks.set(key, added)
+    const { added, isPartial } = byNetworks.get(key) ?? listed(before, spec)
+    byNetworks.set(key, { added, isPartial })
     const earlier = new Set(client.reservedNames)
     const reservedNames = [...new Set([...earlier, ...added])].filter(it => !undone.has(it)).sort()
-    if (!equal(reservedNames, client.reservedNames))
-      tx.update('service', { ...client, reservedNames })
+    // A new number makes the dispatcher rebuild the tables of the service's networks.
+    const count = isPartial || client.reservedStackNames ? known.length : 0
+    if (!equal(reservedNames, client.reservedNames) || count !== (client.reservedStackNames ?? 0))
+      tx.update('service', {
+        ...client,
+        reservedNames,
+        ...(count > 0 && { reservedStackNames: count }),
+      })
     const [own, foreign] = [namesAfter(spec), namesOutside(spec)]
     return reservedNames
       .filter(name => !client.retiring && foreign.has(name) && !own.has(name))

@@ -10,6 +10,8 @@ import { type SpecOrigin, admitServiceUpdate } from '../admission/service.ts'
 import { restored } from '../rollout/restore.ts'
 import { updatedWithoutRestart, withCreatedSources } from './paths/compat.ts'
 import type { Tx } from '../../state/store/types.ts'
+import type { PortRelease } from '../../allocator/ports.ts'
+import { releasedPorts } from './handover/ports.ts'
 import { renewsVolumes } from './kept-volumes.ts'
 import type { DeclaredService, DeclaredStack } from './declared.ts'
 import { requireOwnedByStack } from './ownership.ts'
@@ -23,6 +25,7 @@ import { repeatsFailedMigration } from './migration-errors.ts'
 type Versions = Readonly<Record<PayloadKind, ReadonlyMap<string, string>>>
 
 export class StackServiceUpdates {
+  readonly isReleased: PortRelease
   readonly #tx: Tx
   readonly #declared: DeclaredStack
   readonly #versions: Versions
@@ -32,6 +35,7 @@ export class StackServiceUpdates {
     this.#tx = tx
     this.#declared = declared
     this.#versions = versions
+    this.isReleased = releasedPorts(declared.services.map(({ spec }) => spec))
   }
 
   /** Whether deploying the declared service would replace the stored service's tasks. */
@@ -94,6 +98,6 @@ export class StackServiceUpdates {
   origin(spec: ServiceSpec): Required<SpecOrigin> {
     const { nowMs, message, images = new Map() } = this.#declared
     const resolved = this.#declared.isRollback ? restoredImages(spec) : images
-    return { nowMs, message, images: resolved, mayChangeMode: true }
+    return { nowMs, message, images: resolved, mayChangeMode: true, isReleased: this.isReleased }
   }
 }

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { TaskState, UpdateFailureAction, WaitReason } from '../../../proto/index.ts'
 import { SECOND } from '../world.ts'
-import { aGroup, FORMS, labelled, member } from './group-fixture.ts'
+import { aGroup, FORMS, member } from './group-fixture.ts'
 import { spec } from '../workloads/stack/fixture.ts'
 import { hasUnrecordedArbiters, recordArbiters } from '../../../manager/upgrade/arbiters.ts'
 import { stopTogether } from '../../../manager/gate/stop.ts'
@@ -98,20 +98,15 @@ t.test('renamed members without data keep running until the new ones are healthy
   )
 })
 
-t.test('a renamed service waits for permission to stop all of its members', async t => {
+t.test('the replicas of a renamed service pass one at a time', async t => {
   const g = await aGroup(t, FORMS['three replicas']('db:1'))
-  const file = (more: object) => [
-    member('db-new', 'db:1', 'data{{.Task.Slot}}', { replicated: { replicas: 3 }, ...more }),
-  ]
-  const { warnings } = await g.start(file({}), { prune: true })
-  t.match(warnings?.join(), /replicas stop together.*max_unavailable to 3/)
-  await g.run(60 * SECOND)
-  t.equal(g.seen.fewest, 3)
-  await g.start(file(labelled({ 'skein.group.max-unavailable': '3' })), { prune: true })
-  await g.run(30 * SECOND)
+  const file = [member('db-new', 'db:1', 'data{{.Task.Slot}}', { replicated: { replicas: 3 } })]
+  const { steps } = await g.start(file, { prune: true })
+  t.match(steps?.find(({ name }) => name === 'db-new')?.details?.join(), /one replica at a time/)
+  await g.run(90 * SECOND)
   t.same(
-    g.tasks().map(task => task.serviceName),
-    ['db-new', 'db-new', 'db-new'],
+    [g.tasks().map(task => task.serviceName), g.seen.fewest],
+    [['db-new', 'db-new', 'db-new'], 2],
   )
 })
 

@@ -3,7 +3,6 @@
 // none of the authorization code that it checks.
 import { openMeshPorts } from '../../../manager/nodes/dispatcher/open-ports.ts'
 import { resolveRoutes } from '../../../manager/nodes/routes/entries.ts'
-import { trafficHandovers } from '../../../manager/nodes/routes/retiring.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
 import { type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -83,7 +82,7 @@ function entrancesOf(tx: ReadTx, service: Service): readonly string[] {
   const routes = resolveRoutes(tx).flatMap(({ entry: { ownerId, route } }) =>
     ownerId === service.id && route ? `${route.host} from ${route.allow.join()}` : [],
   )
-  return [...routes, ...openMeshPorts(tx, service, trafficHandovers(tx)).map(portText)]
+  return [...routes, ...openMeshPorts(tx, service).map(portText)]
 }
 
 function joinsPrivileged(tx: ReadTx, { joinedTaskId }: Task): boolean {

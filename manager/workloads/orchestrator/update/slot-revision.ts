@@ -17,6 +17,7 @@ import {
   mayReturn,
   workingService,
 } from '../../../../services/model/working-revision.ts'
+import { hasYielded } from '../../../gate/predecessors.ts'
 import { pathsOfTask } from '../../../data/paths/task-paths.ts'
 import type { PlanDraft } from '../draft.ts'
 import type { NewTask } from '../new-task.ts'
@@ -90,7 +91,7 @@ function mayRunWorking(
   slot: Omit<TaskSlot, 'leaving'>,
 ): boolean {
   const { workingSpec } = working
-  if (!workingSpec || isMigrated(working, slot)) return false
+  if (!workingSpec || isMigrated(working, slot) || hasYielded(working)) return false
   const node = draft.node(slot.nodeId)
   if (node && !nodeMatches(working, node)) return false
   if (slot.tasks.some(task => runs(draft, task, working))) return true

@@ -12,10 +12,10 @@ import {
   NO_WATCH,
   WATCH_MS,
   watchConfig,
+  watchEndMs,
   mayFailRevision,
   servesErrors,
 } from '../../../../services/model/working-revision.ts'
-import { awaitsSuccessorUntilMs, watchLimitMs } from '../../../../services/routes/moving.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
@@ -44,7 +44,7 @@ export function revisionFailure(
   const { failedSuccessor } = service.watch
   if (failedSuccessor)
     return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
-  const endMs = watchLimitMs(service) ?? Infinity
+  const endMs = watchEndMs(service) ?? Infinity
   if (nowMs >= endMs && !isUnproven(draft)) return undefined
   const name = keepsOldMember(draft) ? draft.situation.failedPeer : undefined
   if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
@@ -115,8 +115,7 @@ function failureText(task: Task): string {
 
 function isWatched({ service }: PlanDraft): boolean {
   const config = watchConfig(service)
-  if (config === null || !mayFailRevision(service)) return false
-  return hasDefaultMonitor(config) || awaitsSuccessorUntilMs(service) > 0
+  return config !== null && mayFailRevision(service) && hasDefaultMonitor(config)
 }
 
 /** Starts the last minute of the watch when the update has completed, and ends the watch. */
@@ -145,8 +144,6 @@ export function advanceWatch(draft: PlanDraft): void {
   if (lacksProof) completedAtMs = Math.max(completedAtMs, runningSinceMs(draft))
   if (completedAtMs !== watch.completedAtMs)
     draft.setService({ ...service, watch: { ...watch, completedAtMs } })
-  // The stacks loop ends this wait, after it has seen whether the successor still serves.
-  if (awaitsSuccessorUntilMs(service) > 0) return
   const endMs = completedAtMs + WATCH_MS
   if (nowMs < endMs) draft.due(endMs)
   // A node that returns resumes a global update, whose excused failures must stay excused.

@@ -12,6 +12,7 @@ import { addVolumeSteps } from '../effects/volumes.ts'
 import { groupWarnings, quorumWarnings } from '../group-checks.ts'
 import { groupSteps } from '../group-steps.ts'
 import { StackPeers } from '../peers.ts'
+import { adviseHandovers } from '../handover/steps.ts'
 import { volumesOfDeploy, volumesWithPolicy } from '../volumes.ts'
 import { describeNetworkMoves } from '../network-steps.ts'
 import { describeTakenAddresses } from '../yielded-addresses.ts'
@@ -28,6 +29,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   }
   describeNetworkMoves(tx, declared.name, plan)
   describeTakenAddresses(tx, declared.name, plan)
+  adviseHandovers(tx, comparison, plan)
   for (const [name, blocked] of blockedByData(tx, before))
     plan.add({ kind: 'service', name, blocked })
   for (const step of groupSteps(tx, declared.name)) plan.add(step)

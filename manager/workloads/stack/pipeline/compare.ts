@@ -10,17 +10,16 @@ import { resolveRoutes } from '../../../nodes/routes/entries.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { admitServiceUpdate } from '../../admission/service.ts'
 import { keepAnonymousVolumes } from '../anonymous-volumes.ts'
-import { dataWarnings, stopReplacedWriters } from '../data-checks.ts'
+import { dataWarnings } from '../data-checks.ts'
 import type { DeclaredStack } from '../declared.ts'
 import { deployKeptVolumes } from '../kept-volumes.ts'
 import { partsOf } from '../labels.ts'
 import { deployIgnoredErrors } from '../migration-errors.ts'
-import { recordMovedRoutes } from '../moved-routes.ts'
-import { deployRenames } from '../renames.ts'
+import { recordMovedRoutes } from '../handover/routes.ts'
+import { beginHandovers } from '../handover/begin.ts'
 import { moveLeftOverServices } from '../network-steps.ts'
 import { reserveNames } from '../reserved-names.ts'
 import { restartDependents } from '../restarts.ts'
-import { retiringWarning } from '../retiring.ts'
 import { type ApplyBackupSettings, deployVolume } from '../volumes.ts'
 import { yieldAddresses } from '../yielded-addresses.ts'
 import type { StackComparison } from './comparison.ts'
@@ -49,9 +48,8 @@ export function compare(
   const leaving = parts.takeOutUndeclared()
   stageServices(tx, parts, declared, plan)
   plan.warn(recordMovedRoutes(tx, partsOf(tx, 'service', name), served, nowMs))
-  const retiring = deployRenames(tx, declared, stored, before, groups)
-  plan.warn(retiring.map(retiringWarning))
-  stopReplacedWriters(tx, earlier, before, nowMs)
+  const handovers = beginHandovers(tx, declared, stored, before, groups)
+  const retiring = stored.filter(({ id }) => tx.get('service', id)?.retiring)
   plan.warn(reserveNames(tx, name, stored, declared.isRollback))
   deployModeChanges(tx, declared, before, plan)
   stageVolumes(tx, parts, declared, plan, applySettings)
@@ -67,7 +65,7 @@ export function compare(
 
   const specs = [...before.keys()].flatMap(id => tx.get('service', id)?.spec ?? [])
   const changes = plan.steps().filter(isChange)
-  return { declared, stored, earlier, groups, before, replaced, specs, changes }
+  return { declared, stored, earlier, groups, before, replaced, handovers, specs, changes }
 }
 
 /** These errors are reported alone, because services that use the resources would add more. */

@@ -1,6 +1,7 @@
 import type { Service, ServiceSpec, StackStep } from '../../../../proto/index.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import type { DeclaredStack } from '../declared.ts'
+import type { RecordedHandover } from '../handover/holdings.ts'
 
 /** The declared services as they were before the deploy, by ID. A new service has no value. */
 export type ServicesBefore = ReadonlyMap<string, Service | undefined>
@@ -23,6 +24,7 @@ export interface StackComparison {
   readonly groups: readonly MemberGroup[]
   readonly before: ServicesBefore
   readonly replaced: readonly ServiceReplacement[]
+  readonly handovers: readonly RecordedHandover[]
   /** The specs of the declared services, as they are stored. */
   readonly specs: readonly ServiceSpec[]
   /** The steps that change a declared object, and therefore need a new revision. */

@@ -13,6 +13,7 @@ import {
 import { equal } from '../../../../runtime/equal.ts'
 import { displayName, nameOf, specName } from '../../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../../services/model/rollout.ts'
+import { checkPorts } from '../../../allocator/ports.ts'
 import type { Tables, Tx } from '../../../state/store/types.ts'
 import { withLogins } from '../../admission/logins.ts'
 import { admitNewService } from '../../admission/service.ts'
@@ -22,7 +23,7 @@ import { PART_KINDS, type PartKind, partsOf, stackOf } from '../labels.ts'
 import { deployNetwork } from '../networks.ts'
 import { requireExternalExists, requireOwnedByStack } from '../ownership.ts'
 import { deployPayload, type PayloadKind, withVersions } from '../payloads.ts'
-import { reinstate, takeOutService } from '../retiring.ts'
+import { pruneServices } from '../handover/begin.ts'
 import { changedFileTargets } from '../seeded-files.ts'
 import { StackServiceUpdates } from '../service-updates.ts'
 import { supersededParts } from '../superseded.ts'
@@ -102,6 +103,7 @@ export class StackParts {
     const earlier = new Set(this.#stack()?.leaving.map(({ id }) => id))
     const declared = new Set(services.map(({ spec }) => spec.annotations?.name.toLowerCase()))
     const leaving: StackPart[] = []
+    const pruned: string[] = []
     for (const kind of PART_KINDS) {
       for (const object of partsOf(this.#tx, kind, this.#declared.name)) {
         const name = displayName(object)
@@ -110,7 +112,7 @@ export class StackParts {
         if ('rollout' in object && object.rollout?.hookOf) continue
         if (kind === 'service' && declared.has(name.toLowerCase())) continue
         const shouldRemove = prune || superseded.has(object.id) || earlier.has(object.id)
-        if (shouldRemove && kind === 'service') takeOutService(this.#tx, object.id, nowMs)
+        if (shouldRemove && kind === 'service') pruned.push(object.id)
         else if (shouldRemove) leaving.push({ kind, id: object.id })
         else this.#kept[kind].add(object.id)
         if (superseded.has(object.id) || earlier.has(object.id)) continue
@@ -118,6 +120,7 @@ export class StackParts {
         this.#plan.add({ kind, change, name })
       }
     }
+    pruneServices(this.#tx, pruned, nowMs)
     return leaving
   }
 
@@ -165,7 +168,7 @@ export class StackParts {
     requireOwnedByStack(this.#declared.name, 'service', found)
     const next = this.updates.updated(found, declared)
     if (next) tx.update('service', next, { spec: true })
-    if (found.retiring) reinstate(tx, found.id)
+    if (found.retiring) this.#reinstate(found)
     if (!next) {
       const change = found.retiring ? StackChange.ADD : StackChange.KEEP
       return this.#plan.add({ kind: 'service', change, name: specName(declared.spec) })
@@ -181,6 +184,13 @@ export class StackParts {
     if (step.replacesTasks)
       this.replaced.push({ requested: declared.spec, before: found, after: next })
     this.#plan.add({ ...step, details: [...causes, ...step.details] })
+  }
+
+  /** Keeps a pruned service that is declared again. */
+  #reinstate({ id }: Service): void {
+    const service = this.#tx.resolve('service', id)
+    if (service.spec) checkPorts(this.#tx, service.spec, id, this.updates.isReleased)
+    this.#tx.update('service', { ...service, retiring: false, retirement: null })
   }
 
   #isCurrentPart(object: Tables[PartKind]): boolean {

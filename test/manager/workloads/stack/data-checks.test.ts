@@ -28,7 +28,7 @@ async function deployed(source: string) {
     tx.create('node', make(v1.Node, { id: 'h7' }))
     tx.create('volume', make(v1.Volume, { id: 'v', spec: { annotations: { name: 'pg' } }, copies }))
     const status = make(v1.TaskStatus, { state: TaskState.RUNNING })
-    tx.create('task', aTask('t1', { serviceId, nodeId: 'h7', status }))
+    tx.create('task', aTask('t1', { serviceId, slot: 1, nodeId: 'h7', status }))
   })
   return { control, store, deploy }
 }
@@ -46,9 +46,9 @@ for (const source of ['pg', '/srv/pg'])
       TaskState.RUNNING,
     )
     await deploy([writer('other', '/elsewhere'), writer('postgres', source)], true)
-    await t.rejects(deploy([writer('other', source)], true), {
-      message: /service db: .*other already exists/,
-    })
+    await deploy([writer('other', source)], true)
+    const [db, other] = store.view(tx => ['db', 'other'].map(name => tx.resolve('service', name)))
+    t.ok(other?.predecessors.some(({ serviceId }) => serviceId === db?.id))
   })
 
 t.test('services may share data on purpose', async t => {
@@ -90,16 +90,18 @@ t.test('scaling warns about empty copies', async t => {
   t.match(scaled.dataWarnings, [/an empty copy/])
 })
 
-t.test('a rename is rejected if it would mix up the copies of the replicas', async t => {
+t.test('a rename gives each copy to the same slot, even that of a slot without a task', async t => {
   const { store, deploy } = await deployed('pg')
   await store.update(tx => {
     const volume = tx.resolve('volume', 'pg')
     const copies = [...volume.copies, make(v1.VolumeCopy, { nodeId: 'h8', owner: 'db.2' })]
     tx.update('volume', { ...volume, copies })
   })
-  await t.rejects(deploy([writer('postgres', 'pg', { replicas: 2 })], true), {
-    message: /its own copy of volume pg/,
-  })
+  await deploy([writer('postgres', 'pg', { replicas: 2 })], true)
+  const { copies } = store.view(tx => tx.resolve('volume', 'pg'))
+  const nodesOf = (name: string) =>
+    [1, 2].map(slot => copies.find(({ owner }) => owner === `${name}.${slot}`)?.nodeId)
+  t.same(nodesOf('postgres'), nodesOf('db'))
 })
 
 t.test('a group that loses its majority causes a warning', async t => {

@@ -290,3 +290,18 @@ t.test('a service that waits for its turn in a stack removal keeps its names', a
   await control.removeStack(make(v1.RemoveStackRequest, { name: 's' }), caller)
   t.ok(service('s_app').reservedNames.includes('db'))
 })
+
+t.test(
+  'a service on a shared network does not store each name that a large stack has lost',
+  async t => {
+    const aliases = ['db', ...Array.from({ length: 70 }, (_, at) => `name${at}`)]
+    const named = spec('s_db', 'v1', { task: { networks: [{ target: 'a', aliases }] } })
+    const { control, run, service, resolve } = await aShop(t, app('a shared'), named)
+    await control.removeService(make(v1.RemoveServiceRequest, { id: 's_db' }), caller)
+    await run(10 * SECOND)
+    const late = spec('late', 'v1', { task: { networks: on('shared', 'name7') } })
+    await control.createService(make(v1.CreateServiceRequest, { spec: late }), caller)
+    await run(10 * SECOND)
+    t.same([service('s_app').reservedNames, resolve('db'), resolve('name7')], [['db'], '', ''])
+  },
+)

@@ -1,5 +1,5 @@
-// Goal: a rename keeps the host name of its data, and is rejected if it would cause an outage.
-// Method: run the leader's loops with in-memory agents, and follow the steps in each rejection.
+// Goal: a rename passes on everything that a service holds, including the host name of its data.
+// Method: run the leader's loops with in-memory agents.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../../../proto/index.ts'
@@ -28,13 +28,7 @@ async function aShop(t: Test, ...services: ServiceSpecInit[]) {
   await control.createNetwork(make(v1.CreateNetworkRequest, { spec: net }), caller)
   await site.deploy(...services)
   const hostnames = (name: string) => w.running(service(name).id).map(it => it.storage?.hostname)
-  const scaleToZero = async (id: string): Promise<void> => {
-    const { annotations = null, task = null } = service(id).spec ?? {}
-    const stopped = { annotations, task, replicated: { replicas: 0 } }
-    await control.updateService(make(v1.UpdateServiceRequest, { id, spec: stopped }), caller)
-    await site.run(10 * SECOND)
-  }
-  return { ...site, hostnames, scaleToZero }
+  return { ...site, hostnames }
 }
 
 const STACKS: Record<string, (name: string) => ServiceSpecInit[]> = {
@@ -47,14 +41,12 @@ const STACKS: Record<string, (name: string) => ServiceSpecInit[]> = {
   ],
 }
 for (const [reason, stack] of Object.entries(STACKS))
-  t.test(`a rename without a handover requires a stopped service: ${reason}`, async t => {
-    const { deploy, images, hostnames, scaleToZero } = await aShop(t, ...stack('old'))
+  t.test(`a serving service is renamed in one deploy: ${reason}`, async t => {
+    const { deploy, images, hostnames, service, run } = await aShop(t, ...stack('old'))
     const names = hostnames('old')
-    const message = new RegExp(`${reason}.*skein service scale old=0`)
-    await t.rejects(deploy(...stack('new')), { code: 'FailedPrecondition', message })
-    await scaleToZero('old')
     await deploy(...stack('new'))
-    t.same([images('new'), hostnames('new')], [['v1'], names])
+    await run(15 * SECOND)
+    t.same([images('new'), hostnames('new'), service('old')], [['v1'], names, undefined])
   })
 
 t.test('a stopped stack can be renamed, and the rename rolled back', async t => {

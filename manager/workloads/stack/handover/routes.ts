@@ -1,45 +1,39 @@
 // Keeps a route with its previous service until the service that a change gave it to is ready.
-// @see docs/design/handover.md#moved-routes
-import { make } from '../../../proto/codec.ts'
-import { type MovingRoute, type Service, v1, type WebRoute } from '../../../proto/index.ts'
-import { equal } from '../../../runtime/equal.ts'
-import { hasCode } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
-import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
+// @see docs/design/handover.md#routes
+import { make } from '../../../../proto/codec.ts'
 import {
-  hasFailedRevision,
-  isWatchOpen,
-  outgoingSpec,
-  WATCH_MS,
-  watchEndMs,
-} from '../../../services/model/working-revision.ts'
-import { routeId } from '../../../services/routes/identity.ts'
-import { narrowed, receiverAmong } from '../../../services/routes/receivers.ts'
-import { awaitsSuccessorUntilMs, watchLimitMs } from '../../../services/routes/moving.ts'
-import { allClaims } from '../../nodes/routes/claims.ts'
-import { type ResolvedRoute, resolveRoutes } from '../../nodes/routes/entries.ts'
+  type MovingRoute,
+  type Service,
+  type Task,
+  v1,
+  type WebRoute,
+} from '../../../../proto/index.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { hasCode } from '../../../../runtime/errors.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { effectiveService, isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { routedPorts } from '../../../../services/model/listening.ts'
+import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
+import { isPaused, isRollback } from '../../../../services/model/update.ts'
+import { hasFailedRevision, isWatchOpen } from '../../../../services/model/working-revision.ts'
+import { routeId } from '../../../../services/routes/identity.ts'
+import { narrowed, receiverAmong } from '../../../../services/routes/receivers.ts'
+import { allClaims } from '../../../nodes/routes/claims.ts'
+import { type ResolvedRoute, resolveRoutes } from '../../../nodes/routes/entries.ts'
 import {
-  isRecalled,
   isWithinStack,
   type RouteMove,
   routeMoves,
   routeMoveText,
-} from '../../nodes/routes/moves.ts'
-import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { areConnected, isInAtomicDeploy } from '../rollout/watch/dependencies.ts'
-import { runTimeMs } from '../rollout/working.ts'
-import { isSuccessorReady, servingTasks } from './retiring.ts'
-import {
-  awaitEachOther,
-  canServeAgain,
-  hasLeftPort,
-  isDown,
-  isSuccessorOverdue,
-  recallRevision,
-} from './returning-routes.ts'
+} from '../../../nodes/routes/moves.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { dependenciesOf } from '../../rollout/watch/dependencies.ts'
+import { canServeInstead, servingTasks } from './readiness.ts'
 
-const NOT_BEGUN = { handedOver: false, lastVersion: 0, isUndone: false } as const
+const NOT_BEGUN = { handedOver: false, isUndone: false } as const
+/** How long a new task may take to open the route's port after its other ports. */
+const OPENING_MS = 30_000
 
 /**
  * Records the routes whose requests a change gives to another service. Call this once the changed
@@ -56,15 +50,17 @@ export function recordMovedRoutes(
 ): readonly string[] {
   if (served.length === 0) return []
   const ids = new Set(services.map(({ id }) => id))
-  const found = findMoves(tx, ids, served)
+  const found = groupBy(
+    findMoves(tx, ids, served),
+    ({ from, to, isSplit }) => (isSplit ? to : from).id,
+  )
   for (const service of services) {
     const kept = routeMoves(tx, [service]).filter(
       each => (each.handedOver && !each.isUndone) || !ids.has(each.to.id),
     )
     // A new spec ends a watch that has no working revision.
     for (const move of kept) if (ids.has(move.to.id)) watchSuccessor(tx, move, nowMs)
-    const added = found.filter(({ from, to, isSplit }) => (isSplit ? to : from).id === service.id)
-    storeMoves(tx, service.id, [...kept, ...added], nowMs)
+    storeMoves(tx, service.id, [...kept, ...(found.get(service.id) ?? [])], nowMs)
   }
   const written = services.flatMap(({ id }) => tx.get('service', id) ?? [])
   return routeMoves(tx, written)
@@ -149,42 +145,16 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
   const movingRoutes = moves.flatMap((move): MovingRoute[] => {
     const { route, declared, from, to } = move
     const source = move.isSplit ? { route: null, splitFromId: from.id } : { route, splitFromId: '' }
-    const stored = { ...source, declared, successorId: to.id, lastVersion: move.lastVersion }
-    if (move.lastVersion > 0) {
-      if (mustReturn(tx, move, nowMs))
-        return recallRevision(tx, move) ? [{ ...stored, handedOver: !canServeAgain(tx, move) }] : []
-      if (move.handedOver && nowMs >= (watchLimitMs(from) ?? Infinity) && !isDown(tx, to)) return []
-    }
     const handedOver = isHandedOver(tx, move, nowMs)
     if (handedOver && !move.handedOver) watchSuccessor(tx, move, nowMs)
-    if (handedOver && move.lastVersion === 0 && hasLeftPort(tx, move)) {
-      stored.lastVersion = from.watch?.workingVersion ?? 0
-      // The route can only return if the successor's failure may undo the other service's update.
-      const mayUndo = areConnected(tx, from, to) || isInAtomicDeploy(tx, to)
-      if (stored.lastVersion === 0 || !mayUndo) return []
-    }
-    const isFinal = handedOver && hasPassedWatch(tx, to.id, nowMs)
-    return isFinal ? [] : [{ ...stored, handedOver }]
+    // The route can return from a failing successor only to tasks that still listen on its port.
+    const isWatched = isWatchOpen(tx.get('service', to.id) ?? to)
+    if (handedOver && (!isWatched || tasksOnOtherPorts(tx, move).length > 0)) return []
+    return [{ ...source, declared, successorId: to.id, lastVersion: 0, handedOver }]
   })
   const service = tx.get('service', id)
   if (service && !equal(movingRoutes, service.movingRoutes))
     tx.update('service', { ...service, movingRoutes })
-}
-
-function mustReturn(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
-  if (move.isUndone || hasFailedRevision(move.to)) return true
-  return isRecalled(move) || isSuccessorOverdue(tx, move, nowMs)
-}
-
-/** A watch that only waits for another does not count, because two services may swap routes. */
-function hasPassedWatch(tx: ReadTx, id: string, nowMs: number): boolean {
-  const service = tx.get('service', id)
-  if (!service || !isWatchOpen(service)) return true
-  return (
-    awaitsSuccessorUntilMs(service) > 0 &&
-    nowMs >= (watchEndMs(service) ?? Infinity) &&
-    servingTasks(tx, service).some(task => runTimeMs(task, nowMs) >= WATCH_MS)
-  )
 }
 
 /** A successor is judged by its first minute with the route, even without a working revision. */
@@ -201,10 +171,26 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   if (move.isUndone) return false
   if (!serves(from) && serves(to)) return true
   if (hasFailedRevision(to)) return false
-  if (!serves(to) && awaitEachOther(tx, move, nowMs)) return true
-  if (move.handedOver) return serves(to) || !serves(from) || !canServeAgain(tx, move)
-  // Services that swap routes and leave their ports would wait for each other.
-  if (!serves(from) && hasLeftPort(tx, move))
-    return routeMoves(tx, [to]).some(each => hasLeftPort(tx, each))
-  return serves(to) && !outgoingSpec(to) && !isUpdating(to) && isSuccessorReady(tx, move, nowMs)
+  if (move.handedOver) return serves(to) || !serves(from)
+  const moved = tasksOnOtherPorts(tx, move)
+  // The successor waits for the previous service, whose new task waits for the route's port.
+  const awaitsFrom = isRolloutHeld(to) && dependenciesOf(tx, to).some(({ id }) => id === from.id)
+  const isOverdue = (task: Task): boolean =>
+    !serves(from) || nowMs - appliedAtMs(task) >= OPENING_MS
+  if (!serves(to) && awaitsFrom && moved.some(isOverdue)) return true
+  // Services that swap routes and leave their ports would also wait for each other.
+  if (!serves(from) && moved.length > 0)
+    return routeMoves(tx, [to]).some(each => tasksOnOtherPorts(tx, each).length > 0)
+  return serves(to) && canServeInstead(tx, move, nowMs)
+}
+
+/** Returns the tasks of the previous service that listen, but not on the route's port. */
+function tasksOnOtherPorts(tx: ReadTx, { from, route, isSplit }: RouteMove): readonly Task[] {
+  if (isSplit) return []
+  return tx.tasksOfService(from.id).filter(task => {
+    const { listeners, exposedPorts = [] } = task.status?.container ?? {}
+    const open = listeners?.ports ?? []
+    const isOnPort = routedPorts([route.port], exposedPorts).some(port => open.includes(port))
+    return isDesired(task) && open.length > 0 && !isOnPort
+  })
 }

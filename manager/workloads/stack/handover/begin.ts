@@ -1,0 +1,161 @@
+// The step of a deploy that records its handovers.
+// @see docs/design/handover.md#between-services
+import { make } from '../../../../proto/codec.ts'
+import { type Predecessor, type Service, UpdateOrder, v1 } from '../../../../proto/index.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import type { MemberGroup } from '../../../../services/model/group.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { isJob } from '../../../../services/model/service.ts'
+import { routeId } from '../../../../services/routes/identity.ts'
+import { isMeshPort } from '../../../allocator/ingress.ts'
+import { stopDeletedTasks } from '../../../gate/predecessors.ts'
+import { takesRequests } from '../../../nodes/routes/in-force.ts'
+import { pendingMoves } from '../../../nodes/routes/moves.ts'
+import { deleteService } from '../../../state/delete-service.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { hasSameRepository, isRenamed, isServer } from '../data-checks.ts'
+import { keepGroups } from '../kept-groups.ts'
+import { partsOf } from '../labels.ts'
+import type { DeclaredStack } from '../declared.ts'
+import type { ServicesBefore } from '../pipeline/comparison.ts'
+import { advancePruned } from './advance.ts'
+import {
+  findHandovers,
+  type Holding,
+  type RecordedHandover,
+  type ServiceHandover,
+} from './holdings.ts'
+import { dnsNamesOf, NAME_GRACE_MS } from './names.ts'
+import { recordMovingPorts } from './ports.ts'
+import { pairedSlots, passOnHostnames, releaseCopies, shareCopies } from './slots.ts'
+
+/**
+ * Releases the routes and ports of the services that a deploy prunes, and deletes those that do not
+ * serve. Call beginHandovers() once the declared services have been written.
+ */
+export function pruneServices(tx: Tx, ids: readonly string[], nowMs: number): void {
+  const pruned = ids.flatMap(id => tx.get('service', id) ?? []).filter(each => !each.retiring)
+  if (pruned.length === 0) return
+  const awaited = groupBy(pendingMoves(tx), ({ to }) => to.id)
+  for (const service of pruned.filter(each => hasServingTask(tx, each))) {
+    const unservedRoutes = (awaited.get(service.id) ?? []).map(({ route }) => routeId(route))
+    const retirement = make(v1.Retirement, { unservedRoutes, namesUntilMs: nowMs + NAME_GRACE_MS })
+    tx.update('service', { ...service, retiring: true, retirement })
+  }
+  deleteService(tx, ...pruned.flatMap(each => (hasServingTask(tx, each) ? [] : each.id)))
+}
+
+export function hasServingTask(tx: ReadTx, { id, spec }: Service): boolean {
+  return spec !== null && !isJob(spec) && tx.tasksOfService(id).some(takesRequests)
+}
+
+/**
+ * @param stored all services of the stack before the deploy
+ * @param groups the stack's groups before the deploy
+ */
+export function beginHandovers(
+  tx: Tx,
+  { name, nowMs }: DeclaredStack,
+  stored: readonly Service[],
+  declared: ServicesBefore,
+  groups: readonly MemberGroup[],
+): readonly RecordedHandover[] {
+  const found = findHandovers([
+    ...stored.filter(({ id }) => !declared.has(id)).map(before => ({ before, after: undefined })),
+    ...[...declared].map(([id, before]) => ({ before, after: tx.get('service', id) })),
+  ]).toSorted((a, b) => similarity(b) - similarity(a))
+  const isPruned = ({ id }: Service): boolean =>
+    tx.get('service', id)?.retiring ?? !tx.get('service', id)
+  passOnHostnames(
+    tx,
+    found.filter(
+      ({ from, to }) => !declared.has(from.id) && !declared.get(to.id) && isRenamed(from, to),
+    ),
+  )
+  // A service that is left over without --prune keeps what it has.
+  const handovers = found
+    .filter(({ from }) => isPruned(from) || declared.has(from.id))
+    .map(each => ({ ...each, stopsFirst: isExclusive(tx, each, isPruned(each.from)) }))
+  recordMovingPorts(tx, declared, handovers)
+  const exclusive = handovers.filter(({ stopsFirst }) => stopsFirst)
+  const succeeded = new Set(
+    [...declared.keys()].flatMap(id => tx.get('service', id)?.predecessors.map(it => it.serviceId)),
+  )
+  const pairs = new Map(
+    stored.flatMap(({ predecessors }) =>
+      predecessors
+        .filter(({ slots }) => slots.length > 0)
+        .map(it => [it.serviceId, it.slots] as const),
+    ),
+  )
+  for (const [from, own] of groupBy(exclusive, each => each.from)) {
+    if (!tx.get('service', from.id)) stopDeletedTasks(tx, from, nowMs)
+    if (!isServer(from)) continue
+    const heir = isPruned(from) && !succeeded.has(from.id) ? own[0] : undefined
+    for (const each of own)
+      link(tx, each, declared.get(each.to.id), {
+        aliases: each === heir && isServer(each.to) ? dnsNamesOf(from) : [],
+        namesUntilMs: nowMs + NAME_GRACE_MS,
+        slots: isPruned(from) && each === own[0] ? pairedSlots(tx, each, pairs.get(from.id)) : [],
+        lastVersion: isPruned(from) ? 0 : (from.meta?.specVersion ?? 0),
+      })
+  }
+  keepGroups(tx, groups, stored)
+  advancePruned(tx, partsOf(tx, 'service', name), nowMs)
+  return handovers
+}
+
+/** Ranks the successors of a service. The first one gets its names. */
+function similarity({ from, to }: ServiceHandover): number {
+  const [a, b] = [from, to].map(({ spec }) => spec?.task?.container)
+  const same = (['command', 'args', 'mounts'] as const).filter(key => equal(a?.[key], b?.[key]))
+  return isServer(to) ? same.length + Number(hasSameRepository(from, to)) : -1
+}
+
+function isExclusive(tx: ReadTx, handover: ServiceHandover, isPruned: boolean): boolean {
+  const { from, to, holdings } = handover
+  const excludes = ([held, wanted]: readonly [Holding, Holding]): boolean => {
+    if (held.kind === 'route') return false
+    // Containers of the same program would bind the same ports in a shared namespace.
+    if (held.kind === 'namespace')
+      return isPruned && (hasSameRepository(from, to) || Boolean(from.spec?.routes.length))
+    // Replicas share their data already, and an update replaces them one at a time.
+    if (held.kind === 'data')
+      return isPruned || tx.tasksOfService(from.id).filter(takesRequests).length < 2
+    if (!held.port || !wanted.port) return true
+    const inMesh = [held.port, wanted.port].filter(isMeshPort).length
+    return isPruned ? inMesh < 2 : inMesh === 0 && mayKeepHostPort(tx.resolve('service', from.id))
+  }
+  return holdings.some(excludes)
+}
+
+/**
+ * The scheduler passes a host port on node by node, as the update of its service frees it. That
+ * update may be waiting for the successor, or start first and need the successor's port.
+ */
+function mayKeepHostPort(service: Service): boolean {
+  const { update, endpoint } = service.spec ?? {}
+  const needsPort = endpoint?.ports.some(port => !isMeshPort(port)) ?? false
+  return isRolloutHeld(service) || (needsPort && update?.order === UpdateOrder.START_FIRST)
+}
+
+/** @param before the successor before the deploy, if it has existed */
+function link(
+  tx: Tx,
+  { from, to }: ServiceHandover,
+  before: Service | undefined,
+  terms: Omit<Predecessor, 'serviceId'>,
+): void {
+  const next = tx.get('service', to.id)
+  if (!next) return
+  const unaffectedVersion = before && !before.retiring ? (before.meta?.specVersion ?? 0) : 0
+  const own = { ...terms, serviceId: from.id, unaffectedVersion }
+  // The tasks of an earlier name may still be stopping.
+  const earlier = terms.lastVersion ? [] : from.predecessors.map(it => ({ ...it, aliases: [] }))
+  const records = [...earlier, ...next.predecessors, own].filter(it => it.serviceId !== to.id)
+  const predecessors = [...new Map(records.map(each => [each.serviceId, each])).values()]
+  tx.update('service', { ...next, predecessors })
+  shareCopies(tx, from, next, terms.slots)
+  if (terms.slots.length > 0 && !tx.get('service', from.id)) releaseCopies(tx, from, next)
+}

@@ -1,0 +1,140 @@
+// Finds what a deploy gives to another service, by indexing what each service holds.
+// @see docs/design/handover.md#holdings
+import { type Port, PortProtocol, type Service, type ServiceSpec } from '../../../../proto/index.ts'
+import { addTo } from '../../../../runtime/collections.ts'
+import { joinedService } from '../../../../services/model/joined.ts'
+import { portKey, portsConflict } from '../../../../services/model/port.ts'
+import { effectiveService } from '../../../../services/model/rollout.ts'
+import { routeId } from '../../../../services/routes/identity.ts'
+import { declaredAddresses } from '../../../allocator/held-addresses.ts'
+import { dataMounts, dataName } from '../../../data/mount-changes.ts'
+
+/** More services than this share what they hold, such as a directory for logs. */
+const HOLDERS_MAX = 8
+
+export interface Holding {
+  /** `namespace` is the place of a container in the namespaces of another service. */
+  readonly kind: 'route' | 'port' | 'address' | 'data' | 'namespace'
+  /** Identifies it within its kind. For data, this is a path, which overlaps those below it. */
+  readonly key: string
+  /** For users, such as "port 8080". */
+  readonly name: string
+  readonly port?: Port
+}
+
+/** What passes from one service to another. */
+export interface ServiceHandover {
+  /** As it was before the deploy. */
+  readonly from: Service
+  readonly to: Service
+  /** Each as `from` has held it, and as `to` declares it. */
+  readonly holdings: readonly (readonly [Holding, Holding])[]
+}
+
+export interface RecordedHandover extends ServiceHandover {
+  /** Whether the two cannot run together, so that `from` stops before `to` starts. */
+  readonly stopsFirst: boolean
+}
+
+/** A service before and after a deploy. One that is new or undeclared lacks one of the two. */
+export interface ServiceTransition {
+  readonly before: Service | undefined
+  readonly after: Service | undefined
+}
+
+type HeldBy = readonly [Service, Holding]
+
+export function findHandovers(services: readonly ServiceTransition[]): readonly ServiceHandover[] {
+  const released = new Map<string, HeldBy[]>()
+  for (const { before, after } of services)
+    if (before)
+      for (const holding of without(heldBy(before), after ? holdingsOf(after, after.spec) : []))
+        for (const key of indexKeys(holding)) addTo(released, key, [before, holding])
+  if (released.size === 0) return []
+  const turns = new Map<string, number>()
+  // Pairing each of many holders with each successor would store a record for every pair.
+  const holdersAt = (key: string): readonly HeldBy[] => {
+    const holders = released.get(key) ?? []
+    if (holders.length <= HOLDERS_MAX) return holders
+    const turn = turns.get(key) ?? 0
+    turns.set(key, (turn + 1) % holders.length)
+    return holders.slice(turn, turn + 1)
+  }
+  return services.flatMap(({ before, after: to }) => {
+    if (!to) return []
+    const had = before && !before.retiring ? holdingsOf(before, before.spec) : []
+    const found = new Map<Service, (readonly [Holding, Holding])[]>()
+    for (const wanted of without(holdingsOf(to, to.spec), had))
+      for (const [from, held] of lookupKeys(wanted).flatMap(holdersAt))
+        if (from.id !== to.id && overlap(held, wanted)) addTo(found, from, [held, wanted])
+    return [...found].map(([from, holdings]) => ({ from, to, holdings }))
+  })
+}
+
+/** Includes what the revisions hold that the service still runs, or may return to. */
+function heldBy(service: Service): readonly Holding[] {
+  const specs = new Set([effectiveService(service).spec, service.spec, service.workingSpec])
+  const all = [...specs].flatMap(spec => holdingsOf(service, spec))
+  return [...new Map(all.toReversed().map(each => [each.name, each])).values()].toReversed()
+}
+
+function holdingsOf(service: Service, spec: ServiceSpec | null): readonly Holding[] {
+  const routes = (spec?.routes ?? [])
+    .filter(({ redirectHost }) => redirectHost === '')
+    .map(
+      (route): Holding => ({ kind: 'route', key: routeId(route), name: `route ${routeId(route)}` }),
+    )
+  const ports = (spec?.endpoint?.ports ?? [])
+    .filter(({ published }) => published !== 0)
+    .map((port): Holding => ({ kind: 'port', key: `${portKey(port)}`, name: portName(port), port }))
+  const addresses = (spec?.task?.networks ?? []).flatMap(({ target }) =>
+    declaredAddresses({ ...service, spec }, target)
+      .filter(Boolean)
+      .map((ip): Holding => ({ kind: 'address', key: `${target} ${ip}`, name: `address ${ip}` })),
+  )
+  const data = dataMounts(spec)
+    .filter(({ mount }) => !mount.readOnly || mount.volumeExclusive)
+    .map((each): Holding => ({ kind: 'data', key: each.location, name: dataName(each) }))
+  const joined = [joinedService(spec?.task?.container) ?? []]
+    .flat()
+    .map((key): Holding => ({ kind: 'namespace', key, name: `the namespaces of ${key}` }))
+  return [...routes, ...ports, ...addresses, ...data, ...joined]
+}
+
+function portName({ hostIp, published, protocol }: Port): string {
+  return `port ${hostIp && `${hostIp}:`}${published}${PROTOCOL_SUFFIXES[protocol]}`
+}
+
+const PROTOCOL_SUFFIXES: Readonly<Record<PortProtocol, string>> = {
+  [PortProtocol.TCP]: '',
+  [PortProtocol.UDP]: '/udp',
+  [PortProtocol.SCTP]: '/sctp',
+}
+
+function without(holdings: readonly Holding[], others: readonly Holding[]): readonly Holding[] {
+  const index = new Map<string, Holding[]>()
+  for (const other of others) for (const key of indexKeys(other)) addTo(index, key, other)
+  return holdings.filter(each =>
+    lookupKeys(each).every(key => !index.get(key)?.some(other => overlap(each, other))),
+  )
+}
+
+/** Compares two holdings that the index has matched. */
+function overlap(a: Holding, b: Holding): boolean {
+  return !a.port || !b.port || portsConflict(a.port, b.port)
+}
+
+function indexKeys(holding: Holding): readonly string[] {
+  return [`${holding.kind} ${holding.key}`, ...parentsOf(holding).map(path => `below ${path}`)]
+}
+
+function lookupKeys(holding: Holding): readonly string[] {
+  const { kind, key } = holding
+  if (kind !== 'data') return [`${kind} ${key}`]
+  return [`below ${key}`, ...[key, ...parentsOf(holding)].map(path => `data ${path}`)]
+}
+
+function parentsOf({ kind, key }: Holding): readonly string[] {
+  const parts = kind === 'data' && key !== '/' ? key.split('/') : []
+  return parts.slice(1).map((_, at) => parts.slice(0, at + 1).join('/') || '/')
+}

@@ -1,0 +1,89 @@
+// Keeps a published port with a service that stays in its stack, until the port's new service is
+// ready. A pruned service needs no record, because it keeps its spec.
+// @see docs/design/handover.md#ports
+import type { MovingPort, Port, Service, ServiceSpec } from '../../../../proto/index.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { PortSet, portsConflict } from '../../../../services/model/port.ts'
+import { isRollback } from '../../../../services/model/update.ts'
+import { isMeshPort } from '../../../allocator/ingress.ts'
+import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
+import type { Tx } from '../../../state/store/types.ts'
+import type { ServicesBefore } from '../pipeline/comparison.ts'
+import type { ServiceHandover } from './holdings.ts'
+import { canServeInstead, servingTasks } from './readiness.ts'
+
+/** Returns a test for the ports that the declared services have now, and no longer declare. */
+export function releasedPorts(specs: readonly ServiceSpec[]): PortRelease {
+  const byName = new Map(specs.map(spec => [specName(spec), spec]))
+  return (service, port) => {
+    const spec = byName.get(nameOf(service))
+    const keepsNumber = isDynamic(port.published) && spec?.endpoint?.ports.some(it => !it.published)
+    return spec !== undefined && !keepsNumber && !declares(spec, port)
+  }
+}
+
+export function recordMovingPorts(
+  tx: Tx,
+  declared: ServicesBefore,
+  handovers: readonly ServiceHandover[],
+): void {
+  const services = [...declared.keys()].flatMap(id => tx.get('service', id) ?? [])
+  const leaving = groupBy(handovers, ({ from }) => from.id)
+  const takers = new Map(
+    services.flatMap(each => portsOf(each.spec).map(port => [port, each] as const)),
+  )
+  const claimed = new PortSet([...takers.keys()])
+  for (const service of services) {
+    const added = (leaving.get(service.id) ?? []).flatMap(({ holdings }) =>
+      holdings.flatMap(([{ port }, wanted]) =>
+        port && wanted.port && [port, wanted.port].some(isMeshPort) ? port : [],
+      ),
+    )
+    const earlier = service.movingPorts.flatMap(({ port }) => port ?? [])
+    const ports = [
+      ...earlier,
+      ...added.filter(port => !earlier.some(it => portsConflict(it, port))),
+    ]
+    // A move that is under way follows the port, even back to the service that has it.
+    const movingPorts = ports.flatMap((port): MovingPort[] => {
+      const wanted = claimed.find(port)
+      const to = wanted && takers.get(wanted)
+      if (!to) return []
+      const isOver = service.movingPorts.some(it => it.port === port && it.handedOver)
+      // Nodes bind the ports of the mesh, so a task in host mode needs its port to be closed.
+      return [{ port, successorId: to.id, handedOver: isOver || !isMeshPort(wanted) }]
+    })
+    if (!equal(movingPorts, service.movingPorts)) tx.update('service', { ...service, movingPorts })
+  }
+}
+
+/** Hands over those of the service's moving ports whose successor is ready. */
+export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
+  const from = tx.get('service', id)
+  if (!from) return
+  const movingPorts = from.movingPorts.flatMap(moving => {
+    const { port, successorId } = moving
+    const to = tx.get('service', successorId)
+    if (!port || !to) return []
+    const isAllocated = from.endpoint?.ports.some(each => portsConflict(each, port))
+    if (declares(from.spec, port)) return isAllocated || moving.handedOver ? [] : moving
+    // A successor that has failed and was rolled back alone leaves the port where it is.
+    if (!declares(to.spec, port)) return isRollback(to) && !moving.handedOver ? moving : []
+    const serves = (service: Service): boolean =>
+      servingTasks(tx, service).some(task => new PortSet(task.endpoint?.ports ?? []).has(port))
+    const handedOver =
+      moving.handedOver ||
+      (serves(to) && (!serves(from) || canServeInstead(tx, { from, to }, nowMs)))
+    // A rollout that is held keeps the port allocated, and the record resolves that conflict.
+    return handedOver && !isAllocated ? [] : { ...moving, handedOver }
+  })
+  if (!equal(movingPorts, from.movingPorts)) tx.update('service', { ...from, movingPorts })
+}
+
+const portsOf = (spec: ServiceSpec | null): readonly Port[] => spec?.endpoint?.ports ?? []
+
+function declares(spec: ServiceSpec | null, port: Port): boolean {
+  return portsOf(spec).some(each => portsConflict(each, port))
+}

@@ -1,0 +1,113 @@
+// When a successor can take over: once it is ready if both services can run, and otherwise once
+// its tasks are prepared.
+// @see docs/design/handover.md#between-services
+import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { joinedService } from '../../../../services/model/joined.ts'
+import { publishedTcpPorts, routedPorts } from '../../../../services/model/listening.ts'
+import { isEngineUp, isLostNode } from '../../../../services/model/node.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { isDirty } from '../../../../services/model/outdated.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { desiredReplicas, isBetweenRuns } from '../../../../services/model/service.ts'
+import { isImageKnown } from '../../../../services/model/standby.ts'
+import { holdsResources, isDesired, observedState } from '../../../../services/model/task.ts'
+import { isUpdating } from '../../../../services/model/update.ts'
+import { outgoingSpec } from '../../../../services/model/working-revision.ts'
+import { isWrittenOff } from '../../../gate/handover.ts'
+import { takesRequests } from '../../../nodes/routes/in-force.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { hasWorked } from '../../rollout/working.ts'
+import { capacityOutlook } from '../../scheduler/room.ts'
+
+interface ServicePair {
+  readonly from: Service
+  readonly to: Service
+}
+
+/** The successor needs as many working tasks as it replaces, or all of its own. */
+export function isSuccessorReady(tx: ReadTx, { from, to }: ServicePair, nowMs: number): boolean {
+  const replicas =
+    (to.spec && desiredReplicas(to.spec, to.scaling)) ??
+    Math.max(1, tx.tasksOfService(to.id).filter(isDesired).length)
+  const working = servingTasks(tx, to).filter(
+    task =>
+      !isDirty(task, to, tx.get('node', task.nodeId)) && hasWorked(task, nowMs) && listens(task),
+  )
+  return (
+    !isRolloutHeld(to) && working.length >= Math.min(replicas, servingTasks(tx, from).length || 1)
+  )
+}
+
+/** Like isSuccessorReady(), but no older task of the successor may be left to get the traffic. */
+export function canServeInstead(tx: ReadTx, pair: ServicePair, nowMs: number): boolean {
+  return !outgoingSpec(pair.to) && !isUpdating(pair.to) && isSuccessorReady(tx, pair, nowMs)
+}
+
+export function servingTasks(tx: ReadTx, { id }: Service): readonly Task[] {
+  return tx
+    .tasksOfService(id)
+    .filter(task => takesRequests(task) && !isLostNode(tx.get('node', task.nodeId)))
+}
+
+/** The first task of a service becomes RUNNING in the end, even if its port stays closed. */
+function listens(task: Task): boolean {
+  const { listeners, exposedPorts = [] } = task.status?.container ?? {}
+  const isOpen = (port: number): boolean => !listeners || listeners.ports.includes(port)
+  const [routed, published] = [routedPorts(task.routePorts, exposedPorts), publishedTcpPorts(task)]
+  if (task.routePorts.length > 0)
+    return routed.length === task.routePorts.length && routed.every(isOpen)
+  return published.length === 0 || published.some(isOpen)
+}
+
+/**
+ * Returns the successors that would not start if the tasks stopped now.
+ * @param stopping the tasks of one predecessor
+ */
+export function unpreparedSuccessors(
+  tx: ReadTx,
+  stopping: readonly Task[],
+  successors: readonly Service[],
+): readonly Service[] {
+  const nodeOf = ({ nodeId }: Task) => tx.get('node', nodeId)
+  const holders = stopping.filter(task => isDesired(task) && holdsResources(task))
+  if (!holders.every(task => isEngineUp(nodeOf(task)) || isWrittenOff(task, nodeOf(task))))
+    return successors
+  const isPrepared = (next: Service): boolean => {
+    if (isBetweenRuns(next) || (next.spec && desiredReplicas(next.spec, next.scaling) === 0))
+      return true
+    const own = tx.tasksOfService(next.id)
+    const earlier = next.predecessors.flatMap(({ serviceId }) => tx.tasksOfService(serviceId))
+    const hasImage = isImageKnown({ spec: next.spec?.task ?? null }, [...earlier, ...own])
+    // Such a service cannot be prepared before the other successor runs.
+    const needed = prerequisitesOf(tx, next)
+    if (successors.some(other => needed.has(nameOf(other)))) return hasImage
+    const tasks = own.filter(task => isDesired(task) && !isDirty(task, next, nodeOf(task)))
+    const startable = tasks.filter(task => {
+      const state = observedState(task)
+      if (state > TaskState.PENDING)
+        return state >= TaskState.READY && state <= TaskState.RUNNING && isEngineUp(nodeOf(task))
+      // A task gets no node while a predecessor has its host port, and stays NEW for an address.
+      if (!hasImage || (state === TaskState.NEW && !task.status?.error)) return false
+      const outlook = capacityOutlook(
+        task,
+        [...earlier, ...own.filter(it => !tasks.includes(it))],
+        tx,
+      )
+      return state === TaskState.NEW ? outlook !== 'none' : outlook === 'instead'
+    })
+    return startable.length >= Math.max(1, Math.min(tasks.length, holders.length))
+  }
+  return successors.filter(next => !isPrepared(next))
+}
+
+/** Returns the names of the services that it depends on or joins, directly or indirectly. */
+function prerequisitesOf(tx: ReadTx, service: Service): ReadonlySet<string> {
+  const direct = ({ spec }: Service): readonly string[] =>
+    (spec?.rollout?.dependsOn.map(each => each.service) ?? []).concat(
+      joinedService(spec?.task?.container) ?? [],
+    )
+  const names = new Set(direct(service))
+  for (const name of names)
+    for (const each of tx.byName('service', name).flatMap(direct)) names.add(each)
+  return names
+}

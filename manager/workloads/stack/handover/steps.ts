@@ -1,0 +1,66 @@
+// Says in a deploy's plan what passes to which service, and when.
+import { make } from '../../../../proto/codec.ts'
+import { v1 } from '../../../../proto/index.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { namesText } from '../../../../services/format/counted.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { retirementText } from '../../../../services/status/replacement.ts'
+import { isMeshPort } from '../../../allocator/ingress.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import type { StackComparison } from '../pipeline/comparison.ts'
+import type { StackPlanBuilder } from '../pipeline/plan.ts'
+import { hasServingTask } from './begin.ts'
+import type { RecordedHandover } from './holdings.ts'
+
+export function adviseHandovers(
+  tx: ReadTx,
+  { handovers, stored, groups }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const members = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
+  const described = handovers
+    .map(each => ({
+      ...each,
+      holdings: each.holdings.filter(
+        ([{ kind }]) => each.stopsFirst || kind === 'route' || kind === 'port',
+      ),
+    }))
+    .filter(({ holdings }) => holdings.length > 0)
+  for (const [to, own] of groupBy(described, each => each.to)) {
+    const step = { kind: 'service', name: nameOf(to) }
+    for (const handover of own) {
+      const old = nameOf(handover.from)
+      const what = namesText([...new Set(handover.holdings.map(([held]) => held.name))])
+      const isBySlot = members.has(handover.from.id) && hasPairedSlots(tx, handover)
+      const isInterrupted = interrupts(handover) && !isBySlot && hasServingTask(tx, handover.from)
+      const text = `${old} stops serving before ${nameOf(to)} starts, because only one of them can have ${what}`
+      plan.add({
+        ...step,
+        details: [`takes over ${what} from ${old}${timingText(handover, isBySlot)}`],
+        marks: isInterrupted
+          ? [make(v1.StepMark, { kind: v1.StepMark.Kind.INTERRUPTION, text })]
+          : [],
+      })
+    }
+  }
+  const kept = stored
+    .flatMap(({ id }) => tx.get('service', id) ?? [])
+    .filter(it => it.retirement?.waitsFor)
+  plan.warn(kept.map(old => `service ${nameOf(old)}: ${retirementText(old)}`))
+}
+
+function timingText(handover: RecordedHandover, isBySlot: boolean): string {
+  if (isBySlot) return ', one replica at a time as its group allows'
+  if (handover.stopsFirst) return ', which stops once the new task is prepared'
+  return interrupts(handover) ? ', whose update frees it' : ' once it is ready'
+}
+
+/** Only the mesh can keep a port open while it passes from one service to another. */
+function interrupts({ stopsFirst, holdings }: RecordedHandover): boolean {
+  return stopsFirst || holdings.flat().some(({ port }) => port && !isMeshPort(port))
+}
+
+function hasPairedSlots(tx: ReadTx, { from, to }: RecordedHandover): boolean {
+  const record = tx.get('service', to.id)?.predecessors.find(it => it.serviceId === from.id)
+  return Boolean(record?.slots.length)
+}
