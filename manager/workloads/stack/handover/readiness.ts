@@ -77,7 +77,10 @@ export function unpreparedSuccessors(
       return true
     const own = tx.tasksOfService(next.id)
     const earlier = next.predecessors.flatMap(({ serviceId }) => tx.tasksOfService(serviceId))
-    const hasImage = isImageKnown({ spec: next.spec?.task ?? null }, [...earlier, ...own])
+    // A registry may resolve an image without listing its platforms.
+    const isResolved = Boolean(next.spec?.task?.container?.imageDigest)
+    const hasImage =
+      isResolved || isImageKnown({ spec: next.spec?.task ?? null }, [...earlier, ...own])
     // Such a service cannot be prepared before the other successor runs.
     const needed = prerequisitesOf(tx, next)
     if (successors.some(other => needed.has(nameOf(other)))) return hasImage

@@ -28,7 +28,7 @@ async function deployed(source: string) {
     tx.create('node', make(v1.Node, { id: 'h7' }))
     tx.create('volume', make(v1.Volume, { id: 'v', spec: { annotations: { name: 'pg' } }, copies }))
     const status = make(v1.TaskStatus, { state: TaskState.RUNNING })
-    tx.create('task', aTask('t1', { serviceId, slot: 1, nodeId: 'h7', status }))
+    tx.create('task', aTask('t1', { serviceId, nodeId: 'h7', status }))
   })
   return { control, store, deploy }
 }
@@ -96,6 +96,7 @@ t.test('a rename gives each copy to the same slot, even that of a slot without a
     const volume = tx.resolve('volume', 'pg')
     const copies = [...volume.copies, make(v1.VolumeCopy, { nodeId: 'h8', owner: 'db.2' })]
     tx.update('volume', { ...volume, copies })
+    tx.update('task', { ...tx.resolve('task', 't1'), slot: 1 })
   })
   await deploy([writer('postgres', 'pg', { replicas: 2 })], true)
   const { copies } = store.view(tx => tx.resolve('volume', 'pg'))
