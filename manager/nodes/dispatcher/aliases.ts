@@ -41,7 +41,7 @@ export function reservedNamesOf(tx: ReadTx, service: Service): readonly string[]
   return names
 }
 
-const stackNames = memoized((_: readonly Service[]) => new Map<string, readonly string[]>())
+const stackNames = memoized<readonly Service[], Map<string, readonly string[]>>(() => new Map())
 
 export function aliasesOn(tx: ReadTx, service: Service, networkId: string): readonly string[] {
   const declared = (each: Service): readonly string[] =>

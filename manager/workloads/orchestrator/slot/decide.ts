@@ -1,6 +1,7 @@
 // Makes the decision for each slot: which tasks stop, whether one is created, and which start.
 // @see docs/design/replacement.md
 import type { GateContext } from '../../../gate/handover.ts'
+import { awaitsPredecessor } from '../../../gate/predecessors.ts'
 import type { PlanDraft } from '../draft.ts'
 import { cancelBlockedMove } from '../move.ts'
 import { needsSidecarOf } from '../port-wait.ts'
@@ -14,6 +15,7 @@ import { mayStart } from './start.ts'
 import { classify, type SlotMember, type SlotState } from './state.ts'
 import { needsSuccessor, restartLabel, successorOf } from './successor.ts'
 import { type Wait, WaitReason } from '../../../../proto/index.ts'
+import { taskName } from '../../../../services/model/task.ts'
 import { isLasting } from '../../../../services/model/wait.ts'
 
 /** These waits also hold up drains and moves, which have no update to report them. */
@@ -73,7 +75,8 @@ function decideSlot(state: SlotState): Wait | undefined {
 }
 
 function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext {
-  const { sidecars } = draft.situation
+  const { sidecars, predecessors } = draft.situation
+  const keepGaps = gapKeeper(draft, slots)
   return {
     spec: draft.service.spec,
     updateConfig: draft.updateConfig,
@@ -82,6 +85,10 @@ function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext 
     awaitsSidecar: ({ predecessor, successor }) => needsSidecarOf(successor, predecessor, sidecars),
     fitsOnlyAfterStop: ({ cause, predecessor, successor }) =>
       cause !== 'lost' && fitsOnlyAfterStop(draft, successor, [predecessor]),
-    gapObstacle: gapKeeper(draft, slots),
+    // The gap would last until another service has stopped.
+    gapObstacle: handover =>
+      handover.cause === 'update' && awaitsPredecessor(predecessors, handover.successor)
+        ? draft.waitFor(WaitReason.WAIT_START, { subject: taskName(handover.successor) })
+        : keepGaps(handover),
   }
 }

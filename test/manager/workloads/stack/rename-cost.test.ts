@@ -1,4 +1,4 @@
-// Goal: the work of renaming or rewiring a stack's services grows with their number, not its square.
+// Goal: renaming or rewiring a stack's services takes work in proportion to their number.
 // Method: count the function calls of a deploy and of the loop's next pass, for two sizes.
 import { Session } from 'node:inspector/promises'
 import { Registry } from 'prom-client'

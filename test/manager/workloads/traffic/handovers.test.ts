@@ -170,6 +170,41 @@ for (const [name, [before, rest]] of Object.entries(DATA_MOVES))
     t.match(planOf(plan, 'db'), /volume data from app, which stops once the new task is prepared/)
   })
 
+t.test('an existing successor keeps its old task until it can start the new one', async t => {
+  const { change, images } = await aShop(t, spec('app', 'v1', DATA), spec('db', 'd1'))
+  const placement = { constraints: ['node.hostname==none'] }
+  await change(spec('db', 'd2', DATA), spec('dump', 'v1', { task: { ...DATA.task, placement } }))
+  t.same(['app', 'db'].flatMap(images), ['v1', 'd1'])
+  await change(spec('db', 'd2', DATA))
+  t.same(images('db'), ['d2'])
+})
+
+for (const [name, held] of Object.entries({
+  'a port': port(8080, 80),
+  'an address': at('10.9.0.50'),
+  'a volume': DATA,
+}))
+  for (const rest of [[], [spec('app', 'v1')]])
+    t.test(
+      `an atomic deploy returns ${name} to a ${rest[0] ? 'kept' : 'pruned'} service`,
+      async t => {
+        const { control, run, images, seen, records, service, served } = await aShop(
+          t,
+          spec('app', 'v1', held),
+        )
+        const before = served()
+        const services = [...rest, spec('next', 'v1', held), spec('broken', 'bad')]
+        const request = { name: 'shop', services, prune: true, atomic: true }
+        await control.deployStack(make(v1.DeployStackRequest, request), caller)
+        await run(120 * SECOND)
+        t.same(
+          [images('app'), service('next'), served(), records()],
+          [['v1'], undefined, before, []],
+        )
+        t.ok(seen.writers <= 1)
+      },
+    )
+
 t.test('a rename that is corrected waits for an old task in any slot', async t => {
   const { change, seen, images, w, service } = await aShop(t, spec('db', 'v1', DATA))
   const [task] = w.running(service('db').id)
