@@ -43,7 +43,10 @@ export class RouteConflicts {
 
   #ownerConflict(claim: RouteClaim, route: WebRoute): string | undefined {
     const id = routeId(route)
-    const rival = this.#byId.get(id)?.find(other => areRivals(claim, other))
+    // Within a stack, a route that only a held revision still has passes on in a handover.
+    const yields = ({ owner, routes }: RouteClaim): boolean =>
+      owner === claim.owner && !routes.some(other => routeId(other) === id)
+    const rival = this.#byId.get(id)?.find(other => areRivals(claim, other) && !yields(other))
     if (!rival) return undefined
     const used = `route ${id} is already in use by ${rival.kind} ${rival.name}`
     if (rival.kind === 'container')

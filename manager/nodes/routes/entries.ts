@@ -59,7 +59,11 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const move = moves.get(id)
     const [first, ...others] = move
       ? [{ workload: serviceClaim(tx, move.from), route: move.route }]
-      : all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
+      : all.toSorted(
+          (a, b) =>
+            Number(isOutgoing(tx, a)) - Number(isOutgoing(tx, b)) ||
+            precedence(tx, a.workload, b.workload),
+        )
     if (!first) return []
     const peers = others
       .map(other => other.workload)
@@ -144,6 +148,12 @@ function precedence(tx: ReadTx, a: RoutedWorkload, b: RoutedWorkload): number {
     createdAtMs(b) - createdAtMs(a) ||
     (a.id < b.id ? -1 : 1)
   )
+}
+
+/** Whether only an earlier revision of a service has the route. */
+function isOutgoing(tx: ReadTx, { workload, route }: Declaration): boolean {
+  const routes = tx.get('service', workload.id)?.spec?.routes
+  return routes !== undefined && !routes.some(each => routeId(each) === routeId(route))
 }
 
 function isUp(tx: ReadTx, { kind, id }: RoutedWorkload): boolean {

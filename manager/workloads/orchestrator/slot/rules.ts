@@ -140,9 +140,11 @@ function noRoom({ task }: SlotMember, state: SlotState): Verdict | undefined {
   if (task !== successor || task.desiredState === TaskState.READY || holdsResources(task))
     return undefined
   if (!predecessor || !state.acceptsTasks) return undefined
+  // Other moves are optional, and are cancelled instead.
+  const mustLeave = predecessor.cause === 'update' || predecessor.task.displaced
   const lacksRoom =
     overlapConflict(gate.spec, predecessor.task, task) !== undefined ||
-    (predecessor.cause === 'update' && fitsOnlyInstead(draft, task, [predecessor.task]))
+    (mustLeave && fitsOnlyInstead(draft, task, [predecessor.task]))
   return lacksRoom ? { cause: 'surplus', removes: true, lacksRoom } : undefined
 }
 

@@ -12,6 +12,7 @@ import type { MemberGroup } from '../../../../services/model/group.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { changesMode, desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
+import { portsConflict } from '../../../../services/model/port.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { watchConfig } from '../../../../services/model/working-revision.ts'
 import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
@@ -61,7 +62,9 @@ export function updateOrder(
   service: Service,
   group: MemberGroup | undefined,
 ): UpdateOrderEffects {
-  const [running, outdated] = [runningTasks(tx, service), outdatedTasks(tx, service)]
+  // A task that keeps serving a moved route is replaced once the route has been handed over.
+  const outdated = outdatedTasks(tx, { ...service, movingRoutes: [] })
+  const running = runningTasks(tx, service)
   if (outdated.length === 0) {
     const order = running.length > 0 ? Order.NO_RESTART : Order.START
     return { order, orderReason: '', interrupts: false }
@@ -69,20 +72,23 @@ export function updateOrder(
   const orders = outdated.map(old => handoverOrder(tx, service, old))
   const reasons = orders.flatMap(order => (order.overlaps ? [] : order.reason))
   const [orderReason] = reasons
+  const leavesMesh = outdated.some(task => leavesMeshMode(task, service))
   if (orderReason === undefined)
-    return { order: Order.START_FIRST, orderReason: '', interrupts: false }
+    return { order: Order.START_FIRST, orderReason: '', interrupts: leavesMesh }
   const gaps = Math.min(
     reasons.length,
     gapLimit(watchConfig(service)),
     group?.maxUnavailable ?? Infinity,
   )
   const replicas = service.spec && desiredReplicas(service.spec, service.scaling)
-  // The other services of a group keep serving, as the other replicas of a service do.
-  const isCovered = gaps < Math.min(running.length, replicas ?? Infinity) || hasPeers(group)
+  // The other services of a group keep serving, but not on this service's routes and ports.
+  const isCovered =
+    gaps < Math.min(running.length, replicas ?? Infinity) ||
+    (hasPeers(group) && !outdated.some(isPublished))
   return {
     order: group ? Order.BY_MEMBER : Order.STOP_FIRST,
     orderReason,
-    interrupts: !isCovered || outdated.some(hasHostPort),
+    interrupts: !isCovered || leavesMesh || outdated.some(hasHostPort),
   }
 }
 
@@ -136,6 +142,17 @@ function handoverOrder(tx: ReadTx, service: Service, predecessor: Task): Handove
 
 const hasPeers = (group: MemberGroup | undefined): boolean =>
   group !== undefined && group.services.length > Math.max(1, group.maxUnavailable)
+
+const isPublished = ({ endpoint, routePorts }: Task): boolean =>
+  routePorts.length > 0 || Boolean(endpoint?.spec?.ports.length)
+
+/** The mesh closes such a port at once, and only the new tasks open it on their nodes. */
+function leavesMeshMode({ endpoint }: Task, { spec }: Service): boolean {
+  const next = spec?.endpoint?.ports.filter(({ mode }) => mode === PublishMode.HOST) ?? []
+  return (endpoint?.spec?.ports ?? []).some(
+    old => old.mode !== PublishMode.HOST && next.some(port => portsConflict(old, port)),
+  )
+}
 
 /** No other replica responds on a node's own port. */
 const hasHostPort = ({ endpoint }: Task): boolean =>

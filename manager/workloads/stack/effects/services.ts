@@ -22,7 +22,8 @@ import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { dataLocations, orphanedDataTexts } from './data.ts'
 import { failureOutcome } from './failure.ts'
-import { wholeServiceOrder, runningTasks, updateOrder } from './order.ts'
+import { addJoinedEffects } from './joined.ts'
+import { wholeServiceOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 
@@ -67,6 +68,7 @@ export function addServiceEffects(
     const details = routes.map(route => `serves ${routeId(route)}`)
     plan.add({ ...subject, effects, marks, details })
   }
+  addJoinedEffects(tx, comparison, plan)
   addRemovalEffects(tx, comparison, plan)
 }
 
@@ -88,7 +90,9 @@ function updateEffects(
     const interrupts = !isJob(spec) && runningTasks(tx, old).length > 0
     return make(v1.ServiceEffects, { order: Order.STOP, interrupts, data })
   }
-  if (!replacesTasks(old.spec, spec)) return make(v1.ServiceEffects, { data })
+  // A new spec also resumes a failed update, whose slots have fallen back.
+  const isReplaced = replacesTasks(old.spec, spec) || outdatedTasks(tx, service).length > 0
+  if (!isReplaced) return make(v1.ServiceEffects, { data })
   const isSameName = imageOf(old.spec) === imageOf(spec)
   return make(v1.ServiceEffects, {
     ...(wholeServiceOrder(tx, old, service) ??
@@ -120,6 +124,8 @@ function addRemovalEffects(
 }
 
 function interruptionText({ order }: ServiceEffects): string {
+  if (order === Order.START_FIRST)
+    return 'a port is closed until a new task publishes it on its node'
   return order === Order.STOP
     ? 'the service is scaled to 0'
     : 'requests fail from the stop of an old task until its replacement is ready'

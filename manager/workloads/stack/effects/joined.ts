@@ -1,0 +1,42 @@
+// A task that joins another task's namespaces stops with it, even if its own spec is unchanged.
+import { make } from '../../../../proto/codec.ts'
+import { type ServiceEffects, v1 } from '../../../../proto/index.ts'
+import { joinedService } from '../../../../services/model/joined.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { interruption } from '../../../../services/model/step-marks.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import type { StackComparison } from '../pipeline/comparison.ts'
+import type { StackPlanBuilder } from '../pipeline/plan.ts'
+import { dataLocations } from './data.ts'
+import { runningTasks } from './order.ts'
+
+const { Order } = v1.ServiceEffects
+const REPLACING = new Set([Order.START_FIRST, Order.STOP_FIRST, Order.BY_MEMBER])
+
+/** Call this once the services have the effects of their own changes. */
+export function addJoinedEffects(
+  tx: ReadTx,
+  { before }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const effectsOf = (name: string): ServiceEffects | null | undefined =>
+    plan.step({ kind: 'service', name })?.effects
+  for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? [])) {
+    const joined = joinedService(service.spec?.task?.container)
+    const cause = joined === undefined ? undefined : effectsOf(joined)
+    const running = cause && REPLACING.has(cause.order) ? runningTasks(tx, service).length : 0
+    const own = effectsOf(nameOf(service))
+    if (running === 0 || own?.interrupts || own?.order === Order.STOP) continue
+    const interrupts = running === 1 || cause?.interrupts === true
+    const effects = make(v1.ServiceEffects, {
+      ...own,
+      order: Order.STOP_FIRST,
+      orderReason: `it joins the namespaces of ${joined}, whose tasks are replaced`,
+      interrupts,
+      data: dataLocations(tx, service),
+    })
+    const text = `it stops with the old task of ${joined}, and starts again beside the new one`
+    const marks = interrupts ? [interruption(text)] : []
+    plan.add({ kind: 'service', name: nameOf(service), effects, marks })
+  }
+}
