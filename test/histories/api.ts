@@ -19,8 +19,8 @@ type Handlers = ReturnType<typeof controlHandlers>
 
 export interface ApiOptions {
   readonly isRemote: boolean
-  /** Called with the response to each deploy that the managers accept, except for dry runs. */
-  readonly onDeployed: (response: DeployStackResponse) => void
+  /** Called with the response to each deploy or rollback that the managers accept. */
+  readonly onDeployed: (response: DeployStackResponse, isDryRun: boolean) => void
 }
 
 export function simulatedApi(world: World, time: VirtualTime, options: ApiOptions): Api {
@@ -38,8 +38,8 @@ export function simulatedApi(world: World, time: VirtualTime, options: ApiOption
     try {
       const sent = method.requestDeserialize(method.requestSerialize(request))
       const response = await time.waitFor(Reflect.get(handlers, method.key)(sent, CALLER))
-      if (method.key === 'deployStack' && !Reflect.get(sent as object, 'dryRun'))
-        options.onDeployed(response as DeployStackResponse)
+      if (/^(deploy|rollBack)Stack$/.test(method.key))
+        options.onDeployed(response as DeployStackResponse, Reflect.get(sent as object, 'dryRun'))
       if (POLLED.test(method.key)) return response
       return method.responseDeserialize(method.responseSerialize(response))
     } catch (error) {

@@ -34,6 +34,8 @@ export class SimulatedCluster extends World {
   readonly api: Api
   /** The responses to the deploys that the managers have accepted, oldest first. */
   readonly accepted: DeployStackResponse[] = []
+  /** The same for dry runs. */
+  readonly previewed: DeployStackResponse[] = []
   readonly #time = new VirtualTime(this.clock)
 
   static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
@@ -60,7 +62,8 @@ export class SimulatedCluster extends World {
       return new SimulatedNode(this, `n${index + 1}`, disk, options)
     })
     for (const node of this.nodes) this.agents.set(node.id, node)
-    const onDeployed = (response: DeployStackResponse): void => void this.accepted.push(response)
+    const onDeployed = (response: DeployStackResponse, isDryRun: boolean): void =>
+      void (isDryRun ? this.previewed : this.accepted).push(response)
     this.api = simulatedApi(this, this.#time, { isRemote, onDeployed })
   }
 

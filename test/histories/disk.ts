@@ -86,8 +86,9 @@ export class Disk {
   }
 }
 
-/** Whether a mount is of a path or a named volume on one node. Every node can reach a plugin's. */
-export function isOnNode({ type, source, volumeDriver }: Mount): boolean {
+/** Whether a mount is of a path or a named volume on one node. Every node can reach the others. */
+export function isOnNode({ type, source, volumeDriver, volumeOptions }: Mount): boolean {
   if (type === MountType.BIND) return true
+  if (volumeOptions['type'] === 'nfs') return false
   return type === MountType.VOLUME && source !== '' && ['', 'local'].includes(volumeDriver)
 }

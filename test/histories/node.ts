@@ -35,6 +35,10 @@ export class SimulatedNode extends FakeAgent {
   readonly unanswered: string[] = []
   /** Describes each start that a real engine would have refused. */
   readonly faults: string[] = []
+  /** How long a container takes to stop. */
+  stopMs: (task: Task) => number = () => 0
+  onReport: (task: Task, state: TaskState) => void = () => undefined
+  onAssignments: () => void = () => undefined
   readonly #options: NodeOptions
 
   constructor(world: World, id: string, disk: Disk, options: NodeOptions) {
@@ -57,7 +61,22 @@ export class SimulatedNode extends FakeAgent {
       engine: { version: '28.5.2', apiVersion: '1.51', storageDriver: 'overlay2', plugins },
       logFormat: LOG_FORMAT,
     }
-    super.connect({ description })
+    super.connect({ description, takesRoutes: true })
+  }
+
+  override report(task: Task, state: TaskState, reason = ''): void {
+    const report = (): void => {
+      this.onReport(task, state)
+      super.report(task, state, reason)
+    }
+    const delayMs = state === TaskState.SHUTDOWN ? this.stopMs(task) : 0
+    if (delayMs > 0) this.world.clock.after(delayMs, report)
+    else report()
+  }
+
+  override acknowledge(): void {
+    this.onAssignments()
+    super.acknowledge()
   }
 
   #start(task: Task): TaskState {

@@ -1,5 +1,6 @@
 // Runs a deploy on a simulated cluster, and establishes from the store how it ended.
 import { type Service, type StackStep, TaskState, UpdateState } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isDesired, observedState, taskName } from '../../services/model/task.ts'
 import { SECOND } from '../manager/world.ts'
@@ -19,12 +20,21 @@ export interface Outcome extends CommandResult {
 }
 
 /** Runs `skein deploy --prune`. With `--detach`, waits only until the tasks run. */
-export async function deployOutcome(
+export function deployOutcome(
   cluster: SimulatedCluster,
   flags: readonly string[],
 ): Promise<Outcome> {
+  return commandOutcome(cluster, ['deploy', '--prune', '--name', STACK, ...flags])
+}
+
+/** @param argv a deploy or a rollback of the stack */
+export async function commandOutcome(
+  cluster: SimulatedCluster,
+  argv: readonly string[],
+): Promise<Outcome> {
   const earlier = cluster.accepted.length
-  const { exit, output } = await cluster.skein('deploy', '--prune', '--name', STACK, ...flags)
+  const statuses = new Map(servicesOf(cluster).map(({ id, updateStatus }) => [id, updateStatus]))
+  const { exit, output } = await cluster.skein(...argv)
   const lines = output.split('\n').filter(line => line !== '')
   const warnings = lines.flatMap(line => /^Warning: (.*)/.exec(line)?.[1] ?? [])
   const errorAt = lines.findIndex(line => line.startsWith('Error: '))
@@ -33,10 +43,12 @@ export async function deployOutcome(
   const plan = cluster.accepted[earlier]
   if (!plan) return { ...result, state: 'rejected', why: error }
 
-  const awaitsWatch = exit === 0 && !flags.includes('--detach')
+  const awaitsWatch = exit === 0 && !argv.includes('--detach')
   if (awaitsWatch) await settle(cluster)
   else if (exit === 0) await runUntilFinished(cluster, false, START_LIMIT_MS)
-  const undone = servicesOf(cluster).flatMap(whyUndone)
+  const undone = servicesOf(cluster)
+    .filter(({ id, updateStatus }) => !equal(updateStatus, statuses.get(id)))
+    .flatMap(service => whyUndone(service, argv.includes('rollback')))
   const faults = cluster.nodes.flatMap(node => node.faults.splice(0))
   const waiting = unfinished(cluster, awaitsWatch)
   const why = [...undone, ...faults, ...[...waiting.values()].flat(), ...error]
@@ -64,8 +76,9 @@ async function runUntilFinished(
 const servicesOf = ({ store }: SimulatedCluster): readonly Service[] =>
   store.view(tx => tx.list('service'))
 
-function whyUndone(service: Service): readonly string[] {
+function whyUndone(service: Service, isRollback: boolean): readonly string[] {
   const { state = UpdateState.UPDATE_NONE, message } = service.updateStatus ?? {}
+  if (isRollback && state === UpdateState.ROLLBACK_COMPLETED) return []
   const isUndone = state === UpdateState.UPDATE_PAUSED || state >= UpdateState.ROLLBACK_STARTED
   return isUndone ? [`${nameOf(service)}: ${UpdateState[state]}: ${message}`] : []
 }

@@ -4,7 +4,7 @@ import { checkOut, type History, type Version } from './corpus.ts'
 import { ExistingData } from './existing-data.ts'
 import type { NodeOptions } from './node.ts'
 import { deployOutcome, type Outcome, settle } from './outcome.ts'
-import { describe, type Difference, differences, snapshot } from './snapshot.ts'
+import { describe, type Difference, differences, type Snapshot, snapshot } from './snapshot.ts'
 
 export const FAILURES = ['rejected', 'stuck', 'undone', 'history-dependent'] as const
 export const ACCEPTABLE = [
@@ -62,7 +62,8 @@ export async function* replay(
     const fresh = await deployVersion(other, version, '--detach')
     if (running) {
       const from = running.version
-      const { all, ...judged } = await judge(running, version, { cluster: other, fresh })
+      const deploy = deployVersion.bind(undefined, running.cluster, version)
+      const { all, ...judged } = await judge(running, deploy, { cluster: other, fresh })
       const unanswered = running.cluster.nodes.flatMap(node => node.unanswered.splice(0))
       yield { history, from, to: version.name, ...judged, fresh, unanswered }
       const { state } = judged.result
@@ -81,17 +82,19 @@ export async function* replay(
   await running?.cluster.close()
 }
 
-async function judge(
-  running: Running,
-  version: Version,
+/** Deploys, with `--force` if a rejection names it, and returns `all` differences from `reference`. */
+export async function judge(
+  running: Omit<Running, 'version'>,
+  deploy: (...flags: readonly string[]) => Promise<Outcome>,
   reference: { readonly cluster: SimulatedCluster; readonly fresh: Outcome },
 ): Promise<Pick<Transition, 'verdict' | 'why' | 'result'> & { all: readonly Difference[] }> {
   const { cluster } = running
   const { fresh } = reference
   const existing = new ExistingData(cluster)
-  const first = await deployVersion(cluster, version)
+  const previous = snapshot(cluster)
+  const first = await deploy()
   const isForced = first.state === 'rejected' && /--force\b/.test(first.output)
-  const result = isForced ? await deployVersion(cluster, version, '--force') : first
+  const result = isForced ? await deploy('--force') : first
   if (result.state !== 'converged')
     return { verdict: failureOf(result.state, fresh), why: result.why, result, all: [] }
 
@@ -99,7 +102,9 @@ async function judge(
   const all = fresh.state === 'converged' ? differences(snapshot(cluster), expected) : []
   // A difference counts once, for the transition that introduces it.
   const explained = (difference: Difference): string | undefined =>
-    existing.explain(difference, expected)
+    isKeptOrder(difference, previous)
+      ? 'a running service keeps its update order'
+      : existing.explain(difference, expected)
   const inherited = new Set(running.differences.map(keyOf))
   const added = all.filter(difference => !inherited.has(keyOf(difference)))
   const wrong = added.filter(difference => !explained(difference))
@@ -108,6 +113,12 @@ async function judge(
   if (isForced) return { verdict: 'forced', why: first.why, result, all }
   const why = [...new Set(added.map(each => `${explained(each)}: ${each.object}`))]
   return { verdict: added.length > 0 ? 'existing-data' : 'same', why, result, all }
+}
+
+function isKeptOrder({ object, field, value }: Difference, previous: Snapshot): boolean {
+  const fields = previous.get(object)
+  const isOrder = /^\.(update|rollback)\.(order|defaultOrder)$/.test(field)
+  return isOrder && fields !== undefined && fields.get(field) === value
 }
 
 const keyOf = ({ object, field, value }: Difference): string => `${object} ${field} ${value}`

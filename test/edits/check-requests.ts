@@ -1,0 +1,94 @@
+// Checks that every interruption was marked, and that every marked interruption happened.
+import { PublishMode, type StackStep } from '../../proto/index.ts'
+import { type Container, crashes } from './containers.ts'
+import {
+  containersOf,
+  type Evidence,
+  fewestReady,
+  inFile,
+  inStack,
+  isMarked,
+  pendingSteps,
+  readyAt,
+  serviceSteps,
+} from './evidence.ts'
+import { entryPoints } from './model.ts'
+
+export function checkRequests(evidence: Evidence): readonly string[] {
+  const { crashing, plan, samples } = evidence
+  const marked = new Set(
+    serviceSteps(evidence)
+      .flatMap(step => [step, ...pendingSteps(evidence, step)])
+      .flatMap(step => (isMarked(step) ? step.name : [])),
+  )
+  const isExcused = (service: string): boolean =>
+    marked.has(service) || containersOf(evidence, service).some(crashedWhileReady)
+  const faults: string[] = []
+  const hasConverged = !crashing && !plan.some(({ blocked }) => blocked)
+  for (const [key, owner] of entryPoints(evidence.file)) {
+    const servicesAt = (index: number): readonly string[] => [
+      ...new Set(
+        samples
+          .at(index)
+          ?.served.get(key)
+          ?.map(({ task }) => task.serviceName),
+      ),
+    ]
+    const [first, last] = [servicesAt(0), servicesAt(-1)]
+    const gapMs = firstGap(evidence, key)
+    if (gapMs !== undefined && ![...first, inStack(owner)].some(isExcused))
+      faults.push(`requests: ${key} failed after ${gapMs} ms without a mark`)
+    if (hasConverged && last.join() !== inStack(owner))
+      faults.push(`requests: ${key} leads to [${last.join()}] instead of ${inStack(owner)}`)
+  }
+  for (const step of serviceSteps(evidence)) {
+    if (!isExcused(step.name) && wasDown(evidence, step.name) && !isCovered(evidence, step.name))
+      faults.push(`requests: ${step.name} had no ready container, without a mark`)
+    if (hasConverged && isMarked(step) && !wasInterrupted(evidence, step))
+      faults.push(`requests: ${step.name} is marked, but nothing was interrupted`)
+  }
+  return faults
+}
+
+/** Returns after how many milliseconds a route or port that had worked failed, if it did. */
+function firstGap({ samples, startMs }: Evidence, key: string): number | undefined {
+  const gap = samples.find(({ served }) => !served.has(key))
+  return gap && gap !== samples[0] ? gap.atMs - startMs : undefined
+}
+
+/** The promise excepts the first seconds after a bad release. */
+const crashedWhileReady = (container: Container): boolean =>
+  crashes(container) && container.readyMs < Infinity
+
+function wasDown(evidence: Evidence, service: string): boolean {
+  const own = containersOf(evidence, service)
+  const isDeclared = inFile(service) in evidence.file.services
+  return isDeclared && readyAt(own, evidence.startMs).length > 0 && fewestReady(evidence, own) === 0
+}
+
+/** Whether another member of the service's group was ready at all times. */
+function isCovered(evidence: Evidence, service: string): boolean {
+  const { services } = evidence.file
+  const members = Object.keys(services).flatMap(it => (services[it]?.isMember ? inStack(it) : []))
+  const containers = members.flatMap(name => containersOf(evidence, name))
+  return members.includes(service) && fewestReady(evidence, containers) > 0
+}
+
+/** The mark of a handover is on the successor, and names the service that stops. */
+function wasInterrupted(evidence: Evidence, { name, marks }: StackStep): boolean {
+  const named = marks.flatMap(({ text }) => text.match(/\bapp_s\d+/g) ?? [])
+  const lostEntryPoint = [...entryPoints(evidence.file)].some(
+    ([key, owner]) => inStack(owner) === name && firstGap(evidence, key) !== undefined,
+  )
+  return (
+    lostEntryPoint ||
+    [name, ...named].some(service => {
+      const own = containersOf(evidence, service)
+      const closedHostPort = own.some(
+        ({ task, endedMs }) =>
+          endedMs < Infinity && task.endpoint?.ports.some(({ mode }) => mode === PublishMode.HOST),
+      )
+      return closedHostPort || fewestReady(evidence, own) === 0
+    })
+  )
+}

@@ -1,0 +1,56 @@
+// Goal: the edits for which generated sequences have found a fault deploy, and their plans come true.
+// Method: deploy each pair of files with all checks. @see docs/contributing/edits.md
+import t from 'tap'
+import { aService, type FileModel, type ServiceModel } from './model.ts'
+import { describeSequence } from './report.ts'
+import { runSequence } from './run.ts'
+import type { Step } from './sequence.ts'
+
+type Services = readonly Partial<ServiceModel>[]
+
+/** The services are named s1, s2 and so on. */
+function aStep(services: Services, subnet = 0, crashing?: string): Step {
+  const file: FileModel = {
+    services: Object.fromEntries(
+      services.map((each, at) => [`s${at + 1}`, { ...aService(at + 1, 'n'), ...each }]),
+    ),
+    networks: { n: { subnet: { id: subnet, prefix: 24 }, attachable: false, ipv6: false } },
+    volumes: { v: 0 },
+  }
+  return { file, edits: [], crashing }
+}
+
+const ROUTE = { routes: ['shop.example.com'] }
+const MESH = { ports: { 8080: 'ingress' } } as const
+const HOST = { ports: { 8080: 'host' } } as const
+const MEMBER = { isMember: true }
+
+const SEQUENCES: Record<string, readonly Step[]> = {
+  'a service that gives its route away is replaced later': [aStep([ROUTE, {}]), aStep([{}, ROUTE])],
+  'a route moves from a service whose rollout waits for a dependency': [
+    aStep([{ ...ROUTE, dependsOn: ['s3'] }, {}, {}]),
+    aStep([{ dependsOn: ['s3'] }, ROUTE, { version: 2 }]),
+  ],
+  'an unchanged service restarts with the one that it joins': [
+    aStep([{}, { joins: 's1' }]),
+    aStep([{ version: 2 }, { joins: 's1' }]),
+  ],
+  'the other members of a group do not serve a port': [
+    aStep([{ ...MEMBER, ...MESH }, MEMBER]),
+    aStep([{ ...MEMBER, ...MESH, version: 2 }, MEMBER]),
+  ],
+  'a port leaves the mesh': [aStep([{ ...MESH, replicas: 3 }]), aStep([{ ...HOST, replicas: 3 }])],
+  'a global service with a host port leaves a replaced network': [
+    aStep([{ ...HOST, replicas: 'global' }, {}]),
+    aStep([{ ...HOST, replicas: 'global' }, {}], 1),
+  ],
+  'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
+}
+
+for (const [name, steps] of Object.entries(SEQUENCES))
+  t.test(name, async t => {
+    const results = await runSequence(steps)
+    const faults = results.flatMap(each => each.faults)
+    if (!t.same(faults, [])) t.comment(describeSequence(results))
+    t.notMatch(results.map(({ verdict }) => verdict).join(), /also-fresh|blocked/)
+  })
