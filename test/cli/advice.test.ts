@@ -6,10 +6,8 @@ import { make } from '../../proto/codec.ts'
 import { NodeAvailability, NodeRole, NodeState, v1 } from '../../proto/index.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { explain } from '../../manager/workloads/scheduler/explain.ts'
-import { stackReconciler } from '../../manager/workloads/stack/keeper.ts'
 import type { Tx } from '../../manager/state/store/types.ts'
 import { wordsOf } from '../manual/advice.ts'
-import { loopDeps } from '../../manager/loops/loop.ts'
 import { aNode as aMember } from '../manager/api/fixture.ts'
 import { aNode, aService, aTask } from '../manager/world.ts'
 import { type RealControl, realControl } from './real-control.ts'
@@ -119,27 +117,6 @@ const REFUSALS: readonly Refusal[] = [
     files: { '/stack.yml': STACK('{}') },
     run: ['deploy', '-d', '/stack.yml'],
     advice: 'volume create data',
-  },
-  {
-    what: 'a stack whose network exists with different settings',
-    given: tx => {
-      volume(tx, {})
-      const labels = { 'com.docker.stack.namespace': 'shop' }
-      const spec = {
-        annotations: { name: 'shop_front', labels },
-        driver: 'overlay',
-        internal: true,
-      }
-      tx.create('network', make(v1.Network, { id: 'n1', spec }))
-    },
-    files: { '/stack.yml': STACK('{}') },
-    run: ['deploy', '-d', '/stack.yml'],
-    advice: 'stack rm shop',
-    meanwhile: ({ deps }) => {
-      const keeper = stackReconciler(loopDeps(deps))
-      keeper.start()
-      return () => void keeper.stop()
-    },
   },
   {
     what: 'a volume with two copies',

@@ -22,6 +22,7 @@ t.test('a task is dirty only if a change affects what it runs', async t => {
   const spec = web({ env: ['A=1'] }, { placement: { constraints: ['node.role==worker'] } })
   const service = make(v1.Service, { id: 's', meta: { specVersion: 5 }, spec } as never)
   const task = make(v1.Task, {
+    slot: 1,
     spec: spec.task,
     specVersion: 4,
     endpoint: { spec: spec.endpoint },
@@ -91,7 +92,7 @@ t.test('a default log driver does not make a task dirty', async t => {
     make(v1.Service, { id: 's', meta: { specVersion: 2 }, spec: web(container, task) })
   const spec = { ...web().task, logDriver: { name: 'local', options: {} } }
   const endpoint = { spec: web().endpoint }
-  const task = make(v1.Task, { id: 't', spec, endpoint, specVersion: 1 } as never)
+  const task = make(v1.Task, { id: 't', slot: 1, spec, endpoint, specVersion: 1 } as never)
   t.equal(isDirty(task, service({})), false, 'the log driver came from the cluster default')
   t.equal(isDirty(task, service({ image: 'nginx:2' })), true)
   t.equal(isDirty(task, service({}, { logDriver: { name: 'syslog' } })), true)

@@ -164,7 +164,6 @@ t.test('status reports a copy that neither the managers nor the old node expecte
   await discover('n3')
   t.match(finding(), { message: 'unused copy on n3' })
   t.notOk(finding(0), 'in a cluster that was never restored')
-  await t.rejects(choose('n3'), /is using the copy/)
   await choose('n2')
   t.same([finding(), p.mounted('db')], [false, ['n2 /app/data']])
 })

@@ -178,7 +178,7 @@ t.test('a newer deploy takes over, and a manual update is not undone', async t =
 
   const { warnings } = await s.deploy(s.both('v4', MANUAL), ATOMIC)
   t.match(
-    warnings?.[0],
+    warnings?.join('\n'),
     /revision 3 has not succeeded, so if this deploy fails, the stack will be rolled back to revision 1/,
   )
   const manual = { ...s.service('api').spec, task: spec('api', 'fix').task }

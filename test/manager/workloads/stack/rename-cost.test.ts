@@ -23,7 +23,7 @@ async function takeCalls(): Promise<ReadonlyMap<string, number>> {
   const { result } = await session.post('Profiler.takePreciseCoverage')
   return new Map(
     result
-      .filter(({ url }) => /\/(manager|services)\//.test(url) && !url.includes('/test/'))
+      .filter(({ url }) => url.startsWith('file:') && !url.includes('/node_modules/'))
       .flatMap(({ url, functions }) =>
         functions.map(
           ({ functionName, ranges: [range] }) =>
