@@ -92,7 +92,7 @@ interface AwaitedRevision {
   readonly name: string
   readonly number: number
   readonly awaitsWatch?: boolean
-  /** The services that the client has seen fail. An unchanged one may yet fail the deploy. */
+  /** The services that the client has seen fail. A watched one may yet fail the deploy. */
   readonly failing?: readonly string[]
   readonly waits: WaitReporter
 }
@@ -110,7 +110,9 @@ async function outcomeWithin(
     try {
       const { revisions } = await api.control.listStackRevisions({ name })
       const outcome = revisions.find(each => each.number === number)?.outcome ?? undefined
-      const awaitsVerdict = failing.some(each => outcome?.unchanged?.services.includes(each))
+      const watched = outcome?.services.flatMap(each => (each.watched ? each.name : [])) ?? []
+      const undecided = [...watched, ...(outcome?.unchanged?.services ?? [])]
+      const awaitsVerdict = failing.some(each => undecided.includes(each))
       const isWatched = (awaitsWatch || awaitsVerdict) && isProvisional(outcome)
       if (outcome?.state !== DeployState.DEPLOY_IN_PROGRESS && !isWatched) return outcome
       waiting = outcome?.awaitedMigration ? outcome : undefined

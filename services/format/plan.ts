@@ -28,6 +28,7 @@ export const FAILURE_NAMES = [
   'data-may-be-migrated',
   'migration-runs',
   'continues',
+  'handed-over',
 ] as const
 
 const ORDERS: Readonly<Record<(typeof ORDER_NAMES)[number], string>> = {
@@ -49,6 +50,7 @@ const FAILURES: Readonly<Record<(typeof FAILURE_NAMES)[number], string>> = {
   'data-may-be-migrated': 'a failure is not undone once the new version has run on the data',
   'migration-runs': 'a failure is not undone once the migration has run',
   continues: 'a failure is not undone (failure_action: continue)',
+  'handed-over': 'a failure may not be undone once another service has taken over',
 }
 
 /** Returns the text that follows the name of a step's object. */

@@ -64,15 +64,18 @@ function sharedReason(other: Task, next: Task): string | undefined {
       other.networks.some(each => each.networkId === networkId && each.address === address),
   )
   if (sharesAddress) return 'the new task takes over its IP address'
-  return holdsResources(next) && next.nodeId === other.nodeId && needsRoom(next)
+  return holdsResources(next) && next.nodeId === other.nodeId && needsRoomOf(other, next)
     ? 'the new task takes over its host ports, reservations or place on the node'
     : undefined
 }
 
-function needsRoom({ spec, endpoint }: Task): boolean {
+function needsRoomOf(other: Task, next: Task): boolean {
   return (
-    !isNothing(demandOf(spec)) ||
-    (spec?.placement?.maxReplicasPerNode ?? 0) > 0 ||
-    (endpoint?.spec?.ports ?? []).some(port => port.mode === PublishMode.HOST && port.published > 0)
+    !isNothing(demandOf(next.spec)) ||
+    (next.spec?.placement?.maxReplicasPerNode ?? 0) > 0 ||
+    (hasFixedHostPort(next) && Boolean(other.endpoint?.spec?.ports.length))
   )
 }
+
+const hasFixedHostPort = ({ endpoint }: Task): boolean =>
+  (endpoint?.spec?.ports ?? []).some(port => port.mode === PublishMode.HOST && port.published > 0)

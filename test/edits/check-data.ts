@@ -26,9 +26,14 @@ function locationFaults(evidence: Evidence, { name, effects }: StackStep): reado
     if (holders.length > 0 && !running.some(({ task }) => holders.includes(task.nodeId)))
       return `data: ${name} runs on an empty ${volume}, whose data is on ${holders.join()}`
     const isWriter = evidence.file.services[inFile(name)]?.volumes[inFile(volume)] === 'rw'
-    const said = effects?.data.find(each => each.name === volume)?.nodes.join()
-    if (!effects || !isWriter || said === holders.join()) return []
-    return `data: the plan says that ${volume} of ${name} is on [${said}], but it was on [${holders.join()}]`
+    const said = effects?.data.find(each => each.name === volume)?.nodes
+    // The managers keep no record of the copies that a global service has stopped using.
+    const inUse = readyAt(evidence.containers, startMs)
+      .filter(({ task }) => mountsOf(task).some(it => it.source === volume && !it.readOnly))
+      .map(({ task }) => task.nodeId)
+    const isTrue = said?.every(id => holders.includes(id)) && inUse.every(id => said.includes(id))
+    if (!effects || !isWriter || isTrue) return []
+    return `data: the plan says that ${volume} of ${name} is on [${said?.join()}], but it was on [${holders.join()}]`
   })
 }
 

@@ -15,6 +15,8 @@ export function checkFailure(evidence: Evidence): readonly string[] {
   const { onFailure } = step.effects
   const said = `failure: the plan says ${OnFailure[onFailure]} for ${step.name}, but`
   if (evidence.exit === 0) return [`${said} the command succeeded`]
+  // The plan promises neither outcome.
+  if (onFailure === OnFailure.HANDED_OVER) return []
   const working = own.filter(each => !crashes(each))
   if (!UNDONE.includes(onFailure)) {
     const isReturn = (next: Container): boolean =>

@@ -68,10 +68,13 @@ function wasDown(evidence: Evidence, service: string): boolean {
 
 /** Whether another member of the service's group was ready at all times. */
 function isCovered(evidence: Evidence, service: string): boolean {
-  const { services } = evidence.file
-  const members = Object.keys(services).flatMap(it => (services[it]?.isMember ? inStack(it) : []))
-  const containers = members.flatMap(name => containersOf(evidence, name))
-  return members.includes(service) && fewestReady(evidence, containers) > 0
+  const members = new Set<string>()
+  for (const [name, { isMember }] of [evidence.file, evidence.earlier].flatMap(it =>
+    Object.entries(it?.services ?? {}),
+  ))
+    if (isMember) members.add(inStack(name))
+  const containers = [...members].flatMap(name => containersOf(evidence, name))
+  return members.has(service) && fewestReady(evidence, containers) > 0
 }
 
 /** The mark of a handover is on the successor, and names the service that stops. */

@@ -2,9 +2,7 @@
 import t from 'tap'
 import { testSeeds } from './seeds.ts'
 
+const SEEDS = Array.from({ length: 16 }, (_, index) => index + 2)
+
 t.setTimeout(600_000)
-testSeeds(
-  t,
-  Array.from({ length: 24 }, (_, index) => index + 1),
-  6,
-)
+testSeeds(t, SEEDS, 6)

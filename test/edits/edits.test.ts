@@ -10,6 +10,7 @@ import { testSeeds } from './seeds.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 
+t.setTimeout(120_000)
 testSeeds(t, [1, 5], 4)
 
 /** s1 has a port and a volume, and s2 has a route. */

@@ -8,6 +8,8 @@ import type { Observation } from './observer.ts'
 export interface Evidence extends Observation {
   readonly plan: readonly StackStep[]
   readonly file: FileModel
+  /** The file of the last deploy that converged. */
+  readonly earlier: FileModel | undefined
   /** The service that got a crashing image. */
   readonly crashing: string | undefined
   /** The steps of the failed deploys since the last one that converged. */

@@ -8,6 +8,7 @@ import { meshMembers } from '../../services/net/ingress.ts'
 import { serverPort } from '../../services/routes/servers.ts'
 import type { SimulatedCluster } from '../histories/cluster.ts'
 import type { SimulatedNode } from '../histories/node.ts'
+import { SECOND } from '../manager/world.ts'
 import { type Container, Containers, imageOf, isReadyAt } from './containers.ts'
 import { listeningPort } from './model.ts'
 
@@ -53,6 +54,14 @@ export class Observer {
       const containers = [...this.#containers.all.values()].filter(it => it.endedMs > startMs)
       return { startMs, endMs: clock.now(), containers, samples, copies }
     }
+  }
+
+  /** Some replacements begin only when the watch has ended, such as those that leave a network. */
+  async awaitQuiet(): Promise<void> {
+    const { clock } = this.#cluster
+    const limitMs = clock.now() + 120 * SECOND
+    do await this.#cluster.run(2 * SECOND)
+    while (clock.now() < Math.min(limitMs, (this.#samples.at(-1)?.atMs ?? 0) + 8 * SECOND))
   }
 
   /** The delay lets all messages of one instant arrive. */

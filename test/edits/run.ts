@@ -11,7 +11,7 @@ import { checkFailure } from './check-failure.ts'
 import { checkOrder } from './check-order.ts'
 import { checkRequests } from './check-requests.ts'
 import { type Evidence, inStack } from './evidence.ts'
-import { composeText } from './model.ts'
+import { composeText, type FileModel } from './model.ts'
 import { Observer } from './observer.ts'
 import type { Step } from './sequence.ts'
 
@@ -55,6 +55,7 @@ class EditedStack {
   readonly #observer: Observer
   /** The latest revision that each text of the file has had. */
   readonly #revisions = new Map<string, number>()
+  #file: FileModel | undefined
   #unfinished: readonly StackStep[] = []
 
   constructor(cluster: SimulatedCluster) {
@@ -81,20 +82,22 @@ class EditedStack {
     const response = cluster.accepted[earlier]
     const crashing = response && step.crashing && inStack(step.crashing)
     if (crashing) await cluster.run(RECOVERY_MS)
+    else await this.#observer.awaitQuiet()
     const isFailure = !crashing && FAILURES.some(each => each === verdict)
     const faults = isFailure ? [`${verdict}: ${why.join('; ')}`] : []
     if (!response) return { step, verdict, faults, output, evidence: undefined }
 
     const facts = { plan: response.steps, file: step.file, unfinished: this.#unfinished }
-    const evidence = { ...endObservation(), ...facts, crashing, exit }
+    const evidence = { ...endObservation(), ...facts, earlier: this.#file, crashing, exit }
     faults.push(...checkStatements(evidence), ...this.#checkPreview(response.steps))
     this.#unfinished = result.state === 'converged' ? [] : [...this.#unfinished, ...response.steps]
     if (result.state === 'converged') {
       this.differences = all
+      this.#file = step.file
       if (response.revision) this.#revisions.set(text, response.revision)
       faults.push(...(await this.#checkRepetition(text)))
     }
-    const state = faults.length > 0 ? (await cluster.skein('why', crashing || STACK)).output : ''
+    const state = faults.length > 0 ? (await cluster.skein('status')).output : ''
     const isCrash = crashing && verdict !== 'blocked'
     return {
       step,

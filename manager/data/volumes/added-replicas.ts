@@ -42,12 +42,17 @@ export function admitAddedReplicas(tx: Tx, changed: ChangedServices): void {
     else if (!hasOneCopyForReplicas(each)) continue
     else if (mount.volumeShared) share(tx, volume)
     else if (!addsSlots(tx, each)) continue
-    else if (volume.copies.some(isShared)) {
-      // Otherwise all replicas but one would stay pending.
-      if (isOnePerNode(spec))
-        tx.update('volume', { ...volume, copies: volume.copies.filter(it => !isShared(it)) })
-    } else if (!declaresCopies(spec, mount) && !isDatabase(tx, each)) share(tx, volume)
+    else if (isOnePerNode(spec)) keepSlotRecords(tx, volume, spec)
+    else if (!declaresCopies(spec, mount) && !isDatabase(tx, each)) share(tx, volume)
   }
+}
+
+/** A shared copy, or one of an earlier service, would tie all replicas to its node. */
+function keepSlotRecords(tx: Tx, volume: Volume, spec: ServiceSpec): void {
+  const copies = volume.copies.filter(
+    ({ owner, unclaimed }) => unclaimed || isOfService(owner, `${specName(spec)}.1`),
+  )
+  if (copies.length < volume.copies.length) tx.update('volume', { ...volume, copies })
 }
 
 /** Finds the databases whose only replica would get an empty sibling. */
@@ -144,16 +149,20 @@ function separate(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): void {
   if (!equal(copies, volume.copies)) tx.update('volume', { ...volume, copies })
 }
 
-export function declaresCopies({ task, endpoint }: ServiceSpec, mount: Mount): boolean {
+export function declaresCopies(spec: ServiceSpec, mount: Mount): boolean {
+  const { task } = spec
   return Boolean(
     mount.volumeLocality === VolumeLocality.PREFERRED ||
       isPerTask(mount) ||
       task?.placement?.maxReplicasPerNode ||
       task?.placement?.preferences.length ||
-      endpoint?.ports.some(port => port.mode === PublishMode.HOST && port.published > 0),
+      hasFixedHostPort(spec),
   )
 }
 
 const isShared = ({ owner, unclaimed }: VolumeCopy): boolean => owner === '' && !unclaimed
-const isOnePerNode = ({ task }: ServiceSpec): boolean => task?.placement?.maxReplicasPerNode === 1
+const hasFixedHostPort = ({ endpoint }: ServiceSpec): boolean =>
+  endpoint?.ports.some(port => port.mode === PublishMode.HOST && port.published > 0) ?? false
+const isOnePerNode = (spec: ServiceSpec): boolean =>
+  spec.task?.placement?.maxReplicasPerNode === 1 || hasFixedHostPort(spec)
 const replicasOf = (spec: ServiceSpec | null): number => (spec && maxReplicas(spec)) ?? 1

@@ -1,11 +1,19 @@
 // Says where a service's data is, and marks the steps that leave data behind.
 import { make } from '../../../../proto/codec.ts'
-import { type DataLocation, MountType, type Service, v1 } from '../../../../proto/index.ts'
+import {
+  type DataLocation,
+  MountType,
+  type Service,
+  type Task,
+  v1,
+} from '../../../../proto/index.ts'
 import { isVolatile } from '../../../../services/model/host-path.ts'
 import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { PATH_LABEL } from '../../../../services/model/project-path.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
+import { isServing } from '../../../../services/model/task.ts'
+import { isRemote } from '../../../../services/model/volume-driver.ts'
+import { addTo, groupBy, memoized } from '../../../../runtime/collections.ts'
 import { type DataMount, dataMounts, dataName, holdersOf } from '../../../data/mount-changes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
@@ -14,7 +22,8 @@ export function dataLocations(tx: ReadTx, service: Service): readonly DataLocati
   const mounted = writtenMounts(service).map(({ mount, location }) => {
     const path = mount.volumeLabels[PATH_LABEL]
     const kind = mount.type === MountType.VOLUME && path === undefined ? 'volume' : 'path'
-    const nodes = nodeNames(tx, holdersOf(tx, mount))
+    const unlisted = globalCopies(tx.list('task')).get(location) ?? []
+    const nodes = nodeNames(tx, [...holdersOf(tx, mount), ...unlisted])
     return make(v1.DataLocation, { kind, name: path ?? location, nodes })
   })
   const kept = (service.keptVolumes?.slots ?? []).flatMap(slot =>
@@ -42,6 +51,16 @@ export function orphanedDataTexts(
     return `${dataName(data)} stays on ${nodes.join(', ')}, and no service of the stack mounts it`
   })
 }
+
+/** A volume does not list the copies of a global service, so this finds their nodes by volume. */
+const globalCopies = memoized((tasks: readonly Task[]): ReadonlyMap<string, readonly string[]> => {
+  const nodeIds = new Map<string, string[]>()
+  for (const { nodeId, spec } of tasks.filter(task => task.slot === 0 && isServing(task)))
+    for (const { type, source, volumeDriver, volumeOptions } of spec?.container?.mounts ?? [])
+      if (type === MountType.VOLUME && !isRemote(volumeDriver, volumeOptions))
+        addTo(nodeIds, source, nodeId)
+  return nodeIds
+})
 
 function writtenMounts({ spec }: Service): readonly DataMount[] {
   return dataMounts(spec).filter(({ mount, location }) => !mount.readOnly && !isVolatile(location))

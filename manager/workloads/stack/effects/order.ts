@@ -12,6 +12,8 @@ import type { MemberGroup } from '../../../../services/model/group.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { changesMode, desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
+import { joinedService } from '../../../../services/model/joined.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
 import { portsConflict } from '../../../../services/model/port.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { watchConfig } from '../../../../services/model/working-revision.ts'
@@ -69,7 +71,9 @@ export function updateOrder(
     const order = running.length > 0 ? Order.NO_RESTART : Order.START
     return { order, orderReason: '', interrupts: false }
   }
-  const orders = outdated.map(old => handoverOrder(tx, service, old))
+  const replicas = service.spec && desiredReplicas(service.spec, service.scaling)
+  const isScaledDown = (replicas ?? Infinity) < running.length
+  const orders = outdated.map(old => handoverOrder(tx, service, old, isScaledDown))
   const reasons = orders.flatMap(order => (order.overlaps ? [] : order.reason))
   const [orderReason] = reasons
   const leavesMesh = outdated.some(task => leavesMeshMode(task, service))
@@ -80,11 +84,10 @@ export function updateOrder(
     gapLimit(watchConfig(service)),
     group?.maxUnavailable ?? Infinity,
   )
-  const replicas = service.spec && desiredReplicas(service.spec, service.scaling)
   // The other services of a group keep serving, but not on this service's routes and ports.
   const isCovered =
     gaps < Math.min(running.length, replicas ?? Infinity) ||
-    (hasPeers(group) && !outdated.some(isPublished))
+    (hasPeers(service, group) && !outdated.some(isPublished))
   return {
     order: group ? Order.BY_MEMBER : Order.STOP_FIRST,
     orderReason,
@@ -112,7 +115,13 @@ export function wholeServiceOrder(
   return { order: Order.STOP_FIRST, orderReason, interrupts: true }
 }
 
-function handoverOrder(tx: ReadTx, service: Service, predecessor: Task): HandoverOrder {
+/** @param isScaledDown whether surplus tasks stop, which makes room for a successor */
+function handoverOrder(
+  tx: ReadTx,
+  service: Service,
+  predecessor: Task,
+  isScaledDown: boolean,
+): HandoverOrder {
   const orderWith = (successor: Task): HandoverOrder =>
     orderOf(
       { cause: 'update', predecessor, successor },
@@ -131,7 +140,7 @@ function handoverOrder(tx: ReadTx, service: Service, predecessor: Task): Handove
   const status = make(v1.TaskStatus, { state: TaskState.PENDING })
   const unplaced = { ...inPlace, nodeId, status }
   const elsewhere = orderWith(unplaced)
-  if (!elsewhere.overlaps) return elsewhere
+  if (!elsewhere.overlaps || isScaledDown) return elsewhere
   const outlook = capacityOutlook(
     { ...unplaced, desiredState: TaskState.RUNNING },
     [predecessor],
@@ -140,8 +149,14 @@ function handoverOrder(tx: ReadTx, service: Service, predecessor: Task): Handove
   return outlook === 'instead' ? order : elsewhere
 }
 
-const hasPeers = (group: MemberGroup | undefined): boolean =>
-  group !== undefined && group.services.length > Math.max(1, group.maxUnavailable)
+/** A member that joins the service's namespaces stops with it. */
+function hasPeers(service: Service, group: MemberGroup | undefined): boolean {
+  if (!group) return false
+  const isJoining = ({ spec }: Service): boolean =>
+    joinedService(spec?.task?.container) === nameOf(service)
+  let count = 0
+  return group.services.some(it => !isJoining(it) && ++count > Math.max(1, group.maxUnavailable))
+}
 
 const isPublished = ({ endpoint, routePorts }: Task): boolean =>
   routePorts.length > 0 || Boolean(endpoint?.spec?.ports.length)

@@ -24,6 +24,7 @@ import { dataLocations, orphanedDataTexts } from './data.ts'
 import { failureOutcome } from './failure.ts'
 import { addJoinedEffects } from './joined.ts'
 import { wholeServiceOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
+import { addYieldingEffects } from './yielding.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 
@@ -68,6 +69,7 @@ export function addServiceEffects(
     const details = routes.map(route => `serves ${routeId(route)}`)
     plan.add({ ...subject, effects, marks, details })
   }
+  addYieldingEffects(tx, comparison, plan)
   addJoinedEffects(tx, comparison, plan)
   addRemovalEffects(tx, comparison, plan)
 }

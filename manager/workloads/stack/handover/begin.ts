@@ -1,12 +1,19 @@
 // The step of a deploy that records its handovers.
 // @see docs/design/handover.md#between-services
 import { make } from '../../../../proto/codec.ts'
-import { type Predecessor, type Service, UpdateOrder, v1 } from '../../../../proto/index.ts'
+import {
+  MountType,
+  type Predecessor,
+  type Service,
+  UpdateOrder,
+  v1,
+} from '../../../../proto/index.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
+import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { stopDeletedTasks } from '../../../gate/predecessors.ts'
@@ -120,14 +127,23 @@ function isExclusive(tx: ReadTx, handover: ServiceHandover, isPruned: boolean): 
     // Containers of the same program would bind the same ports in a shared namespace.
     if (held.kind === 'namespace')
       return isPruned && (hasSameRepository(from, to) || Boolean(from.spec?.routes.length))
-    // Replicas share their data already, and an update replaces them one at a time.
-    if (held.kind === 'data')
-      return isPruned || tx.tasksOfService(from.id).filter(takesRequests).length < 2
+    if (held.kind === 'data') return isPruned || !isSharedByReplicas(tx, from, held)
     if (!held.port || !wanted.port) return true
     const inMesh = [held.port, wanted.port].filter(isMeshPort).length
     return isPruned ? inMesh < 2 : inMesh === 0 && mayKeepHostPort(tx.resolve('service', from.id))
   }
   return holdings.some(excludes)
+}
+
+/** Such data has several writers already, and an update replaces them one at a time. */
+function isSharedByReplicas(tx: ReadTx, { id }: Service, { mount }: Holding): boolean {
+  const tasks = tx.tasksOfService(id).filter(takesRequests)
+  const isOnNode =
+    mount?.type === MountType.VOLUME && !isRemote(mount.volumeDriver, mount.volumeOptions)
+  // Replicas on different nodes each have a copy of their own.
+  return isOnNode
+    ? new Set(tasks.map(({ nodeId }) => nodeId)).size < tasks.length
+    : tasks.length > 1
 }
 
 /**

@@ -1,6 +1,12 @@
 // Finds what a deploy gives to another service, by indexing what each service holds.
 // @see docs/design/handover.md#holdings
-import { type Port, PortProtocol, type Service, type ServiceSpec } from '../../../../proto/index.ts'
+import {
+  type Mount,
+  type Port,
+  PortProtocol,
+  type Service,
+  type ServiceSpec,
+} from '../../../../proto/index.ts'
 import { addTo } from '../../../../runtime/collections.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
 import { portKey, portsConflict } from '../../../../services/model/port.ts'
@@ -20,6 +26,7 @@ export interface Holding {
   /** For users, such as "port 8080". */
   readonly name: string
   readonly port?: Port
+  readonly mount?: Mount
 }
 
 /** What passes from one service to another. */
@@ -94,7 +101,14 @@ function holdingsOf(service: Service, spec: ServiceSpec | null): readonly Holdin
   )
   const data = dataMounts(spec)
     .filter(({ mount }) => !mount.readOnly || mount.volumeExclusive)
-    .map((each): Holding => ({ kind: 'data', key: each.location, name: dataName(each) }))
+    .map(
+      (each): Holding => ({
+        kind: 'data',
+        key: each.location,
+        name: dataName(each),
+        mount: each.mount,
+      }),
+    )
   const joined = [joinedService(spec?.task?.container) ?? []]
     .flat()
     .map((key): Holding => ({ kind: 'namespace', key, name: `the namespaces of ${key}` }))

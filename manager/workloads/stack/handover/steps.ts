@@ -18,6 +18,7 @@ export function adviseHandovers(
   plan: StackPlanBuilder,
 ): void {
   const members = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
+  const stopping = new Set(handovers.flatMap(each => (each.stopsFirst ? each.from.id : [])))
   const described = handovers
     .map(each => ({
       ...each,
@@ -32,8 +33,11 @@ export function adviseHandovers(
       const old = nameOf(handover.from)
       const what = namesText([...new Set(handover.holdings.map(([held]) => held.name))])
       const isBySlot = members.has(handover.from.id) && hasPairedSlots(tx, handover)
-      const isInterrupted = interrupts(handover) && !isBySlot && hasServingTask(tx, handover.from)
-      const text = `${old} stops serving before ${nameOf(to)} starts, because only one of them can have ${what}`
+      const stopsEarly = interrupts(handover) || stopping.has(handover.from.id)
+      const isInterrupted = stopsEarly && !isBySlot && hasServingTask(tx, handover.from)
+      const text = interrupts(handover)
+        ? `${old} stops serving before ${nameOf(to)} starts, because only one of them can have ${what}`
+        : `${old} stops for another service, possibly before ${nameOf(to)} serves ${what}`
       plan.add({
         ...step,
         details: [`takes over ${what} from ${old}${timingText(handover, isBySlot)}`],

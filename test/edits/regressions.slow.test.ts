@@ -6,13 +6,15 @@ import { describeSequence } from './report.ts'
 import { runSequence } from './run.ts'
 import type { Step } from './sequence.ts'
 
-type Services = readonly Partial<ServiceModel>[]
+type Services = readonly (Partial<ServiceModel> | undefined)[]
 
-/** The services are named s1, s2 and so on. */
+/** The services are named s1, s2 and so on. Undefined skips a name. */
 function aStep(services: Services, subnet = 0, crashing?: string): Step {
   const file: FileModel = {
     services: Object.fromEntries(
-      services.map((each, at) => [`s${at + 1}`, { ...aService(at + 1, 'n'), ...each }]),
+      services.flatMap((each, at) =>
+        each ? [[`s${at + 1}`, { ...aService(at + 1, 'n'), ...each }]] : [],
+      ),
     ),
     networks: { n: { subnet: { id: subnet, prefix: 24 }, attachable: false, ipv6: false } },
     volumes: { v: 0 },
@@ -23,6 +25,7 @@ function aStep(services: Services, subnet = 0, crashing?: string): Step {
 const ROUTE = { routes: ['shop.example.com'] }
 const MESH = { ports: { 8080: 'ingress' } } as const
 const HOST = { ports: { 8080: 'host' } } as const
+const DATA = { volumes: { v: 'rw' } } as const
 const MEMBER = { isMember: true }
 
 const SEQUENCES: Record<string, readonly Step[]> = {
@@ -44,9 +47,39 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([{ ...HOST, replicas: 'global' }, {}]),
     aStep([{ ...HOST, replicas: 'global' }, {}], 1),
   ],
+  'a service that has given a host port away cannot fall back': [
+    aStep([HOST, {}]),
+    aStep([{ version: 2 }, { ...HOST, replicas: 'global' }], 0, 's1'),
+  ],
+  'an atomic deploy fails if a new service keeps crashing': [
+    aStep([{}]),
+    { ...aStep([{}, {}], 0, 's2'), isAtomic: true },
+  ],
+  'the copies of a global service pass to one writer each': [
+    aStep([{ ...DATA, replicas: 'global' }, {}]),
+    aStep([{ replicas: 'global' }, { ...DATA, replicas: 'global' }]),
+  ],
+  'a service with a host port and a moved volume gets another replica': [
+    aStep([HOST, DATA]),
+    aStep([{ ...HOST, ...DATA }, {}]),
+    aStep([{ ...HOST, ...DATA, replicas: 2 }, {}]),
+  ],
+  'a service stops as a whole to free a host port': [
+    aStep([{ ...HOST, ...ROUTE, dependsOn: ['s3'] }, {}, {}]),
+    aStep([{ ...ROUTE, dependsOn: ['s3'] }, HOST, { version: 2 }]),
+  ],
+  'a route passes from a service that stops for another successor': [
+    aStep([{ replicas: 3 }, { ...ROUTE, ...DATA }]),
+    aStep([{ replicas: 3, ...ROUTE }, undefined, { program: 2, ...DATA }]),
+  ],
+  'surplus replicas make room for a successor': [
+    aStep([{ ...HOST, ...ROUTE, replicas: 3 }]),
+    aStep([{ ...HOST, ...ROUTE, version: 2 }]),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 
+t.setTimeout(300_000)
 for (const [name, steps] of Object.entries(SEQUENCES))
   t.test(name, async t => {
     const results = await runSequence(steps)

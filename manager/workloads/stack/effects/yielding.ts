@@ -1,0 +1,39 @@
+// What a handover means for an old holder that stays in its stack.
+// @see docs/design/handover.md#between-services
+import { v1 } from '../../../../proto/index.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { interruption } from '../../../../services/model/step-marks.ts'
+import { isMeshPort } from '../../../allocator/ingress.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import type { StackComparison } from '../pipeline/comparison.ts'
+import type { StackPlanBuilder } from '../pipeline/plan.ts'
+import { runningTasks } from './order.ts'
+
+const { Order, OnFailure } = v1.ServiceEffects
+
+/** Call this once the services have the effects of their own changes. */
+export function addYieldingEffects(
+  tx: ReadTx,
+  { handovers, before }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  for (const { from, to, holdings, stopsFirst } of handovers) {
+    const subject = { kind: 'service', name: nameOf(from) }
+    const own = before.has(from.id) ? plan.step(subject)?.effects : undefined
+    const givesHostPort = holdings.some(([{ port }]) => port && !isMeshPort(port))
+    if (!own || !(stopsFirst || givesHostPort)) continue
+    const onFailure = own.onFailure === OnFailure.FALLS_BACK ? OnFailure.HANDED_OVER : own.onFailure
+    // The members of a group stop only as the group allows.
+    const stopsAll =
+      stopsFirst &&
+      !own.interrupts &&
+      own.order !== Order.BY_MEMBER &&
+      runningTasks(tx, from).length > 0
+    const orderReason = `${nameOf(to)} takes over what its tasks hold`
+    const order = stopsAll && { order: Order.STOP_FIRST, orderReason, interrupts: true }
+    const marks = stopsAll
+      ? [interruption(`all of its tasks stop before ${nameOf(to)} starts`)]
+      : []
+    plan.add({ ...subject, effects: { ...own, ...order, onFailure }, marks })
+  }
+}
