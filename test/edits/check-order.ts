@@ -48,7 +48,8 @@ function orderFault(evidence: Evidence, { name, effects }: StackStep): string | 
       if (!crashing && stopped.length < before.length) return 'an old container still runs'
       // A crashing container without a health check counts as ready until it exits.
       return lostCapacity && name !== crashing && 'a container stopped before another was ready'
-    default:
+    case Order.STOP_FIRST:
+    case Order.BY_MEMBER:
       if (!crashing && stopped.length < before.length) return 'an old container still runs'
       return replacements.some(({ old, next }) => overlap(old, next)) && 'two containers overlapped'
   }
