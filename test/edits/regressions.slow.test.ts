@@ -1,4 +1,4 @@
-// Goal: the edits for which generated sequences have found a fault deploy, and their plans come true.
+// Goal: the edits in which generated sequences have found a fault deploy as their plans say.
 // Method: deploy each pair of files with all checks. @see docs/contributing/edits.md
 import t from 'tap'
 import { aService, type FileModel, type ServiceModel } from './model.ts'
