@@ -433,6 +433,13 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     text: oldTaskText,
     override: () => 'to find a node that does not respond, run: skein node ls',
   },
+  [WaitReason.WAIT_JOINT_STOP]: {
+    code: 'joint-stop',
+    meaning: 'The users of a changed network or volume stop only once their new images are pulled.',
+    subject: 'SERVICE',
+    text: w => `waiting with the old tasks running, because ${w.detail}`,
+    override: () => 'to change the image or undo the change, edit the file and deploy it again',
+  },
   [WaitReason.WAIT_STOP_ORDER]: {
     code: 'stop-order',
     meaning: 'When a stack is stopped, a service stops after the services that depend on it.',

@@ -40,6 +40,8 @@ export class FakeAgent {
    */
   outcome: (task: Task) => TaskState = task =>
     task.desiredState === TaskState.COMPLETE ? TaskState.COMPLETE : TaskState.RUNNING
+  /** Returns how the pull of a task's image goes. A slow one lasts until finishPulls(). */
+  pull: (task: Task) => 'done' | 'slow' | 'missing' = () => 'done'
   /** Returns additional fields for a status report. */
   details: (task: Task, state: TaskState) => InitOf<typeof v1.TaskStatus> = () => ({})
   /** If true, the agent sends nothing, not even heartbeats. */
@@ -93,7 +95,7 @@ export class FakeAgent {
     if (!this.silent) this.#stream?.send(make(v1.AgentMessage, init))
   }
 
-  report(task: Task, state: TaskState, reason = ''): void {
+  report(task: Task, state: TaskState, reason = '', error = ''): void {
     this.#reported.set(task.id, state)
     const engine = state === TaskState.RUNNING ? 'running' : 'created'
     const container = { container: { containerId: `c-${task.id}`, state: engine } }
@@ -101,12 +103,18 @@ export class FakeAgent {
     const said = {
       state,
       reason,
+      error,
       observedAtMs,
       message: 'said the agent',
       ...this.details(task, state),
     }
     const status = isStandalone(task) ? { ...said, ...container } : said
     this.send({ report: { sequence: ++this.#sequence, tasks: [{ taskId: task.id, status }] } })
+  }
+
+  finishPulls(): void {
+    this.pull = () => 'done'
+    for (const task of this.tasks.values()) this.#work(task)
   }
 
   /** Acknowledges that the kernel has applied all received tables. */
@@ -139,7 +147,11 @@ export class FakeAgent {
   #work(task: Task): void {
     const state = this.#reported.get(task.id) ?? TaskState.ASSIGNED
     if (state > TaskState.RUNNING || this.hangs) return
+    const pull = state < TaskState.READY ? this.pull(task) : 'done'
     if (task.desiredState > TaskState.COMPLETE) this.#stop(task)
+    else if (pull === 'slow') this.report(task, TaskState.PREPARING)
+    else if (pull === 'missing')
+      this.report(task, TaskState.REJECTED, 'image', `${task.spec?.container?.image} was not found`)
     else if (task.desiredState === TaskState.READY) this.report(task, TaskState.READY)
     else if (state < TaskState.RUNNING) {
       this.report(task, TaskState.STARTING)

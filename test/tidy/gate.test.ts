@@ -66,13 +66,12 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/move.ts': 'surplus',
     'workloads/orchestrator/one-off.ts': 'request',
     'workloads/orchestrator/reaper.ts': 'request',
-    'workloads/orchestrator/recreated-volumes.ts': 'request',
     'workloads/orchestrator/replicated.ts': 'scale',
     'workloads/orchestrator/slot/decide.ts': '',
     'workloads/orchestrator/stopped.ts': 'request',
     'workloads/rollout/loop.ts': 'request',
     'workloads/scheduler/priority/evictions.ts': 'eviction',
-    'workloads/stack/network-moves.ts': 'request',
+    'workloads/stack/joint-stop/advance.ts': 'request',
   })
 })
 

@@ -1,5 +1,5 @@
 // Reads what the rest of the cluster means for one service, so that reconcile() needs no store.
-import type { LogDriver, Node, Service, Task } from '../../../proto/index.ts'
+import type { LogDriver, Node, Service, Task, Wait } from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { isLostNode } from '../../../services/model/node.ts'
@@ -26,7 +26,7 @@ import { hasOlderImage } from '../rollout/working.ts'
 import type { ServiceFacts, TaskFacts } from './plan.ts'
 import { isDataHome } from './slot/local-data.ts'
 import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
-import { recreatedVolumes } from '../../data/volumes/driver-options.ts'
+import { jointStopWaits } from '../stack/joint-stop/wait.ts'
 
 /** Read once for all the services of a transaction. */
 export interface ClusterFacts {
@@ -37,6 +37,7 @@ export interface ClusterFacts {
   readonly findStaleSender: (task: Task) => Node | undefined
   /** Returns the names of the services whose completion another service waits for. */
   readonly migrations: () => ReadonlySet<string>
+  readonly jointStops: () => ReadonlyMap<string, Wait>
 }
 
 const NONE: ReadonlySet<string> = new Set()
@@ -53,7 +54,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
   troubledUntilMs: undefined,
   failedPeer: undefined,
   sourcesTakenOver: NONE,
-  recreatedVolumes: [],
+  jointStopWait: undefined,
   groupedServiceIds: NONE,
   lostJoinIds: NONE,
   missingDataIds: NONE,
@@ -66,12 +67,14 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
 export function clusterFacts(tx: ReadTx, unfitIds: ReadonlySet<string>): ClusterFacts {
   const [cluster] = tx.list('cluster')
   let migrations: ReadonlySet<string> | undefined
+  let waits: ReadonlyMap<string, Wait> | undefined
   return {
     nodes: nodesById(tx),
     defaultLogDriver: cluster?.spec?.defaultLogDriver ?? null,
     mayAwaitPorts: supports(cluster, 'listeners'),
     unfitIds,
     findStaleSender: staleSenderFinder(tx),
+    jointStops: () => (waits ??= jointStopWaits(tx)),
     migrations: () =>
       (migrations ??= migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? []))),
   }
@@ -81,7 +84,7 @@ export function serviceFacts(
   tx: ReadTx,
   service: Service,
   sidecars: readonly Task[],
-  { nodes, migrations }: ClusterFacts,
+  { nodes, migrations, jointStops }: ClusterFacts,
 ): ServiceFacts {
   const tasks = tx.tasksOfService(service.id)
   const wasStopped = tasks.some(task => task.leaving?.suspended)
@@ -102,7 +105,7 @@ export function serviceFacts(
       : undefined,
     failedPeer: failedPeer(tx, service),
     sourcesTakenOver: sourcesTakenOver(tx, service),
-    recreatedVolumes: recreatedVolumes(tx, service.spec?.task),
+    jointStopWait: jointStops().get(service.id),
     groupedServiceIds: new Set(grouped.map(task => task.serviceId)),
   }
 }

@@ -50,8 +50,8 @@ export interface ServiceFacts {
   readonly failedPeer: string | undefined
   /** The volumes and host paths of earlier revisions that only other services write to now. */
   readonly sourcesTakenOver: ReadonlySet<string>
-  /** The volumes of the newest spec that nodes recreate if their driver options differ. */
-  readonly recreatedVolumes: readonly string[]
+  /** Set while the outdated tasks have to stop together with those of other services. */
+  readonly jointStopWait: Wait | undefined
   /** Which of the service and its sidecars belong to a group. */
   readonly groupedServiceIds: ReadonlySet<string>
 }

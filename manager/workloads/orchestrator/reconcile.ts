@@ -20,7 +20,6 @@ import { reportWait } from './update/wait.ts'
 import { hasFormerMode } from '../../../services/model/outdated.ts'
 import { releasedService } from '../../../services/model/rollout.ts'
 import { awaitsFormerTasks, stopFormerTasks } from './former-mode.ts'
-import { releaseOutdatedVolumes } from './recreated-volumes.ts'
 
 const PREDECESSOR_RECHECK_MS = 250
 
@@ -53,7 +52,6 @@ function planOf(draft: PlanDraft): ReconcilePlan {
   if (draft.isHeld && hasYielded(draft.service) && !draft.service.stopped) return draft.plan()
   const { predecessors, awaitsFormerMode } = draft.situation
   if (predecessors.length > 0 || awaitsFormerMode) draft.due(draft.nowMs + PREDECESSOR_RECHECK_MS)
-  if (!draft.service.oneOff && releaseOutdatedVolumes(draft)) return draft.plan()
   reconcileKeptVolumes(draft)
   if (draft.service.oneOff) runOnce(draft, draft.service.oneOff)
   else if (draft.service.stopped) stopSlots(draft)

@@ -8,6 +8,8 @@ import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
 import { advanceNetworkMoves, networkMoves } from './network-moves.ts'
 import { advanceRemoval } from './removal.ts'
 import { advanceHandovers, handoverParties, hasHandover } from './handover/advance.ts'
+import { advanceJointStops } from './joint-stop/advance.ts'
+import { hasRecreatedVolumes } from './joint-stop/find.ts'
 import { storedOwner } from '../../state/owner.ts'
 
 const DEBOUNCE_MS = 50
@@ -26,13 +28,16 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
   let isWaiting = false
   /** The IDs of the services on either side of a handover. */
   let parties: ReadonlySet<string> = new Set()
+  /** Whether a change of a service's spec may make a volume's users stop together. */
+  let mayRecreate = false
   return new Reconciler(deps, {
     name: 'stacks',
     debounceMs: DEBOUNCE_MS,
     notice: change =>
       change.kind === 'stack' ||
+      (change.kind === 'volume' && !mayRecreate && change.after?.isRecreated === true) ||
       (change.kind === 'service' &&
-        (parties.size > 0 || (!!change.after && hasHandover(change.after)))) ||
+        (mayRecreate || parties.size > 0 || (!!change.after && hasHandover(change.after)))) ||
       (isWaiting && mayFree(change)) ||
       (change.kind === 'task' && parties.has((change.after ?? change.before)?.serviceId ?? '')),
     reset: () => {
@@ -45,7 +50,9 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
         subject: ([, id]) => ({ kind: 'service', id }),
         change: (tx, [owner]) => advanceHandovers(tx, owner, clock.now()),
       })
-      await advanceNetworkMoves(store, writer, clock.now())
+      const isStopping = await advanceJointStops(deps, writer)
+      mayRecreate = store.view(tx => hasRecreatedVolumes(tx.list('volume')))
+      await advanceNetworkMoves(store, writer)
       let used: InUse | undefined
       const work: WriteWork<Stack, void> = {
         subject: ({ id }) => ({ kind: 'stack', id }),
@@ -59,7 +66,7 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
       }
       await writer.all(store.view(waitingStacks), work)
       isWaiting = store.view(waitingStacks).length > 0
-      if (store.view(networkMoves).length > 0) return clock.now() + MOVE_RECHECK_MS
+      if (isStopping || store.view(networkMoves).length > 0) return clock.now() + MOVE_RECHECK_MS
       return parties.size > 0 ? clock.now() + RECHECK_MS : undefined
     },
   })

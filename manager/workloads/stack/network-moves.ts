@@ -1,17 +1,14 @@
 // Empties the networks that a deploy has replaced. Every step is derived from stored objects, so a
 // new leader continues where the last one stopped.
 // @see docs/design/network.md#changing-a-stacks-network
-import { make } from '../../../proto/codec.ts'
 import {
   type Network,
   type Service,
   type ServiceSpec,
   type Task,
   TaskState,
-  v1,
 } from '../../../proto/index.ts'
 import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService, rolloutOutcome } from '../../../services/model/rollout.ts'
 import {
   holdsResources,
@@ -29,7 +26,6 @@ import {
   successorOf,
 } from '../../allocator/replaced-networks.ts'
 import { gapLimit, isWrittenOff } from '../../gate/handover.ts'
-import { stopTask } from '../../gate/stop.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
@@ -63,33 +59,35 @@ export function isLeavingNetwork(tx: ReadTx, stack: string): boolean {
   )
 }
 
+/** The tasks of a network whose subnet is needed leave it in a joint stop instead. */
 export async function advanceNetworkMoves(
   store: Pick<Store, 'view'>,
   writer: LoopWriter,
-  nowMs: number,
 ): Promise<void> {
   for (const move of store.view(networkMoves)) {
     const { old, successor, stopsTogether } = move
-    if (store.view(tx => (stopsTogether ? !mayStop(tx, old) : isNeeded(tx, old)))) continue
-    const services = store.view(tx => servicesOn(tx, old))
-    const awaited = store.view(tx => dependenciesOn(tx, old, services))
+    if (!stopsTogether && store.view(tx => isNeeded(tx, old))) continue
     // A rollback may return to the old network at any time.
     const isCurrent = (tx: ReadTx): boolean => successorOf(tx, old.id)?.id === successor.id
-    await writer.all(services, {
+    await writer.all(stopsTogether ? [] : store.view(tx => servicesOn(tx, old)), {
       subject: ({ id }) => ({ kind: 'service', id }),
       change: (tx, { id }) => {
         const service = tx.get('service', id)
         if (!service || !isCurrent(tx)) return
-        const moved = mapRetainedSpecs(service, spec => onSuccessor(spec, service, move))
-        if (moved !== service) tx.update('service', moved)
-        if (!stopsTogether) displaceNext(tx, service, old)
-        else if (!awaited.has(nameOf(service))) suspend(tx, service, old, nowMs)
+        pointToSuccessor(tx, service, move)
+        displaceNext(tx, service, old)
       },
     })
     await writer.one({ kind: 'network', id: old.id }, tx => {
       if (isCurrent(tx) && isEmpty(tx, old)) tx.delete('network', old.id)
     })
   }
+}
+
+/** Makes the specs to which the service may return refer to the new network. */
+export function pointToSuccessor(tx: Tx, service: Service, move: NetworkMove): void {
+  const moved = mapRetainedSpecs(service, spec => onSuccessor(spec, service, move))
+  if (moved !== service) tx.update('service', moved)
 }
 
 /**
@@ -126,7 +124,7 @@ function isNeeded(tx: ReadTx, old: Network): boolean {
 }
 
 /** The interruption ends only when every task has stopped, so it begins only if all can. */
-function mayStop(tx: ReadTx, old: Network): boolean {
+export function mayStop(tx: ReadTx, old: Network): boolean {
   return (
     outsideWorkloads(tx, stackOf(old) ?? '', old.id).length === 0 &&
     tasksOnNetwork(tx.list('task'), old.id).every(task => {
@@ -146,39 +144,12 @@ function isEmpty(tx: ReadTx, old: Network): boolean {
 }
 
 /** Returns the services that refer to the network, or have a task on it. */
-function servicesOn(tx: ReadTx, old: Network): readonly Service[] {
+export function servicesOn(tx: ReadTx, old: Network): readonly Service[] {
   const attached = tx
     .list('task')
     .filter(task => isRunnable(task) && uses(task, old))
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
   return [...new Set([...(servicesByNetwork(tx.list('service')).get(old.id) ?? []), ...attached])]
-}
-
-/** Returns the names of the services that stop only after a dependent that is still running. */
-function dependenciesOn(
-  tx: ReadTx,
-  old: Network,
-  services: readonly Service[],
-): ReadonlySet<string> {
-  const isLive = (task: Task): boolean =>
-    uses(task, old) && (isRunnable(task) || isVacating(task, tx.get('node', task.nodeId)))
-  return new Set(
-    services
-      .filter(({ id }) => tx.tasksOfService(id).some(isLive))
-      .flatMap(({ spec }) => spec?.rollout?.dependsOn.map(({ service }) => service) ?? []),
-  )
-}
-
-/** Stops the service as `stack stop` does, so that it starts again in dependency order. */
-function suspend(tx: Tx, { id, spec }: Service, old: Network, nowMs: number): void {
-  const tasks = tx.tasksOfService(id).filter(isRunnable)
-  if (!tasks.some(task => uses(task, old))) return
-  // A job's new run has only just begun, and waits for the new network.
-  for (const task of tasks.filter(each => uses(each, old) || !isJobTask(each))) {
-    const stopped = stopTask(task, { cause: 'request' }, { nowMs, spec })
-    const leaving = stopped.leaving ?? make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs })
-    tx.update('task', { ...stopped, leaving: { ...leaving, suspended: true } })
-  }
 }
 
 /** Has the orchestrator replace the service's next tasks, once the previous ones have been. */
@@ -199,6 +170,6 @@ function isReplaceable(task: Task): boolean {
   return isRunnable(task) && observedState(task) === TaskState.RUNNING && !isJobTask(task)
 }
 
-function uses(task: Task, { id }: Network): boolean {
+export function uses(task: Task, { id }: Network): boolean {
   return isOn(task.spec, id) || task.networks.some(({ networkId }) => networkId === id)
 }

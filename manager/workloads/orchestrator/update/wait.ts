@@ -23,6 +23,11 @@ const RECHECK_MS = 2_000
 
 /** Returns why even preparing the slot's successor could do harm, or undefined if it cannot. */
 export function turnObstacle(draft: PlanDraft, slot: TaskSlot): Wait | undefined {
+  const { jointStopWait } = draft.situation
+  if (jointStopWait) {
+    draft.due(draft.nowMs + RECHECK_MS)
+    return jointStopWait
+  }
   const live = wanted(slot)
   const unreported = unreportedTask(draft, slot)
   if (unreported) return nodeWait(draft, WaitReason.WAIT_VOLUME_REPORT, unreported)
