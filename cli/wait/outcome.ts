@@ -185,7 +185,8 @@ function ofRollout(
     isCanarySlot(rollout, task.slot) && isMonitored(task)
   if (rolloutOutcome(service) === 'awaitingPromotion' && !tasks.some(isUnconfirmed))
     return { kind: 'awaitingPromotion' }
-  if (isRolloutHeld(service)) return { kind: 'waiting' }
+  const hasFailed = rolloutOf(service).pause !== null && !isPausedManually(service)
+  if (isRolloutHeld(service)) return hasFailed ? undefined : { kind: 'waiting' }
   if (!rollout.failed || !isSteady || goal.action === 'keep') return undefined
   const isReverted = verdict === RolloutVerdict.ROLLOUT_REVERTED
   return failed(isReverted ? Exit.ROLLED_BACK : Exit.FAILED, `${name}: ${message}`)

@@ -5,9 +5,11 @@ import {
   type Service,
   type Task,
   TaskState,
+  WaitReason,
 } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { rolloutText } from '../../services/model/rollout.ts'
+import { updateWait } from '../../services/model/stored-waits.ts'
 import { appliedAtMs, taskName } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
@@ -128,13 +130,13 @@ export async function waitForService(
           options.companions?.failed(service.id, last.outcome.exit)
           throw await failed(api, last, names, name, options.action)
         }
-        const isWaiting = now?.rollout?.phase === RolloutPhase.ROLLOUT_WAITING
+        const isWaiting = now !== undefined && awaitsOthers(now)
         const exit = options.companions?.waits(service.id, isWaiting)
         if (exit === Exit.DONE) {
           display.print(`${name} ${waits}`)
           return undefined
         }
-        if (exit !== undefined) throw blockedByDependencies(name, waits, exit)
+        if (exit !== undefined) throw blockedByDependencies(name, waits || last.note, exit)
         if (last.stuck !== undefined && explained !== last.stuck.id) {
           explained = last.stuck.id
           const explanation = await explain(api, last.stuck)
@@ -309,4 +311,12 @@ async function explain(api: Api, task: Task): Promise<Explanation | undefined> {
   } catch {
     return task.explanation ?? undefined
   }
+}
+
+/** Whether the service cannot get further for as long as another one has failed. */
+function awaitsOthers(service: Service): boolean {
+  return (
+    service.rollout?.phase === RolloutPhase.ROLLOUT_WAITING ||
+    updateWait(service)?.reason === WaitReason.WAIT_JOINT_STOP
+  )
 }

@@ -14,7 +14,7 @@ import { isEngineUp, isLostNode } from './node.ts'
 import { nameOf, nodeName } from './object-names.ts'
 import { isFailure, mayRestart } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
-import { hasCompleted, appliedAtMs, byAge, isDesired, observedState } from './task.ts'
+import { hasCompleted, appliedAtMs, byAge, isDesired, isSameSlot, observedState } from './task.ts'
 import { LOOP_FROM } from './crash.ts'
 import { inheritsVolumes } from './kept-volumes.ts'
 import { waitOf } from './wait.ts'
@@ -54,7 +54,11 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
       .tasksOf(service)
       .filter(holdsSlot)
       .filter(task => !isCanarySlot(service.rollout, task.slot))
-    return [...groupBy(tasks.toSorted(byAge), task => task.slot)].flatMap(([slot, all]) => {
+    // In a change from or to the global mode, a new task takes the place of the one on its node.
+    const isByNode = tasks.some(({ slot }) => slot === 0)
+    const places = groupBy(tasks.toSorted(byAge), task => (isByNode && task.nodeId) || task.slot)
+    return [...places.values()].flatMap(all => {
+      const slot = all[0]?.slot ?? 0
       if (!all.some(isUp) && awaitsTurn(service, slot)) return []
       const healthy = all.find(each => troubleOf(each, state.node(each.nodeId)) === '')
       const task = healthy ?? all.findLast(isUp) ?? all.at(-1)
@@ -66,7 +70,7 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
         return []
       const trouble = troubleOf(task, state.node(task.nodeId))
       const sinceMs = progressAtMs(task, all, state.node(task.nodeId))
-      return { name: `${nameOf(service)}.${slot}`, task, trouble, sinceMs }
+      return { name: `${nameOf(service)}.${slot || task.nodeId}`, task, trouble, sinceMs }
     })
   })
 }
@@ -110,7 +114,7 @@ export function groupWait(
   limit: number,
 ): Wait | undefined {
   const isStopping = ({ task }: GroupMember): boolean =>
-    stopping.some(each => each.serviceId === task.serviceId && each.slot === task.slot)
+    stopping.some(each => each.serviceId === task.serviceId && isSameSlot(each, task))
   const missing = members.filter(member => member.trouble !== '' && !isStopping(member))
   const [first] = missing.toSorted((a, b) => a.sinceMs - b.sinceMs)
   if (!first || missing.length < limit) return undefined

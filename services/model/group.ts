@@ -61,6 +61,8 @@ export function groupsOf(
 /** A cheap check. If it fails, the service is in no group. */
 export function mayBeInGroup(service: Service): boolean {
   const { spec, oneOff, retiring, keptGroup } = service
+  // Replicas that become global remain a group until all of them have been replaced.
+  if (spec?.mode === 'global') return Boolean(keptGroup)
   if (spec?.mode !== 'replicated' || oneOff) return false
   const { name } = groupSettings(spec)
   if (name !== undefined) return name !== NO_GROUP

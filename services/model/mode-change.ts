@@ -1,10 +1,16 @@
 // A stack deploy can change a service's mode. The service then has tasks of two modes for a while.
 // @see docs/design/replacement.md#a-change-of-mode
-import { PublishMode, type Service, type ServiceSpec, type Task } from '../../proto/index.ts'
+import { PublishMode, type Service, type ServiceSpec, type Task, v1 } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import { hasStaticAddresses } from '../template/expand.ts'
+import { hasExclusiveVolume } from './fencing.ts'
+import { joinedService } from './joined.ts'
 import { hasKeptVolumes } from './kept-volumes.ts'
-import { exclusiveReason } from './overlap.ts'
+import { exclusiveReason, needsRoomOf } from './overlap.ts'
 import { portsConflict } from './port.ts'
+import { isGlobal, isJob } from './service.ts'
 import { isOnHostNetwork } from './task-shutdown.ts'
+import { isJobTask } from './task.ts'
 
 /**
  * Returns why the service's new tasks must wait until all tasks of its former mode have stopped, or
@@ -29,4 +35,22 @@ export function modeConflict(
       former.endpoint?.ports.some(old => old.mode === PublishMode.HOST && portsConflict(old, port)),
   )
   return shared ? `only one task on a node can use host port ${shared.published}` : ''
+}
+
+/**
+ * Whether a new task has to wait only for the former task on its own node, so that the members of a
+ * group can change their mode one at a time.
+ */
+export function changesByNode({ spec }: Service, former: readonly Task[]): boolean {
+  if (!spec || isJob(spec) || former.some(isJobTask)) return false
+  const isExclusive = [spec.task, ...former.map(task => task.spec)].some(
+    task =>
+      hasExclusiveVolume({ spec: task }) ||
+      task?.networks.some(hasStaticAddresses) ||
+      joinedService(task?.container) !== undefined,
+  )
+  // A replica that needs a former task's room has no node until that task has stopped.
+  const endpoint = make(v1.Endpoint, { spec: spec.endpoint })
+  const needsRoom = former.some(task => needsRoomOf(task, { spec: spec.task, endpoint }))
+  return !isExclusive && (isGlobal(spec) || !needsRoom)
 }

@@ -69,7 +69,9 @@ function sharedReason(other: Task, next: Task): string | undefined {
     : undefined
 }
 
-function needsRoomOf(other: Task, next: Task): boolean {
+type RoomUser = Pick<Task, 'spec' | 'endpoint'>
+
+export function needsRoomOf(other: RoomUser, next: RoomUser): boolean {
   return (
     !isNothing(demandOf(next.spec)) ||
     (next.spec?.placement?.maxReplicasPerNode ?? 0) > 0 ||
@@ -77,5 +79,5 @@ function needsRoomOf(other: Task, next: Task): boolean {
   )
 }
 
-const hasFixedHostPort = ({ endpoint }: Task): boolean =>
+const hasFixedHostPort = ({ endpoint }: RoomUser): boolean =>
   (endpoint?.spec?.ports ?? []).some(port => port.mode === PublishMode.HOST && port.published > 0)

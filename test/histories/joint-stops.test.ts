@@ -4,10 +4,11 @@ import t, { type Test } from 'tap'
 import { type Task, TaskState } from '../../proto/index.ts'
 import { isActive } from '../../services/model/task.ts'
 import { SECOND } from '../manager/world.ts'
-import { aCluster } from './cluster.ts'
+import { aCluster, type SimulatedCluster } from './cluster.ts'
 
 const services = (image: string, more: string): string => `services:
   db: { image: "store:1", ${more} }
+  api: { image: "api:1", depends_on: [db], ${more} }
   web: { image: "${image}", depends_on: [db], ${more} }`
 
 const EDITS: Record<string, (image: string, version: number) => string> = {
@@ -18,6 +19,36 @@ volumes: { data: { driver_opts: { type: nfs, o: addr=files, device: ":/v${versio
 }
 
 const imageOf = ({ spec }: Task): string => spec?.container?.image ?? ''
+
+const downgradeManager = ({ store }: SimulatedCluster) =>
+  store.update(tx => {
+    const node = tx.resolve('node', 'n3')
+    const description = node.description && { ...node.description, skeinVersion: '0.5.0' }
+    tx.update('node', { ...node, description })
+  })
+
+t.test('a change of mode is rejected while a manager runs 0.5', async t => {
+  const cluster = await aCluster(t)
+  const file = (mode: string) => ({
+    'compose.yml': `services: { web: { image: "web:1", deploy: { mode: ${mode} } } }`,
+  })
+  await cluster.deploy(file('global'))
+  await downgradeManager(cluster)
+  const { exit, output } = await cluster.deploy(file('replicated'))
+  t.not(exit, 0)
+  t.match(output, /web: its mode can change only once every manager runs 0\.6/)
+})
+
+t.test('the plan says that a joint stop takes down a whole group', async t => {
+  const cluster = await aCluster(t)
+  const file = (bits: number) => ({
+    'compose.yml': `services:
+  db: { image: "store:1", deploy: { replicas: 3 }, x-skein: { group: store } }
+networks: { default: { ipam: { config: [{ subnet: 10.77.0.0/${bits} }] } } }`,
+  })
+  await cluster.deploy(file(24))
+  t.match((await cluster.deploy(file(23), '--dry-run')).output, /the whole group store stops/)
+})
 
 for (const [edit, file] of Object.entries(EDITS)) {
   const aStack = async (t: Test) => {
@@ -38,14 +69,25 @@ for (const [edit, file] of Object.entries(EDITS)) {
     const { cluster, deploy, ids, before, serviceCount } = await aStack(t)
     for (const node of cluster.nodes)
       node.pull = task => (imageOf(task).startsWith('web:typo') ? 'missing' : 'done')
-    const failed = await deploy('web:typo', 2)
+    const sinceMs = cluster.clock.now()
+    const failed = await deploy('web:typo', 2, '--timeout', '40s')
     t.not(failed.exit, 0)
+    t.ok(cluster.clock.now() - sinceMs < 30 * SECOND, 'the command does not wait for the others')
     t.match(failed.output, /web:typo.*not found/)
     await cluster.run(30 * SECOND)
-    t.same([ids(), serviceCount()], [before, 2])
+    t.same([ids(), serviceCount()], [before, 3])
     const fixed = await deploy('web:2', 2)
-    t.equal(fixed.exit, 0, fixed.output)
-    t.same([ids().length, ids().filter(id => before.includes(id)), serviceCount()], [2, [], 2])
+    t.equal(fixed.exit, 0)
+    t.match(fixed.output, /app_db[^=~]*stop-first, because \w+ \w+ is created again/)
+    t.same([ids().length, ids().filter(id => before.includes(id)), serviceCount()], [3, [], 3])
+  })
+
+  t.test(`${edit}: nothing stops while a manager runs 0.5`, async t => {
+    const { cluster, deploy } = await aStack(t)
+    await downgradeManager(cluster)
+    const { output } = await deploy('web:1', 2, '--dry-run')
+    t.match(output, /upgrade manager n3, which runs 0\.5\.0|driver_opts in the file are not in/)
+    t.notMatch(output, /created again/)
   })
 
   t.test(`${edit}: a slow pull is a wait, during which the old tasks serve`, async t => {
@@ -58,7 +100,7 @@ for (const [edit, file] of Object.entries(EDITS)) {
     t.match((await cluster.skein('why', 'app_db')).output, /image of app_web.* n\d/)
     for (const node of cluster.nodes) node.finishPulls()
     await cluster.run(40 * SECOND)
-    t.same([ids().length, ids().filter(id => before.includes(id))], [2, []])
+    t.same([ids().length, ids().filter(id => before.includes(id))], [3, []])
     t.ok(running().some(task => imageOf(task).startsWith('web:2')))
   })
 }

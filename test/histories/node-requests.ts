@@ -19,6 +19,7 @@ export interface AskedNode {
   readonly disk: Disk
   /** Collects the requests that are not simulated, because they may distort a result. */
   readonly unanswered: string[]
+  readonly registryVersion: string
 }
 
 export function answer(node: AskedNode, request: StreamRequest): Frame {
@@ -45,7 +46,8 @@ function engineResponse(node: AskedNode, { pathname, searchParams }: URL): objec
   if (pathname.startsWith('/volumes/')) return inspect(pathname.slice('/volumes/'.length))
   if (pathname === '/containers/json') return []
   if (pathname.startsWith('/distribution/')) {
-    const digest = /sha256:\w{64}/.exec(pathname)?.[0] ?? `sha256:${sha256(pathname)}`
+    const digest =
+      /sha256:\w{64}/.exec(pathname)?.[0] ?? `sha256:${sha256(pathname + node.registryVersion)}`
     return { Descriptor: { digest } }
   }
   if (pathname === '/_skein/paths') {

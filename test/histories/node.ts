@@ -39,6 +39,8 @@ export class SimulatedNode extends FakeAgent {
   stopMs: (task: Task) => number = () => 0
   onReport: (task: Task, state: TaskState) => void = () => undefined
   onAssignments: () => void = () => undefined
+  /** Changing this gives every tag another digest. */
+  registryVersion = ''
   readonly #options: NodeOptions
 
   constructor(world: World, id: string, disk: Disk, options: NodeOptions) {
@@ -64,10 +66,10 @@ export class SimulatedNode extends FakeAgent {
     super.connect({ description, takesRoutes: true })
   }
 
-  override report(task: Task, state: TaskState, reason = ''): void {
+  override report(task: Task, state: TaskState, reason = '', error = ''): void {
     const report = (): void => {
       this.onReport(task, state)
-      super.report(task, state, reason)
+      super.report(task, state, reason, error)
     }
     const delayMs = state === TaskState.SHUTDOWN ? this.stopMs(task) : 0
     if (delayMs > 0) this.world.clock.after(delayMs, report)

@@ -112,6 +112,14 @@ export class FakeAgent {
     this.send({ report: { sequence: ++this.#sequence, tasks: [{ taskId: task.id, status }] } })
   }
 
+  /** A real agent does this when it connects, because the last leader may have lost a report. */
+  repeatReports(): void {
+    for (const task of this.tasks.values()) {
+      const state = this.#reported.get(task.id)
+      if (state !== undefined) this.report(task, state)
+    }
+  }
+
   finishPulls(): void {
     this.pull = () => 'done'
     for (const task of this.tasks.values()) this.#work(task)

@@ -59,7 +59,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/draft.ts': '',
     // Standalone containers.
     'workloads/orchestrator/enforcer.ts': 'unfit',
-    'workloads/orchestrator/former-mode.ts': 'scale',
+    'workloads/orchestrator/former-mode.ts': 'scale,update,exit',
     'workloads/orchestrator/global.ts': 'scale',
     'workloads/orchestrator/job-end.ts': 'request',
     'workloads/orchestrator/job.ts': 'request',
@@ -112,6 +112,9 @@ t.test(
       'manager/workloads/rollout/loop.ts',
       // A pruned service without a serving task.
       'manager/workloads/stack/handover/begin.ts',
+      // Pull jobs, which never start.
+      'manager/workloads/stack/joint-stop/advance.ts',
+      'manager/workloads/stack/joint-stop/advance.ts',
       // The user removes the stack.
       'manager/workloads/stack/removal.ts',
       'manager/workloads/stack/removal.ts',

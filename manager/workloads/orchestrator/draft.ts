@@ -126,9 +126,10 @@ export class PlanDraft {
   }
 
   /** The state that a task should reach: RUNNING, or COMPLETE for a job. */
-  #goalOf(task: Pick<Task, 'slot' | 'specVersion'>): TaskState {
+  #goalOf(task: Pick<Task, 'slot' | 'nodeId' | 'specVersion'>): TaskState {
     const { predecessors, awaitsFormerMode } = this.situation
-    if (awaitsFormerMode || awaitsPredecessor(predecessors, task)) return TaskState.READY
+    if (awaitsFormerMode?.(task.nodeId) || awaitsPredecessor(predecessors, task))
+      return TaskState.READY
     return this.isJob ? TaskState.COMPLETE : TaskState.RUNNING
   }
 
@@ -189,12 +190,27 @@ export class PlanDraft {
 
   create(init: NewTask): Task {
     const service = this.serviceOf(init)
-    const goal = this.#goalOf({ slot: init.slot, specVersion: service.meta?.specVersion ?? 0 })
+    const goal = this.#goalOf({ ...init, specVersion: service.meta?.specVersion ?? 0 })
     const desired = init.desired === TaskState.RUNNING ? goal : init.desired
     const task = this.#builder.build(service, { ...init, desired })
     this.#created.add(task.id)
     this.#put(task)
     return task
+  }
+
+  /** Creates a task like one of the former mode that has exited, on the same node. */
+  createFormer(exited: Task, crashCount: number): void {
+    const { spec, meta } = this.service
+    const { slot, nodeId, specVersion, jobIteration, routePorts, portWait } = exited
+    const service = {
+      ...this.service,
+      spec: spec && { ...spec, task: exited.spec, endpoint: exited.endpoint?.spec ?? null },
+      meta: meta && { ...meta, specVersion },
+    }
+    const init = { slot, nodeId, desired: TaskState.RUNNING, startAfterMs: 0, crashCount }
+    const task = { ...this.#builder.build(service, init), jobIteration, routePorts, portWait }
+    this.#created.add(task.id)
+    this.#put(task)
   }
 
   /** Allows a prepared task to run. */

@@ -6,8 +6,8 @@ import type { AwaitedPredecessor } from '../../gate/predecessors.ts'
 
 /** The input to one reconciliation. Every field is required, because most turn on a safety check. */
 export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
-  /** Set by reconcile() while tasks of the service's former mode have what new tasks need. */
-  readonly awaitsFormerMode?: boolean
+  /** Set by reconcile(): whether a task of the former mode has what a new one on the node needs. */
+  readonly awaitsFormerMode?: ((nodeId: string) => boolean) | undefined
   readonly service: Service
   /** All tasks of the service, including stopped and removed tasks. */
   readonly tasks: readonly Task[]

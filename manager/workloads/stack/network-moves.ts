@@ -8,7 +8,6 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
 import { effectiveService, rolloutOutcome } from '../../../services/model/rollout.ts'
 import {
   holdsResources,
@@ -30,7 +29,6 @@ import type { LoopWriter } from '../../loops/writer.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
 import { stackOf } from './labels.ts'
-import { outsideWorkloads } from './network-users.ts'
 
 export interface NetworkMove {
   readonly old: Network
@@ -121,17 +119,6 @@ function isNeeded(tx: ReadTx, old: Network): boolean {
       tx.tasksOfService(id).some(task => isRunnable(task) && isOn(task.spec, old.id))
     )
   })
-}
-
-/** The interruption ends only when every task has stopped, so it begins only if all can. */
-export function mayStop(tx: ReadTx, old: Network): boolean {
-  return (
-    outsideWorkloads(tx, stackOf(old) ?? '', old.id).length === 0 &&
-    tasksOnNetwork(tx.list('task'), old.id).every(task => {
-      const node = tx.get('node', task.nodeId)
-      return !isRunnable(task) || !node || isEngineUp(node) || isLostNode(node)
-    })
-  )
 }
 
 function isEmpty(tx: ReadTx, old: Network): boolean {

@@ -54,14 +54,6 @@ function describeStop(
   const text = `stops ${namesText(services.map(nameOf))} together, because its old and new subnets overlap; to avoid that, choose a subnet that does not overlap ${old.subnet}`
   const details = ['is replaced; a failed update falls back on the new network']
   plan.add({ kind: 'network', name, details, marks: [interruption(text)] })
-  const effects = make(v1.ServiceEffects, {
-    order: v1.ServiceEffects.Order.STOP_FIRST,
-    orderReason: `network ${name} is created again`,
-    interrupts: true,
-  })
-  const marks = [interruption(`all of its tasks stop until network ${name} has been replaced`)]
-  for (const step of services.map(service => ({ kind: 'service', name: nameOf(service) })))
-    if (plan.step(step)?.change === StackChange.CHANGE) plan.add({ ...step, effects, marks })
 }
 
 function movingText(tx: ReadTx, { successor }: NetworkMove, services: readonly Service[]): string {

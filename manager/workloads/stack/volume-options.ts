@@ -3,7 +3,7 @@
 import { type Mount, type Service, StackChange } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
-import { dataLeftBehind, interruption } from '../../../services/model/step-marks.ts'
+import { dataLeftBehind } from '../../../services/model/step-marks.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import {
   isRemote,
@@ -17,6 +17,7 @@ import {
 import { declaredMounts, ensureVolume } from '../../data/volumes/driver-options.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
+import { earlierManager } from './manager-releases.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
 import type { StackPlanBuilder } from './pipeline/plan.ts'
 import { groupBy } from '../../../runtime/collections.ts'
@@ -45,13 +46,15 @@ export function deployVolumeOptions(
     )
     const old = outdated[0]?.mount
     const have = (old && !volume?.spec ? settingsOf(old) : volume?.spec) ?? want
-    if (old && isMountOnly(have) && isReplaceable(settingsOf(old), want)) {
+    const isRecreatable = old && isMountOnly(have) && isReplaceable(settingsOf(old), want)
+    // A leader of 0.5 would leave some nodes with the old device, and others with the new one.
+    if (isRecreatable && !earlierManager(tx)) {
       const record = ensureVolume(tx, old, `${declared.newId}-o${at}`)
       const spec = record.spec && { ...record.spec, ...want }
       // A volume's copies would tie its tasks to a node, even though a share does not.
       const copies = isRemote(want.driver, want.options) ? [] : record.copies
       tx.update('volume', { ...record, spec, copies, isRecreated: true })
-      planRecreation(plan, name, { from: settingsOf(old), to: want, uses })
+      planRecreation(plan, name, settingsOf(old), want)
       plan.warn(leftOverWarnings(tx, name, outdated, before))
     } else plan.warn(mismatchWarnings(tx, declared.name, name, { have, want, isChanged: !!old }))
   }
@@ -64,17 +67,12 @@ function usesByVolume(services: readonly Service[]): ReadonlyMap<string, readonl
   return groupBy(uses, ({ mount }) => mount.source)
 }
 
-interface Recreation {
-  readonly from: DriverSettings
-  readonly to: DriverSettings
-  readonly uses: readonly VolumeUse[]
-}
-
 /** The options can contain passwords, so the plan does not quote them. */
 function planRecreation(
   plan: StackPlanBuilder,
   name: string,
-  { from, to, uses }: Recreation,
+  from: DriverSettings,
+  to: DriverSettings,
 ): void {
   const isMoved = from.options['device'] !== to.options['device']
   plan.add({
@@ -84,9 +82,6 @@ function planRecreation(
     details: ['is recreated with its new driver options on each node, once its users have stopped'],
     marks: isMoved ? [dataLeftBehind('the files on its previous device are not copied')] : [],
   })
-  const text = `all of its tasks stop at the same time, so that volume ${name} can be recreated`
-  for (const service of new Set(uses.map(use => nameOf(use.service))))
-    plan.add({ kind: 'service', name: service, marks: [interruption(text)] })
 }
 
 /** A service that the file no longer declares keeps the old options, and so the old volume. */

@@ -79,7 +79,9 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const isHeldUp =
     live.some(task => (lackedData(task) || isExcused(draft, slot, task)) && !draft.isDirty(task)) ||
     isRecovering(draft, live)
-  const underWay = isReplacing || isHeldUp || (doneTimes.length === 0 && isStarting)
+  // After a joint stop, the slot's new task is yet to be created.
+  const isSuspended = live.length === 0 && slot.tasks.at(-1)?.leaving?.suspended === true
+  const underWay = isReplacing || isHeldUp || isSuspended || (doneTimes.length === 0 && isStarting)
   const others = live.filter(
     task => draft.isDirty(task) || refreshable.includes(task) || overdue.includes(task),
   )

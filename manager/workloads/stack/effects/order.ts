@@ -20,8 +20,7 @@ import { watchConfig } from '../../../../services/model/working-revision.ts'
 import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
-import { outdatedVolume, recreatedVolumes } from '../../../data/volumes/driver-options.ts'
-import { modeConflict } from '../../../../services/model/mode-change.ts'
+import { changesByNode, modeConflict } from '../../../../services/model/mode-change.ts'
 
 const { Order } = v1.ServiceEffects
 
@@ -95,24 +94,26 @@ export function updateOrder(
   }
 }
 
-/** Returns the order of a change that is not applied slot by slot, if this is one. */
-export function wholeServiceOrder(
+/** Returns the order of a change of mode, which is not applied slot by slot, if this is one. */
+export function modeChangeOrder(
   tx: ReadTx,
   old: Service,
   service: Service,
+  group: MemberGroup | undefined,
 ): UpdateOrderEffects | undefined {
   const running = runningTasks(tx, old)
-  if (!old.spec || running.length === 0) return undefined
-  const [task, endpoint] = [old.spec.task, old.spec.endpoint]
-  const names = recreatedVolumes(tx, service.spec?.task)
-  const volume = outdatedVolume(task, service.spec?.task, names)
-  if (!volume && !changesMode(old.spec, service.spec)) return undefined
-  const reason = volume
-    ? `volume ${volume} is recreated`
-    : modeConflict(service, { spec: task, endpoint })
+  if (!old.spec || running.length === 0 || !changesMode(old.spec, service.spec)) return undefined
+  const reason = modeConflict(service, { spec: old.spec.task, endpoint: old.spec.endpoint })
   if (reason === '') return { order: Order.START_FIRST, orderReason: '', interrupts: false }
-  const orderReason = `${reason}, and all tasks stop at the same time`
-  return { order: Order.STOP_FIRST, orderReason, interrupts: true }
+  if (!group || !changesByNode(service, running)) {
+    const orderReason = `${reason}, and all tasks stop at the same time`
+    return { order: Order.STOP_FIRST, orderReason, interrupts: true }
+  }
+  // The new task of a node starts only when all members on that node have stopped.
+  const nodes = new Set(running.map(({ nodeId }) => nodeId)).size
+  const isCovered = (nodes === running.length && group.maxUnavailable < nodes) || hasPeers(group)
+  const interrupts = !isCovered || running.some(hasHostPort)
+  return { order: Order.BY_MEMBER, orderReason: reason, interrupts }
 }
 
 /** @param isScaledDown whether surplus tasks stop, which makes room for a successor */

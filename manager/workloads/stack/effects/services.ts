@@ -6,7 +6,7 @@ import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
 import { groupsOf, type MemberGroup } from '../../../../services/model/group.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { desiredReplicas, isJob } from '../../../../services/model/service.ts'
+import { changesMode, desiredReplicas, isJob } from '../../../../services/model/service.ts'
 import { dataLeftBehind, interruption } from '../../../../services/model/step-marks.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
@@ -21,9 +21,10 @@ import { partsOf } from '../labels.ts'
 import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { dataLocations, orphanedDataTexts } from './data.ts'
+import { closedEntranceTexts } from './entrances.ts'
 import { failureOutcome } from './failure.ts'
 import { addJoinedEffects } from './joined.ts'
-import { wholeServiceOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
+import { modeChangeOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
 import { addYieldingEffects } from './yielding.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
@@ -38,6 +39,9 @@ export function addServiceEffects(
     groupsOf(partsOf(tx, 'service', declared.name), tx.list('volume')).flatMap(group =>
       group.services.map(({ id }) => [id, group] as const),
     ),
+  )
+  const earlierGroups = new Map(
+    comparison.groups.flatMap(group => group.services.map(({ id }) => [id, group] as const)),
   )
   const isAtomic = rollsBackAsWhole(tx, declared)
   for (const [id, old] of before) {
@@ -59,8 +63,11 @@ export function addServiceEffects(
       ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
     }
     const condition = isUnbuilt ? 'if the build changes the image, ' : ''
+    const stopsWhole = changesMode(old?.spec, service.spec) && own.order === Order.STOP_FIRST
+    const group = stopsWhole ? (earlierGroups.get(id) ?? groups.get(id)) : undefined
+    const text = condition + interruptionText(own, group)
     const marks = [
-      ...(own.interrupts && !isMarked ? [interruption(condition + interruptionText(own))] : []),
+      ...(own.interrupts && !isMarked ? [interruption(text)] : []),
       ...(old && old.spec !== staged.spec ? abandonedData(tx, old, staged) : []).map(
         dataLeftBehind,
       ),
@@ -97,7 +104,7 @@ function updateEffects(
   if (!isReplaced) return make(v1.ServiceEffects, { data })
   const isSameName = imageOf(old.spec) === imageOf(spec)
   return make(v1.ServiceEffects, {
-    ...(wholeServiceOrder(tx, old, service) ??
+    ...(modeChangeOrder(tx, old, service, group) ??
       (isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group))),
     onFailure: failureOutcome(tx, service),
     updatedTag: isSameName && !hasSameImage(old.spec.task, spec.task) ? imageOf(spec) : '',
@@ -114,18 +121,29 @@ function addRemovalEffects(
     plan.step({ kind: 'service', name: nameOf(service) })?.change === StackChange.TAKE_OUT
   const remaining = partsOf(tx, 'service', declared.name).filter(each => !isRemoved(each))
   const inUse = new Set(remaining.flatMap(({ spec }) => dataMounts(spec)).map(it => it.location))
-  for (const old of earlier.filter(isRemoved)) {
+  const removed = earlier.filter(isRemoved)
+  const serving = removed.filter(old => runningTasks(tx, old).length > 0)
+  const closed = closedEntranceTexts(serving, remaining)
+  for (const old of removed) {
+    const closedText = closed.get(old.id)
     const texts = [...orphanedDataTexts(tx, old, inUse), ...leftAnonymousTexts(tx, old)]
     const effects = make(v1.ServiceEffects, {
       order: Order.STOP,
+      interrupts: closedText !== undefined,
       data: dataLocations(tx, old),
       ...(rollsBackAsWhole(tx, declared) && { onFailure: OnFailure.STACK_ROLLS_BACK }),
     })
-    plan.add({ kind: 'service', name: nameOf(old), effects, marks: texts.map(dataLeftBehind) })
+    const marks = [...(closedText ? [interruption(closedText)] : []), ...texts.map(dataLeftBehind)]
+    plan.add({ kind: 'service', name: nameOf(old), effects, marks })
   }
 }
 
-function interruptionText({ order }: ServiceEffects): string {
+/** @param group set if all of the service's members in it stop together */
+function interruptionText({ order }: ServiceEffects, group: MemberGroup | undefined): string {
+  if (group) {
+    const extent = group.services.length === 1 ? 'the whole' : 'a part of'
+    return `all of its tasks stop at the same time; ${extent} group ${group.name} stops, whatever its limit`
+  }
   if (order === Order.START_FIRST)
     return 'a port is closed until a new task publishes it on its node'
   return order === Order.STOP

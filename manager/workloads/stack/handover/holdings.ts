@@ -78,6 +78,12 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
   })
 }
 
+/** Returns a function that lists what a service declares, and none of `services` does. */
+export function unheldBy(services: readonly Service[]): (old: Service) => readonly Holding[] {
+  const isUnheld = absentFrom(services.flatMap(each => holdingsOf(each, each.spec)))
+  return old => holdingsOf(old, old.spec).filter(isUnheld)
+}
+
 /** Includes what the revisions hold that the service still runs, or may return to. */
 function heldBy(service: Service): readonly Holding[] {
   const specs = new Set([effectiveService(service).spec, service.spec, service.workingSpec])
@@ -126,11 +132,13 @@ const PROTOCOL_SUFFIXES: Readonly<Record<PortProtocol, string>> = {
 }
 
 function without(holdings: readonly Holding[], others: readonly Holding[]): readonly Holding[] {
+  return holdings.filter(absentFrom(others))
+}
+
+function absentFrom(others: readonly Holding[]): (holding: Holding) => boolean {
   const index = new Map<string, Holding[]>()
   for (const other of others) for (const key of indexKeys(other)) addTo(index, key, other)
-  return holdings.filter(each =>
-    lookupKeys(each).every(key => !index.get(key)?.some(other => overlap(each, other))),
-  )
+  return each => lookupKeys(each).every(key => !index.get(key)?.some(other => overlap(each, other)))
 }
 
 /** Compares two holdings that the index has matched. */

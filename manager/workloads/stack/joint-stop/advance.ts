@@ -44,6 +44,7 @@ export async function advanceJointStops(deps: LoopDeps, writer: LoopWriter): Pro
       const stop = jointStops(tx).find(each => each.subject === subject)
       if (!stop) return
       if (!stopObstacle(tx, stop)) return stopServices(tx, stop, clock.now())
+      if (hasBegun(tx, stop)) return
       for (const pull of pullsOf(tx, stop)) advancePull(tx, pull, () => newId(random), clock.now())
     })
   const jobs = store.view(tx => {

@@ -10,7 +10,7 @@ import { createdAtMs, isRunnable } from '../../../../services/model/task.ts'
 import { servicesByNetwork } from '../../../allocator/replaced-networks.ts'
 import { outdatedVolume, recreatedVolumes } from '../../../data/volumes/driver-options.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { mayStop, type NetworkMove, networkMoves, servicesOn, uses } from '../network-moves.ts'
+import { type NetworkMove, networkMoves, servicesOn, uses } from '../network-moves.ts'
 
 export interface JointStop {
   /** For users, such as "network shop_default". */
@@ -42,7 +42,7 @@ export const hasRecreatedVolumes = memoized(
 
 function networkStops(tx: ReadTx): readonly JointStop[] {
   return networkMoves(tx)
-    .filter(({ old, stopsTogether }) => stopsTogether && mayStop(tx, old))
+    .filter(({ stopsTogether }) => stopsTogether)
     .map(move => {
       const joining = servicesByNetwork(tx.list('service')).get(move.successor.id) ?? []
       return {

@@ -1,15 +1,22 @@
 // Says why a joint stop has not begun, and with that why its services' updates wait.
 import { type Wait, WaitReason } from '../../../../proto/index.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { isEngineUp, isLostNode } from '../../../../services/model/node.ts'
+import { nameOf, nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { isRunnable } from '../../../../services/model/task.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { waitOf } from '../../../../services/model/wait.ts'
+import { tasksOnNetwork } from '../../../../services/net/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { stackOf } from '../labels.ts'
+import type { NetworkMove } from '../network-moves.ts'
+import { outsideWorkloads } from '../network-users.ts'
 import { hasBegun, type JointStop, jointStops, oldTasks } from './find.ts'
 import { isPulled, pullsOf } from './pulls.ts'
 
 /** Returns why an interruption that began now might not end soon, or undefined if it may begin. */
 export function stopObstacle(tx: ReadTx, stop: JointStop): Wait | undefined {
-  if (hasBegun(tx, stop)) return undefined
+  const obstacle = stop.move && networkObstacle(tx, stop.move)
+  if (obstacle || hasBegun(tx, stop)) return obstacle
   const missing = pullsOf(tx, stop).filter(pull => !isPulled(pull))
   const users = stop.services.filter(service => oldTasks(tx, stop, service).length > 0)
   if (users.length === 0) return undefined
@@ -25,6 +32,20 @@ export function stopObstacle(tx: ReadTx, stop: JointStop): Wait | undefined {
   const error = pull.task?.status?.error ? ` (${pull.task.status.error})` : ''
   const detail = `${stop.subject} is created again only after the image of ${subject} is on ${node}${error}`
   return waitOf(WaitReason.WAIT_JOINT_STOP, { subject, detail })
+}
+
+/** The interruption ends only when every task has left the network, so it begins only if all can. */
+function networkObstacle(tx: ReadTx, { old, successor }: NetworkMove): Wait | undefined {
+  if (outsideWorkloads(tx, stackOf(old) ?? '', old.id).length > 0) {
+    const detail = `network ${nameOf(successor)} is created again only after the workloads outside its stack have left ${nameOf(old)}`
+    return waitOf(WaitReason.WAIT_JOINT_STOP, { subject: nameOf(old), detail })
+  }
+  const node = tasksOnNetwork(tx.list('task'), old.id)
+    .filter(isRunnable)
+    .flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])
+    .find(each => !isEngineUp(each) && !isLostNode(each))
+  const detail = 'cannot stop the old task'
+  return node && waitOf(WaitReason.WAIT_NODE, { subject: nodeName(node), detail })
 }
 
 /** Maps the ID of each service whose old tasks a joint stop has yet to stop to its wait. */

@@ -14,6 +14,7 @@ import { groupSteps } from '../group-steps.ts'
 import { StackPeers } from '../peers.ts'
 import { adviseHandovers } from '../handover/steps.ts'
 import { volumesOfDeploy, volumesWithPolicy } from '../volumes.ts'
+import { describeJointStops } from '../joint-stop/steps.ts'
 import { describeNetworkMoves } from '../network-steps.ts'
 import { describeTakenAddresses } from '../yielded-addresses.ts'
 import type { StackComparison } from './comparison.ts'
@@ -28,6 +29,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
     plan.add({ kind: 'service', name: nameOf(change.after), details })
   }
   describeNetworkMoves(tx, declared.name, plan)
+  describeJointStops(tx, comparison, plan)
   describeTakenAddresses(tx, declared.name, plan)
   adviseHandovers(tx, comparison, plan)
   for (const [name, blocked] of blockedByData(tx, before))

@@ -6,6 +6,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { checkJoined } from '../../admission/joined.ts'
 import { checkOrder } from '../../admission/order.ts'
 import { checkServiceRoutes } from '../../admission/route-checks.ts'
+import { checkManagerReleases } from '../manager-releases.ts'
 import { checkRisks } from '../risks.ts'
 import { checkUnattended } from '../unattended.ts'
 import type { StackComparison } from './comparison.ts'
@@ -19,6 +20,7 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   errors.run(() => checkServiceRoutes(tx, before, nowMs))
   // Stop at the first error, so that a dependency cycle is reported only once.
   errors.run(() => services.forEach(({ spec }) => checkOrder(tx, spec)))
+  errors.run(() => checkManagerReleases(tx, comparison))
   errors.run(() => checkBackedUpVolumes(tx, before))
   errors.throwAny()
   // Their advice is to force the deploy, which does not help against the other errors. It overrides

@@ -14,7 +14,7 @@ import {
 import { runningTasks } from '../../../../manager/workloads/stack/effects/order.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { SECOND } from '../../world.ts'
-import { ATOMIC, aStack, spec } from './fixture.ts'
+import { ATOMIC, aStack, HOOK, spec } from './fixture.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
@@ -69,6 +69,43 @@ for (const [name, more, order, interrupts] of ORDERS)
     await settle()
     t.equal(least === 0, interrupts, 'the service was without a running task')
   })
+
+t.test('a group is updated member by member, without an interruption', async t => {
+  const { w, deploy, start, run } = await aStack(t, ['n1', 'n2', 'n3'])
+  const group = { replicated: { replicas: 3 }, task: volume('v{{.Task.Slot}}').task ?? null }
+  await deploy([spec('web', 'v1', group)])
+  const step = stepOf(await start([spec('web', 'v2', group)]))
+  t.match(step?.effects, { order: Order.BY_MEMBER, interrupts: false })
+  const tasks = () => w.store.view(tx => tx.list('service').flatMap(it => runningTasks(tx, it)))
+  let least = Infinity
+  for (let count = 0; count < 200; count++) {
+    await run(200)
+    least = Math.min(least, tasks().length)
+  }
+  t.same([least, tasks().map(task => task.spec?.container?.image)], [2, ['v2', 'v2', 'v2']])
+})
+
+t.test('a hook with a new image may migrate data, so a failure is not undone', async t => {
+  const { deploy, start, run, running, failing } = await aStack(t)
+  await deploy([spec('web', 'v1', HOOK)])
+  failing.add('web v3')
+  const step = stepOf(await start([spec('web', 'v3', HOOK)]))
+  t.equal(step?.effects?.onFailure, OnFailure.MIGRATION_RUNS)
+  await run(40 * SECOND)
+  t.equal(running()['web'], '')
+})
+
+t.test('a removal interrupts the ports and routes that no other service takes over', async t => {
+  const { deploy, start } = await aStack(t)
+  const port = (published: number) => ({ endpoint: { ports: [{ target: 80, published }] } })
+  const routes = [{ host: 'shop.example.com', port: 80 }]
+  await deploy([spec('web', 'v1', { ...port(8080), routes })])
+  const marks = async (more: ServiceSpecInit) =>
+    stepOf(await start([spec('api', 'v1', more)], { dryRun: true, prune: true }))?.marks
+  t.match(await marks(port(8080)), [{ kind: INTERRUPTION, text: /over route shop\S+$/ }])
+  t.match(await marks({ routes }), [{ kind: INTERRUPTION, text: /takes over port 8080$/ }])
+  t.same(await marks({ ...port(8080), routes }), [])
+})
 
 const failureAction = (action: UpdateFailureAction): ServiceSpecInit => ({
   update: { failureAction: action },

@@ -10,6 +10,7 @@ import {
   TaskState,
   v1,
 } from '../../../../proto/index.ts'
+import { isDesired } from '../../../../services/model/task.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, spec } from './fixture.ts'
@@ -137,6 +138,47 @@ t.test('anonymous volumes pass between a slot and its node', async t => {
   t.same([data().length, data().includes(first)], [3, true])
   t.match(await change(web(ONE)), { overlap: false })
   t.same(data(), [first])
+})
+
+const THREE = { replicated: { replicas: 3 } }
+const OWN_DATA = { mounts: [{ ...DATA.mounts[0], volumeShared: false }] }
+
+for (const [from, to, expected] of [
+  [THREE, GLOBAL, 'n1,n2,n3'],
+  [GLOBAL, THREE, 'slot 1,slot 2,slot 3'],
+] as const)
+  t.test(`the members of a group change their mode one at a time: ${expected}`, async t => {
+    const { deploy, start, run, live, layout } = await aShop(t)
+    await deploy([web(from, OWN_DATA)])
+    const { steps } = make(v1.DeployStackResponse, await start([web(to, OWN_DATA)]))
+    const step = steps.find(({ kind }) => kind === 'service')
+    t.same([step?.effects?.order, step?.marks], [v1.ServiceEffects.Order.BY_MEMBER, []])
+    let [least, sharesNode] = [3, false]
+    for (let count = 0; count < 300; count++) {
+      await run(200)
+      least = Math.min(least, live().filter(isDesired).length)
+      sharesNode ||= new Set(live().map(({ nodeId }) => nodeId)).size < live().length
+    }
+    t.same([least, sharesNode, layout()], [2, false, expected])
+  })
+
+t.test('a task of the old mode is restarted while the change waits', async t => {
+  const { deploy, start, run, live, layout, w } = await aShop(t)
+  await deploy([web(ONE, DATA)])
+  for (const agent of w.agents.values())
+    agent.pull = ({ spec }) => (spec?.container?.image === 'v2' ? 'slow' : 'done')
+  await start([web(GLOBAL, { ...DATA, image: 'v2' })])
+  await run(5 * SECOND)
+  const [crashed] = live()
+  if (crashed) w.agent(crashed.nodeId).report(crashed, TaskState.FAILED)
+  await run(15 * SECOND)
+  t.same(
+    live().map(({ slot, nodeId, spec }) => [slot, nodeId, spec?.container?.image]),
+    [[1, crashed?.nodeId, 'v1']],
+  )
+  for (const agent of w.agents.values()) agent.finishPulls()
+  await run(15 * SECOND)
+  t.equal(layout(), 'n1,n2,n3')
 })
 
 const DEPENDENT = { rollout: { dependsOn: [{ service: 'db' }] } }

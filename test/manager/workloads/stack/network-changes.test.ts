@@ -121,6 +121,7 @@ t.test('a new leader finishes either kind of move', async t => {
     for (let left = 8; left > 0; left--) {
       await s.run(SECOND)
       await s.w.reelect()
+      for (const agent of s.w.agents.values()) agent.repeatReports()
     }
     await s.settle()
     await s.run(5 * SECOND)

@@ -1,0 +1,21 @@
+// Finds the routes and published ports that a removed service leaves unserved.
+import type { Service } from '../../../../proto/index.ts'
+import { namesText } from '../../../../services/format/counted.ts'
+import { unheldBy } from '../handover/holdings.ts'
+
+/** Maps the ID of each removed service to what its interruption's mark says, if it has one. */
+export function closedEntranceTexts(
+  removed: readonly Service[],
+  remaining: readonly Service[],
+): ReadonlyMap<string, string> {
+  const unheld = unheldBy(remaining)
+  return new Map(
+    removed.flatMap(old => {
+      const names = unheld(old)
+        .filter(({ kind }) => kind === 'route' || kind === 'port')
+        .map(({ name }) => name)
+      const text = `no other service takes over ${namesText(names)}`
+      return names.length > 0 ? [[old.id, text] as const] : []
+    }),
+  )
+}
