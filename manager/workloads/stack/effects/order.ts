@@ -111,7 +111,9 @@ export function modeChangeOrder(
   }
   // The new task of a node starts only when all members on that node have stopped.
   const nodes = new Set(running.map(({ nodeId }) => nodeId)).size
-  const isCovered = (nodes === running.length && group.maxUnavailable < nodes) || hasPeers(group)
+  const isCovered =
+    (nodes === running.length && group.maxUnavailable < nodes) ||
+    (hasPeers(service, group) && !running.some(isPublished))
   const interrupts = !isCovered || running.some(hasHostPort)
   return { order: Order.BY_MEMBER, orderReason: reason, interrupts }
 }
