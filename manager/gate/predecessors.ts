@@ -57,6 +57,21 @@ export function awaitsPredecessor(
   })
 }
 
+/**
+ * Moves the tasks that must only be prepared to the end. Such a task would otherwise take the room
+ * that a predecessor has freed for another slot, and no further room would ever become free.
+ */
+export function startableFirst(tx: ReadTx, tasks: readonly Task[]): readonly Task[] {
+  const held = new Set(
+    [...groupBy(tasks, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
+      const service = tx.get('service', id)
+      const awaited = service ? awaitedPredecessors(tx, service) : []
+      return awaited.length > 0 ? own.filter(task => awaitsPredecessor(awaited, task)) : []
+    }),
+  )
+  return held.size > 0 ? [...tasks.filter(task => !held.has(task)), ...held] : tasks
+}
+
 /** Returns the tasks with which a service that stays still holds what the successor needs. */
 export function heldTasks(
   tx: ReadTx,

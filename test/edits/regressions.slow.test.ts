@@ -76,6 +76,10 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([{ ...HOST, ...ROUTE, replicas: 3 }]),
     aStep([{ ...HOST, ...ROUTE, version: 2 }]),
   ],
+  'a group with a host port on every node is renamed': [
+    aStep([{ ...MEMBER, ...HOST, replicas: 3 }]),
+    aStep([undefined, { program: 1, ...MEMBER, ...HOST, replicas: 3 }]),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 

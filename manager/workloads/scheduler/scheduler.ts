@@ -15,6 +15,7 @@ import { exclusiveVolumesFree } from '../../data/volumes/exclusive.ts'
 import { withUnboundVolumes } from '../../data/volumes/directories/mounts.ts'
 import { createdVolumes, recordVolumes, volumesAllow } from '../../data/volumes/record.ts'
 import { InlinePlacer, type Placer } from './inline-placer.ts'
+import { startableFirst } from '../../gate/predecessors.ts'
 import { ClusterView } from './cluster-view.ts'
 import { deferIncompleteStacks } from './data-groups/arriving-stacks.ts'
 import { Explanations } from './explanations.ts'
@@ -106,7 +107,8 @@ export function scheduler(
       if (waiting.parked > 0) waiting.freed(nodeId)
     const arrivals = store.view(tx => deferIncompleteStacks(waiting.take(), view, tx, clock.now()))
     for (const { id } of arrivals.deferred) waiting.wake(id)
-    const { assigned, unplaced, evictions } = decide(arrivals.ready)
+    const ready = store.view(tx => startableFirst(tx, arrivals.ready))
+    const { assigned, unplaced, evictions } = decide(ready)
     waiting.park(unplaced)
     const tookS = (clock.monotonic() - begunMs) / 1_000
     duration(registry, 'skein_scheduler_pass_duration_seconds', FAST).observe(tookS)
