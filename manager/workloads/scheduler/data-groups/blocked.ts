@@ -3,13 +3,15 @@
 import { v1, FixKind, type FixStep, type Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
+import { joinedService } from '../../../../services/model/joined.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { ClusterView } from '../cluster-view.ts'
-import { passesAll } from '../filters/filter.ts'
+import { type Filter, passesAll } from '../filters/filter.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import { hardFilters } from './group.ts'
+import { targetFilters } from './joiners.ts'
 import { type DataGroupMember, memberOf } from './member.ts'
 import { allowsBesidesVolumes, type PlacedVolume } from './split.ts'
 import { make } from '../../../../proto/codec.ts'
@@ -31,9 +33,11 @@ export function blockedByData(
     service.spec !== before.get(service.id)?.spec ||
     isRolloutHeld(service) ||
     tx.tasksOfService(service.id).some(task => isDesired(task) && task.nodeId === '')
+  const followsTarget = ({ spec }: Service): boolean =>
+    tx.byName('service', joinedService(spec?.task?.container) ?? '').some(needsNode)
   const members = [...before.keys()]
     .flatMap(id => tx.get('service', id) ?? [])
-    .filter(service => !service.stopped && needsNode(service))
+    .filter(service => !service.stopped && (needsNode(service) || followsTarget(service)))
     .flatMap(service => memberOf(service) ?? [])
     .filter(({ replicas, volumes }) => replicas > 0 && volumes.length > 0)
   return members.length > 0 ? new DataForecast(tx, members).blocked() : new Map()
@@ -95,9 +99,21 @@ class DataForecast {
     }
   }
 
-  #nodesFor({ model }: DataGroupMember): readonly SchedulerNodeInfo[] {
-    const filters = hardFilters(model, this.#view)
+  #nodesFor(member: DataGroupMember): readonly SchedulerNodeInfo[] {
+    const filters = this.#filtersOf(member)
     return [...this.#view.nodes.values()].filter(info => passesAll(filters, info))
+  }
+
+  #filtersOf(member: DataGroupMember): readonly Filter[] {
+    return [
+      ...hardFilters(member.model, this.#view),
+      ...targetFilters(this.#tx, member, this.#view),
+    ]
+  }
+
+  #allowsBesidesVolumes(member: DataGroupMember): (info: SchedulerNodeInfo) => boolean {
+    const filters = this.#filtersOf(member).filter(({ name }) => name !== 'volume')
+    return info => passesAll(filters, info)
   }
 
   /** A move, backup or rollback of a volume ends by itself. */
@@ -108,7 +124,7 @@ class DataForecast {
     })
     if (isBusy || this.#nodesFor(member).length > 0) return false
     // Otherwise the data is not the cause.
-    const allows = allowsBesidesVolumes(member.model, this.#view)
+    const allows = this.#allowsBesidesVolumes(member)
     return [...this.#view.nodes.values()].some(allows)
   }
 
@@ -129,7 +145,7 @@ class DataForecast {
     if (locations.length > 1) return `its volumes are on different nodes (${locations.join('; ')})`
     const [homeId = ''] = byNode.keys()
     const home = this.#view.nodes.get(homeId)
-    const filters = hardFilters(member.model, this.#view)
+    const filters = this.#filtersOf(member)
     const obstacle = home && filters.map(filter => filter.check(home)).find(Boolean)
     if (obstacle) return `it cannot run where its volumes are (${locations.join()}): ${obstacle}`
     return filters.find(({ name }) => name === 'volume')?.explain(1) ?? 'no node has its data'
@@ -140,7 +156,7 @@ class DataForecast {
     if (this.#nodesFor(member).length > 0) return true
     const sources = groupBy(this.#placedVolumes(member), ({ nodeId }) => nodeId)
     const moves = [...sources].map(([nodeId, volumes]) => this.#moveFrom(nodeId, volumes))
-    const allows = allowsBesidesVolumes(member.model, this.#view)
+    const allows = this.#allowsBesidesVolumes(member)
     const movesTo = ({ node }: SchedulerNodeInfo): readonly VolumeSet[] =>
       moves.filter(({ nodeId }) => nodeId !== node.id)
     const cost = (info: SchedulerNodeInfo): number =>

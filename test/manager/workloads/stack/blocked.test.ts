@@ -93,3 +93,16 @@ t.test('gives no command if the constraints keep the services apart', async t =>
   const blocked = await deploy([app('a', ['a'], 'n1'), app('b', ['b', 'a'], 'n2')], true)
   t.match(blocked['shop_b'], /no volume move resolves this/)
 })
+
+t.test('a service with data joins the namespaces of a service on another node', async t => {
+  const { deploy, follow, running } = await aShop(t)
+  const b = app('b', ['b'])
+  const container = { ...b.task?.container, networkMode: 'service:shop_a' }
+  const blocked = await deploy([app('a', ['a'], 'n1'), { ...b, task: { container } }])
+  t.same(blocked, {
+    shop_b:
+      'it cannot run where its volumes are (shop_b on n2): it joins the namespaces of shop_a, which runs on n1; after the deploy, run: skein volume move shop_b --to n1',
+  })
+  await follow(blocked)
+  t.equal(running(), 'n1:1,n1:1')
+})
