@@ -286,7 +286,8 @@ export class ClusterView {
   /** Whether the task may fit on other nodes than the tasks of the same shape (see shapeKey). */
   differsFromShape(task: Task): boolean {
     const own = this.places.of(task) ?? this.trials.of(task) ?? this.draining.filter(task)
-    return Boolean(own) || this.slots.hasOwnRoom(task)
+    const isJoined = this.links.joinersOf(task.serviceName).length > 0
+    return Boolean(own) || isJoined || this.slots.hasOwnRoom(task)
   }
 
   /** Whether a service name in the task's spec now belongs to an owner that it is not bound to. */

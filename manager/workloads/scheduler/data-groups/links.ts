@@ -77,6 +77,11 @@ export class DataLinks {
     return this.#byVolume.get(volume.toLowerCase()) ?? []
   }
 
+  /** Returns the members that have data and join the namespaces of the named service. */
+  joinersOf(name: string): readonly DataGroupMember[] {
+    return [...(this.#joiners.get(name) ?? [])]
+  }
+
   /**
    * Returns the links that force data group members onto the same node: shared volumes and shared
    * container namespaces.

@@ -18,6 +18,7 @@ import { exclusiveVolumeFilter, unfencedWriterFilter } from './exclusive-volumes
 import { type Filter, rejecting } from './filter.ts'
 import { hasHostPaths, hostPathFilter } from './host-paths.ts'
 import { joinedServiceFilter, joinsService } from './joined-service.ts'
+import { joinerDataFilter } from './joiner-data.ts'
 import { missingDataFilter } from './missing-data.ts'
 import { networkInputs, type NetworksById, networks, subnetInputs } from './networks.ts'
 import { resourceInputs, resources } from './resources.ts'
@@ -82,6 +83,7 @@ const KINDS: readonly Kind[] = [
   },
   // ClusterView.differsFromShape() sets these tasks apart.
   { create: (task, view) => view.trials.filter(task), inputs: () => '' },
+  { create: joinerDataFilter, inputs: () => '' },
   { create: (task, view) => view.draining.filter(task), inputs: () => '' },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]
