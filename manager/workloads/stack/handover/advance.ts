@@ -21,6 +21,7 @@ import { trafficHandoversOf } from '../../../nodes/routes/handovers.ts'
 import { routeMoves } from '../../../nodes/routes/moves.ts'
 import { storedOwner } from '../../../state/owner.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { groupExcess } from './group-limit.ts'
 import { NameUsers, waitsForClients } from './names.ts'
 import { advanceMovingPorts } from './ports.ts'
 import { isSuccessorReady, unpreparedSuccessors } from './readiness.ts'
@@ -67,7 +68,8 @@ function advanceRevisions(tx: Tx, services: readonly Service[], nowMs: number): 
     const records = successors.flatMap(each => each.predecessors.filter(it => it.serviceId === id))
     if (!old || old.retiring) continue
     const tasks = [...new Set(records.flatMap(each => heldTasks(tx, old, each)))].filter(isRunnable)
-    if (tasks.length > 0 && unpreparedSuccessors(tx, tasks, successors).length === 0)
+    if (tasks.length === 0 || successors.some(next => groupExcess(tx, old, next))) continue
+    if (unpreparedSuccessors(tx, tasks, successors).length === 0)
       stopRevision(tx, old, tasks, nowMs)
   }
 }

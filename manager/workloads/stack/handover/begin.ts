@@ -27,6 +27,7 @@ import { partsOf } from '../labels.ts'
 import type { DeclaredStack } from '../declared.ts'
 import type { ServicesBefore } from '../pipeline/comparison.ts'
 import { advancePruned } from './advance.ts'
+import { groupExcess } from './group-limit.ts'
 import {
   findHandovers,
   type Holding,
@@ -130,7 +131,10 @@ function isExclusive(tx: ReadTx, handover: ServiceHandover, isPruned: boolean): 
     if (held.kind === 'data') return isPruned || !isSharedByReplicas(tx, from, held)
     if (!held.port || !wanted.port) return true
     const inMesh = [held.port, wanted.port].filter(isMeshPort).length
-    return isPruned ? inMesh < 2 : inMesh === 0 && mayKeepHostPort(tx.resolve('service', from.id))
+    if (isPruned || inMesh > 0) return isPruned && inMesh < 2
+    // If its group cannot spare the old holder, the successor binds the port on other nodes.
+    const old = tx.resolve('service', from.id)
+    return mayKeepHostPort(old) && !groupExcess(tx, old, to)
   }
   return holdings.some(excludes)
 }

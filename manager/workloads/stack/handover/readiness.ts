@@ -104,7 +104,7 @@ export function unpreparedSuccessors(
 }
 
 /** Returns the names of the services that it depends on or joins, directly or indirectly. */
-function prerequisitesOf(tx: ReadTx, service: Service): ReadonlySet<string> {
+export function prerequisitesOf(tx: ReadTx, service: Service): ReadonlySet<string> {
   const direct = ({ spec }: Service): readonly string[] =>
     (spec?.rollout?.dependsOn.map(each => each.service) ?? []).concat(
       joinedService(spec?.task?.container) ?? [],

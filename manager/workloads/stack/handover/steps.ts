@@ -1,6 +1,6 @@
 // Says in a deploy's plan what passes to which service, and when.
 import { make } from '../../../../proto/codec.ts'
-import { v1 } from '../../../../proto/index.ts'
+import { type StackStep, v1 } from '../../../../proto/index.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
@@ -10,6 +10,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { hasServingTask } from './begin.ts'
+import { excessText, fitsBeside, groupExcess } from './group-limit.ts'
 import type { RecordedHandover } from './holdings.ts'
 
 export function adviseHandovers(
@@ -40,6 +41,7 @@ export function adviseHandovers(
         : `${old} stops for another service, possibly before ${nameOf(to)} serves ${what}`
       plan.add({
         ...step,
+        ...blockedBy(tx, handover, what),
         details: [`takes over ${what} from ${old}${timingText(handover, isBySlot)}`],
         marks: isInterrupted
           ? [make(v1.StepMark, { kind: v1.StepMark.Kind.INTERRUPTION, text })]
@@ -51,6 +53,17 @@ export function adviseHandovers(
     .flatMap(({ id }) => tx.get('service', id) ?? [])
     .filter(it => it.retirement?.waitsFor)
   plan.warn(kept.map(old => `service ${nameOf(old)}: ${retirementText(old)}`))
+}
+
+function blockedBy(tx: ReadTx, handover: RecordedHandover, what: string): Partial<StackStep> {
+  const [old, next] = [handover.from, handover.to].map(({ id }) => tx.get('service', id))
+  const excess = old && next && interrupts(handover) && groupExcess(tx, old, next)
+  if (!excess) return {}
+  const needsStop = handover.holdings.some(pair =>
+    pair.every(it => it.port && !isMeshPort(it.port)),
+  )
+  const isBlocked = handover.stopsFirst || (needsStop && !fitsBeside(tx, old, next))
+  return isBlocked ? { blocked: excessText(old, what, excess) } : {}
 }
 
 function timingText(handover: RecordedHandover, isBySlot: boolean): string {

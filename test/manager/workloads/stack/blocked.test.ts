@@ -2,7 +2,12 @@
 // Method: deploy to in-memory agents with simulated disks, and run the moves that the plan gives.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { MountType, type ServiceSpecInit, v1 } from '../../../../proto/index.ts'
+import {
+  DependencyCondition,
+  MountType,
+  type ServiceSpecInit,
+  v1,
+} from '../../../../proto/index.ts'
 import { aWorld, SECOND } from '../../world.ts'
 import { drainCluster, LOCAL } from '../drain/cluster.ts'
 
@@ -52,7 +57,7 @@ async function aShop(t: Test) {
       .map(({ nodeId, spec }) => `${nodeId}:${spec?.container?.mounts.length}`)
       .join()
   t.same(await deploy([app('a', ['a'], 'n1'), app('b', ['b'], 'n2')]), {})
-  return { deploy, follow, running }
+  return { w, control, deploy, follow, running }
 }
 
 t.test('a service mounts the volume of a service on another node', async t => {
@@ -105,4 +110,21 @@ t.test('a service with data joins the namespaces of a service on another node', 
   })
   await follow(blocked)
   t.equal(running(), 'n1:1,n1:1')
+})
+
+t.test('a member keeps its volume if the member that it depends on would stop too', async t => {
+  const { w, control, deploy, running } = await aShop(t)
+  const member = (name: string, volumes: readonly string[]): ServiceSpecInit => ({
+    ...app(name, volumes),
+    annotations: { name: `shop_${name}`, labels: { 'skein.group': 'peers' } },
+  })
+  await deploy([member('a', []), member('b', ['b'])])
+  const before = running()
+  const dependsOn = [{ service: 'shop_a', condition: DependencyCondition.DEPENDENCY_STARTED }]
+  const blocked = await deploy([member('a', ['b']), { ...member('b', []), rollout: { dependsOn } }])
+  t.match(blocked['shop_a'], /2 members of group peers would be down.*service promote shop_b$/)
+  t.equal(running(), before)
+  await control.decideRollout(make(v1.DecideRolloutRequest, { id: 'shop_b', promote: true }), LOCAL)
+  await w.run(40 * SECOND)
+  t.match(running(), /^n2:1,n\d:0$/)
 })

@@ -1,0 +1,64 @@
+// Finds the handovers that would leave more members of a group down than it allows. The old holder
+// normally returns before its successor stops, but not if it waits for that successor.
+// @see docs/design/handover.md#within-a-group
+import { type Service, TaskState, v1 } from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { isReady } from '../../../../services/model/node.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { desiredReplicas } from '../../../../services/model/service.ts'
+import { groupsOfTasks } from '../../../gate/group.ts'
+import { heldTasks } from '../../../gate/predecessors.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { capacityOutlook } from '../../scheduler/room.ts'
+import { runningTasks, successorOf } from '../effects/order.ts'
+import { prerequisitesOf } from './readiness.ts'
+
+export interface GroupExcess {
+  readonly group: string
+  /** How many members would be down. */
+  readonly count: number
+  /** Set if the old holder has `depends_on` on its successor. Otherwise, the two swap holdings. */
+  readonly isDependent: boolean
+}
+
+/** @param old a service that stays in its stack */
+export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExcess | undefined {
+  const running = runningTasks(tx, old)
+  const [group] = groupsOfTasks(tx, running)[0] ?? []
+  if (!group || old.retiring) return undefined
+  const isDependent = isRolloutHeld(old) && prerequisitesOf(tx, old).has(nameOf(next))
+  const isSwap = old.predecessors.some(
+    record => record.serviceId === next.id && heldTasks(tx, next, record).length > 0,
+  )
+  const isMember =
+    group.services.some(({ id }) => id === next.id) &&
+    tx.tasksOfService(next.id).some(({ status }) => status?.runningAtMs)
+  const count = running.length + Number(isMember)
+  const exceeds = (isDependent || (isSwap && isMember)) && count > group.maxUnavailable
+  return exceeds ? { group: group.name, count, isDependent } : undefined
+}
+
+/** Whether the successor can bind its host ports on nodes that the old holder does not use. */
+export function fitsBeside(tx: ReadTx, old: Service, next: Service): boolean {
+  const taken = new Set(runningTasks(tx, old).map(({ nodeId }) => nodeId))
+  const free = tx.list('node').filter(node => isReady(node) && !taken.has(node.id))
+  const replicas = next.spec && desiredReplicas(next.spec, next.scaling)
+  const status = make(v1.TaskStatus, { state: TaskState.PENDING })
+  return (
+    free.length >= (replicas ?? Infinity) &&
+    runningTasks(tx, next).every(
+      task =>
+        capacityOutlook({ ...successorOf(task, next), nodeId: '', status }, [task], tx) !== 'none',
+    )
+  )
+}
+
+export function excessText(old: Service, what: string, excess: GroupExcess): string {
+  const { group, count, isDependent } = excess
+  const cause = isDependent ? 'depends on it' : 'takes something over from it too'
+  const remedy = isDependent
+    ? `to update ${nameOf(old)} first, run: skein service promote ${nameOf(old)}`
+    : `only if the application keeps its quorum, run: skein service update --label-add skein.group.max-unavailable=${count} ${nameOf(old)}`
+  return `it needs ${what} from ${nameOf(old)}, which ${cause}, so ${count} members of group ${group} would be down; ${remedy}`
+}
