@@ -43,6 +43,8 @@ export interface GateContext {
   serves(task: Task): boolean
   /** Whether the successor waits for a port that a sidecar of the predecessor opens. */
   awaitsSidecar(handover: Handover): boolean
+  /** Whether the task holds something for which it must stop before another service starts. */
+  givesWay(task: Task): boolean
   /** Whether the successor's image exists, and only the predecessor keeps it from a node. */
   fitsOnlyAfterStop(handover: Handover): boolean
   /** Returns why the slot must not be without a running task now, or undefined if it may. */
@@ -50,7 +52,10 @@ export interface GateContext {
 }
 
 /** The part that decides the order. A deploy's plan can provide it too. */
-export type OrderContext = Pick<GateContext, 'spec' | 'updateConfig' | 'node' | 'awaitsSidecar'>
+export type OrderContext = Pick<
+  GateContext,
+  'spec' | 'updateConfig' | 'node' | 'awaitsSidecar' | 'givesWay'
+>
 
 export type HandoverOrder =
   | { readonly overlaps: true }
@@ -61,7 +66,9 @@ export function orderOf(handover: Handover, context: OrderContext): HandoverOrde
   const { cause, predecessor, successor } = handover
   const conflict = overlapConflict(context.spec, predecessor, successor)
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
-  const reason = cause === 'update' ? stopFirstReason(handover, context) : undefined
+  // A deploy displaces a task to change its networks or address, which is an update to its user.
+  const isUpdate = cause === 'update' || (cause === 'move' && predecessor.displaced)
+  const reason = isUpdate ? stopFirstReason(handover, context) : undefined
   // A node cannot stop a task without its engine, so that order would only stall the update.
   const isFeasible = !isEngineDown(context.node(predecessor.nodeId))
   if (reason && isFeasible && successor.desiredState === TaskState.READY)
@@ -74,6 +81,7 @@ export function orderOf(handover: Handover, context: OrderContext): HandoverOrde
 
 /** Returns why an update stops the predecessor first, even if the tasks are able to overlap. */
 function stopFirstReason(handover: Handover, context: OrderContext): string | undefined {
+  if (context.givesWay(handover.predecessor)) return 'another service takes over what it holds'
   if (leavesHostMode(handover, context)) return undefined
   const { updateConfig } = context
   if (updateConfig?.order !== UpdateOrder.START_FIRST) return 'the update order is stop-first'

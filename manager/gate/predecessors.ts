@@ -84,6 +84,14 @@ export function heldTasks(
     .filter(task => isDirty(task, old, tx.get('node', task.nodeId)))
 }
 
+/** Returns the newest version that a successor waits for, by the ID of the service that stays. */
+export function lastHeldVersions(services: readonly Service[]): ReadonlyMap<string, number> {
+  const versions = new Map<string, number>()
+  for (const { serviceId, lastVersion } of services.flatMap(each => each.predecessors))
+    if (lastVersion) versions.set(serviceId, Math.max(lastVersion, versions.get(serviceId) ?? 0))
+  return versions
+}
+
 function mayHold(tx: ReadTx, task: Task): boolean {
   return (
     holdsResources(task) && (isDesired(task) || !isWrittenOff(task, tx.get('node', task.nodeId)))

@@ -80,6 +80,25 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([{ ...MEMBER, ...HOST, replicas: 3 }]),
     aStep([undefined, { program: 1, ...MEMBER, ...HOST, replicas: 3 }]),
   ],
+  'a host port passes to a member that its holder depends on': [
+    aStep([MEMBER, { ...MEMBER, ...HOST }]),
+    aStep([
+      { ...MEMBER, ...HOST },
+      { ...MEMBER, dependsOn: ['s1'] },
+    ]),
+  ],
+  'a joined service waits for its host port on the node that has the data': [
+    aStep([
+      { ports: { 8081: 'host' } },
+      { ...HOST, replicas: 3 },
+      { joins: 's1', networks: {}, ...DATA },
+    ]),
+    aStep([HOST, { ports: { 8081: 'host' }, replicas: 3 }, { joins: 's1', networks: {}, ...DATA }]),
+  ],
+  'the update of a start-first service begins before it stops for its successor': [
+    aStep([{ ...HOST, ...ROUTE }]),
+    aStep([{ ...ROUTE, dependsOn: ['s2'] }, {}, HOST]),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 

@@ -16,7 +16,7 @@ import { isHeldForRollback } from '../../data/volumes/home.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 import { groupsOfTasks } from '../../gate/group.ts'
-import { awaitedPredecessors } from '../../gate/predecessors.ts'
+import { awaitedPredecessors, lastHeldVersions } from '../../gate/predecessors.ts'
 import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -37,6 +37,7 @@ export interface ClusterFacts {
   readonly findStaleSender: (task: Task) => Node | undefined
   /** Returns the names of the services whose completion another service waits for. */
   readonly migrations: () => ReadonlySet<string>
+  readonly heldVersions: () => ReadonlyMap<string, number>
   readonly jointStops: () => ReadonlyMap<string, Wait>
 }
 
@@ -45,6 +46,7 @@ const NONE: ReadonlySet<string> = new Set()
 /** For a preview, which predicts where tasks end up and skips the waits on the way there. */
 export const NO_FACTS: ServiceFacts & TaskFacts = {
   predecessors: [],
+  lastHeldVersion: 0,
   awaitsFileRollback: false,
   isMigration: false,
   hasOlderImage: false,
@@ -67,6 +69,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
 export function clusterFacts(tx: ReadTx, unfitIds: ReadonlySet<string>): ClusterFacts {
   const [cluster] = tx.list('cluster')
   let migrations: ReadonlySet<string> | undefined
+  let held: ReadonlyMap<string, number> | undefined
   let waits: ReadonlyMap<string, Wait> | undefined
   return {
     nodes: nodesById(tx),
@@ -74,6 +77,7 @@ export function clusterFacts(tx: ReadTx, unfitIds: ReadonlySet<string>): Cluster
     mayAwaitPorts: supports(cluster, 'listeners'),
     unfitIds,
     findStaleSender: staleSenderFinder(tx),
+    heldVersions: () => (held ??= lastHeldVersions(tx.list('service'))),
     jointStops: () => (waits ??= jointStopWaits(tx)),
     migrations: () =>
       (migrations ??= migrationNames(tx.list('service').flatMap(({ spec }) => spec ?? []))),
@@ -84,7 +88,7 @@ export function serviceFacts(
   tx: ReadTx,
   service: Service,
   sidecars: readonly Task[],
-  { nodes, migrations, jointStops }: ClusterFacts,
+  { nodes, migrations, jointStops, heldVersions }: ClusterFacts,
 ): ServiceFacts {
   const tasks = tx.tasksOfService(service.id)
   const wasStopped = tasks.some(task => task.leaving?.suspended)
@@ -92,6 +96,7 @@ export function serviceFacts(
   const grouped = groupsOfTasks(tx, [...oneOfEach.values()]).flatMap(([, members]) => members)
   return {
     predecessors: awaitedPredecessors(tx, service),
+    lastHeldVersion: heldVersions().get(service.id) ?? 0,
     awaitsFileRollback: literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
       isHeldForRollback(tx.byName('volume', name)[0]),
     ),

@@ -4,7 +4,6 @@
 import { make } from '../../../proto/codec.ts'
 import { type Service, StackChange, type StackStep, type Task, v1 } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
 import { interruption } from '../../../services/model/step-marks.ts'
 import { isRunnable, taskName } from '../../../services/model/task.ts'
 import { type AddressUse, claimOn, mustYield } from '../../allocator/claims.ts'
@@ -16,6 +15,7 @@ import {
 } from '../../allocator/held-addresses.ts'
 import { hasStaticAddress } from '../../allocator/settle.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { handoverOrder } from './effects/order.ts'
 import { partsOf, stackOf } from './labels.ts'
 import { cachedAddressTexts } from './lost-peers.ts'
 import { StackPeers } from './peers.ts'
@@ -39,19 +39,22 @@ export function yieldAddresses(tx: Tx, stack: string, plan: StackPlanBuilder): v
       ...step,
       change: change === StackChange.KEEP ? StackChange.CHANGE : change,
       details: [...texts, ...cachedAddressTexts(tx, { before, after, peers })],
-      ...(tasks.length > 0 && !replacesTasks && replacementOf(tx, before)),
+      ...(tasks.length > 0 && !replacesTasks && replacementOf(tx, before, tasks)),
     })
   }
 }
 
 /** Describes how a task is replaced by one with the same spec. */
-function replacementOf(tx: ReadTx, service: Service): Pick<StackStep, 'effects' | 'marks'> {
+function replacementOf(
+  tx: ReadTx,
+  service: Service,
+  tasks: readonly Task[],
+): Pick<StackStep, 'effects' | 'marks'> {
   const { START_FIRST, STOP_FIRST } = v1.ServiceEffects.Order
   const running = tx.tasksOfService(service.id).filter(isRunnable)
-  const hasVolumes = Boolean(service.keptVolumes?.slots.length)
-  const orderReason =
-    exclusiveReason(service.spec) ||
-    (hasVolumes ? 'only one task at a time may write to its anonymous volumes' : '')
+  const [orderReason = ''] = tasks
+    .map(task => handoverOrder(tx, service, task, false))
+    .flatMap(each => (each.overlaps ? [] : each.reason))
   const order = orderReason === '' ? START_FIRST : STOP_FIRST
   const interrupts = order === STOP_FIRST && running.length === 1
   const text = 'its only task is replaced; to avoid that, declare an address that is not in use'

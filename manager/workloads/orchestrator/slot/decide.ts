@@ -75,7 +75,7 @@ function decideSlot(state: SlotState): Wait | undefined {
 }
 
 function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext {
-  const { sidecars, predecessors } = draft.situation
+  const { sidecars, predecessors, lastHeldVersion } = draft.situation
   const keepGaps = gapKeeper(draft, slots)
   return {
     spec: draft.service.spec,
@@ -83,6 +83,7 @@ function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext 
     node: id => draft.node(id),
     serves: task => draft.serves(task),
     awaitsSidecar: ({ predecessor, successor }) => needsSidecarOf(successor, predecessor, sidecars),
+    givesWay: ({ specVersion }) => lastHeldVersion > 0 && specVersion <= lastHeldVersion,
     fitsOnlyAfterStop: ({ cause, predecessor, successor }) =>
       cause !== 'lost' && fitsOnlyAfterStop(draft, successor, [predecessor]),
     // The gap would last until another service has stopped.

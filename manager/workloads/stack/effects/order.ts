@@ -119,7 +119,7 @@ export function modeChangeOrder(
 }
 
 /** @param isScaledDown whether surplus tasks stop, which makes room for a successor */
-function handoverOrder(
+export function handoverOrder(
   tx: ReadTx,
   service: Service,
   predecessor: Task,
@@ -133,6 +133,8 @@ function handoverOrder(
         updateConfig: watchConfig(service),
         node: id => tx.get('node', id),
         awaitsSidecar: () => false,
+        // See yielding.ts.
+        givesWay: () => false,
       },
     )
   const inPlace = successorOf(predecessor, service)

@@ -1,7 +1,7 @@
 // Goal: a static address that a deploy adds is taken from whatever had it dynamically in the stack.
 // Method: deploy to in-memory agents, declare an allocated address, and compare the running tasks.
 import t from 'tap'
-import { v1 } from '../../../../proto/index.ts'
+import { UpdateOrder, v1 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { after, aNetworkedStack, attached, FIRST, NET, shop } from './network-fixture.ts'
@@ -41,7 +41,8 @@ for (const [title, labels] of [
   ['a member of a group', { 'skein.group': 'web' }],
 ] as const)
   t.test(`${title} gives up its address, and no other task is replaced`, async t => {
-    const more = { replicated: { replicas: 3 }, annotations: { name: 'web', labels } }
+    const update = { order: UpdateOrder.START_FIRST }
+    const more = { replicated: { replicas: 3 }, update, annotations: { name: 'web', labels } }
     const web = attached('web', more)
     const s = await aNetworkedStack(t, [web])
     t.equal(Boolean(s.service('web').identities), 'skein.group' in labels)

@@ -8,6 +8,7 @@ import {
   StackChange,
   type Task,
   TaskState,
+  UpdateOrder,
   v1,
 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
@@ -78,6 +79,15 @@ t.test('services move to another subnet while all their tasks reach each other',
   await s.run(5 * SECOND)
   t.same(s.summary(), [`${NET} 10.1.0.0/24`])
   t.same(s.prefixes(), thrice('10.1.0'))
+})
+
+t.test('the tasks of a stop-first service do not overlap in either replacement', async t => {
+  const services = [attached('db', { update: { order: UpdateOrder.STOP_FIRST } }), attached('web')]
+  const s = await aNetworkedStack(t, services)
+  const { moments } = await s.change(SECOND_SUBNET, services)
+  t.same(s.prefixes(), ['10.2.0', '10.2.0'])
+  const counts = moments.map(tasks => tasks.filter(task => task.serviceName === 'db').length)
+  t.equal(Math.max(...counts), 1)
 })
 
 t.test('settings of the engine network need a new network', async t => {
