@@ -54,7 +54,7 @@ export async function commandOutcome(
   const why = [...undone, ...faults, ...[...waiting.values()].flat(), ...error]
   if (undone.length > 0) return { ...result, state: 'undone', why }
   if (exit === 0 && why.length === 0) return { ...result, state: 'converged', why }
-  const isBlocked = faults.length === 0 && wasAnnounced([...waiting.keys()], plan.steps)
+  const isBlocked = faults.length === 0 && wasAnnounced(cluster, [...waiting.keys()], plan.steps)
   return { ...result, state: isBlocked ? 'blocked' : 'stuck', why }
 }
 
@@ -106,11 +106,15 @@ function unfinished(cluster: SimulatedCluster, includesWatch: boolean): Map<Serv
 }
 
 /** Whether the plan said that each of the services is blocked, or one that it depends on. */
-function wasAnnounced(waiting: readonly Service[], steps: readonly StackStep[]): boolean {
+function wasAnnounced(
+  cluster: SimulatedCluster,
+  waiting: readonly Service[],
+  steps: readonly StackStep[],
+): boolean {
   const blocked = new Set(steps.flatMap(step => (step.blocked ? step.name : [])))
-  // The iteration includes the names that it adds.
+  // The iteration includes the names that it adds. A chain may pass through a running service.
   for (const name of blocked)
-    for (const service of waiting)
+    for (const service of servicesOf(cluster))
       if (service.spec?.rollout?.dependsOn.some(dependency => dependency.service === name))
         blocked.add(nameOf(service))
   return waiting.length > 0 && waiting.every(service => blocked.has(nameOf(service)))
