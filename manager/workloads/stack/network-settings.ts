@@ -57,19 +57,54 @@ export function addedSubnets(network: Network): readonly IpamConfig[] {
     .filter(({ subnet }) => !network.declaredSubnets.includes(subnet))
 }
 
-/** Lists the settings that differ, by their keys in a Compose file. */
+/** Lists the settings that differ with their old and new values, by their keys in a Compose file. */
 export function changedSettings(before: NetworkSpec, after: NetworkSpec): readonly string[] {
-  const settingsOf = (spec: NetworkSpec): Readonly<Record<string, unknown>> => ({
-    labels: spec.annotations?.labels,
-    driver: [spec.driver, spec.askedDriver, spec.configFrom],
-    attachable: spec.attachable,
-    internal: spec.internal,
-    enable_ipv6: spec.ipv6,
-    driver_opts: [spec.driverOptions, spec.encrypted, spec.mtu],
-    subnets: [spec.ipam, spec.ipv6Ipam],
-  })
   const [had, has] = [settingsOf(before), settingsOf(after)]
-  return Object.keys(has).filter(key => !equal(had[key], has[key]))
+  return Object.keys(has)
+    .filter(key => had[key] !== has[key])
+    .map(key => `${key}: ${had[key] || 'none'} → ${has[key] || 'none'}`)
+}
+
+function settingsOf(spec: NetworkSpec): Readonly<Record<string, string>> {
+  const { driver, askedDriver, configFrom, encrypted, mtu } = spec
+  return {
+    labels: pairsOf(spec.annotations?.labels ?? {}).join(', '),
+    driver: joined(
+      [askedDriver && `${askedDriver} as`, driver, configFrom && `from ${configFrom}`],
+      ' ',
+    ),
+    attachable: String(spec.attachable),
+    internal: String(spec.internal),
+    enable_ipv6: String(spec.ipv6),
+    driver_opts: joined(
+      [...pairsOf(spec.driverOptions), encrypted && 'encrypted', mtu > 0 && `MTU ${mtu}`],
+      ', ',
+    ),
+    subnets:
+      [...spec.ipam, ...spec.ipv6Ipam]
+        .map(({ subnet, gateway, range, reserved }) =>
+          joined(
+            [
+              subnet,
+              gateway && `gateway ${gateway}`,
+              range && `range ${range}`,
+              ...pairsOf(reserved),
+            ],
+            ' ',
+          ),
+        )
+        .join(', ') || 'automatic',
+  }
+}
+
+function joined(parts: readonly (string | false)[], separator: string): string {
+  return parts.filter(Boolean).join(separator)
+}
+
+function pairsOf(map: Readonly<Record<string, string>>): readonly string[] {
+  return Object.entries(map)
+    .map(([key, value]) => `${key}=${value}`)
+    .sort()
 }
 
 /** Docker Engine cannot change these settings of a network that has containers. */

@@ -67,7 +67,10 @@ t.test('services move to another subnet while all their tasks reach each other',
   await s.start(shop(), s.request(SECOND_SUBNET, { dryRun: true }))
   t.same(s.summary(), [`${NET} 10.1.0.0/24`])
   const { moments, step } = await s.change(SECOND_SUBNET)
-  t.match(step(NET), { details: ['subnets', /replaced twice/], marks: { length: 0 } })
+  t.match(step(NET), {
+    details: ['subnets: 10.1.0.0/24 → 10.2.0.0/24', /replaced twice/],
+    marks: { length: 0 },
+  })
   t.notMatch(step('web').details.join(), /leaves network|in common/)
   t.ok(moments.every(areConnected))
   t.ok(moments.every(tasks => tasks.some(({ serviceName }) => serviceName === 'web')))
