@@ -8,6 +8,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { make } from '../../../../proto/codec.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
@@ -15,7 +16,7 @@ import { changesMode, desiredReplicas, isGlobal } from '../../../../services/mod
 import { joinedService } from '../../../../services/model/joined.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { portsConflict } from '../../../../services/model/port.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
+import { byAge, isDesired, observedState } from '../../../../services/model/task.ts'
 import { watchConfig } from '../../../../services/model/working-revision.ts'
 import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -26,10 +27,15 @@ const { Order } = v1.ServiceEffects
 
 export type UpdateOrderEffects = Pick<ServiceEffects, 'order' | 'orderReason' | 'interrupts'>
 
+/** A displaced task counts until its replacement runs, because that slot is about to serve again. */
 export function runningTasks(tx: ReadTx, { id }: Service): readonly Task[] {
-  return tx
-    .tasksOfService(id)
-    .filter(task => isDesired(task) && observedState(task) === TaskState.RUNNING)
+  const slots = groupBy(tx.tasksOfService(id), task => task.slot || task.nodeId)
+  return [...slots.values()].flatMap(slot => {
+    const running = slot.filter(it => isDesired(it) && observedState(it) === TaskState.RUNNING)
+    const [next, previous] = slot.toSorted(byAge).reverse()
+    const isStarting = next && isDesired(next) && observedState(next) < TaskState.RUNNING
+    return running.length === 0 && isStarting && previous?.displaced ? [previous] : running
+  })
 }
 
 /** Returns the running tasks that the service's staged spec replaces. */
