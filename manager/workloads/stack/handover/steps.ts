@@ -4,6 +4,7 @@ import { type StackStep, v1 } from '../../../../proto/index.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
+import { interruption } from '../../../../services/model/step-marks.ts'
 import { retirementText } from '../../../../services/status/replacement.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -15,9 +16,10 @@ import type { RecordedHandover } from './holdings.ts'
 
 export function adviseHandovers(
   tx: ReadTx,
-  { handovers, stored, groups }: StackComparison,
+  comparison: StackComparison,
   plan: StackPlanBuilder,
 ): void {
+  const { handovers, stored, groups } = comparison
   const members = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
   const stopping = new Set(handovers.flatMap(each => (each.stopsFirst ? each.from.id : [])))
   const described = handovers
@@ -49,6 +51,7 @@ export function adviseHandovers(
       })
     }
   }
+  markCachingClients(tx, comparison, plan)
   const kept = stored
     .flatMap(({ id }) => tx.get('service', id) ?? [])
     .filter(it => it.retirement?.waitsFor)
@@ -64,6 +67,28 @@ function blockedBy(tx: ReadTx, handover: RecordedHandover, what: string): Partia
   )
   const isBlocked = handover.stopsFirst || (needsStop && !fitsBeside(tx, old, next))
   return isBlocked ? { blocked: excessText(old, what, excess) } : {}
+}
+
+/** The names of a pruned service pass to the successor for which it stops, but not its address. */
+function markCachingClients(
+  tx: ReadTx,
+  { handovers, before }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const released = new Set(
+    handovers
+      .filter(({ from, stopsFirst }) => stopsFirst && !before.has(from.id))
+      .filter(({ from }) => from.endpoint?.virtualIps.length && hasServingTask(tx, from))
+      .map(({ from }) => nameOf(from)),
+  )
+  for (const client of before.values()) {
+    const server = client?.spec?.rollout?.dependsOn.find(({ service }) => released.has(service))
+    if (!client || !server || !hasServingTask(tx, client)) continue
+    const step = { kind: 'service', name: nameOf(client) }
+    const end = plan.step(step)?.replacesTasks ? 'it is replaced' : 'you restart it'
+    const text = `a task that has cached the virtual IP of ${server.service} cannot reach its successor until ${end}`
+    plan.add({ ...step, marks: [interruption(text)] })
+  }
 }
 
 function timingText(handover: RecordedHandover, isBySlot: boolean): string {
