@@ -17,7 +17,7 @@ import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
-import { atomicFailures } from '../stack/outcome.ts'
+import { outcomeFailures } from '../stack/outcome.ts'
 import { poll, waitLimitMs } from '../wait/poll.ts'
 import { watchText } from '../wait/watch.ts'
 import { readLink } from './api.ts'
@@ -122,7 +122,13 @@ async function failuresOf(
   const { commit, state, revision } = attempt
   const isRolledBack = state === GitState.GIT_ROLLED_BACK
   if (isRolledBack) {
-    const all = await atomicFailures(context, api, { name, revision }, new Map(), flags)
+    const all = await outcomeFailures(
+      context,
+      api,
+      { name, revision, isAtomic: true },
+      new Map(),
+      flags,
+    )
     if (all.length > 0) return all
   }
   const message = sanitizeLine(`commit ${shortCommit(commit)} ${attemptResult(attempt)}`)

@@ -1,5 +1,5 @@
-// Reports the outcome of an atomic deploy. The leader decides the outcome and performs any
-// rollback, even if no client is connected.
+// Reports the outcome of a deploy. The leader decides the outcome and performs the rollback of an
+// atomic deploy, even if no client is connected.
 import { type DeployOutcome, DeployState, ServiceResult, WaitReason } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
 import {
@@ -23,15 +23,21 @@ const RECORD_MS = 3_000
 /** Exit codes that indicate the deploy may never finish. */
 const OPEN_ENDED: readonly Exit[] = [Exit.TIMEOUT, Exit.INTERRUPTED, Exit.PAUSED]
 
+interface AwaitedDeploy {
+  readonly name: string
+  readonly revision: number
+  readonly isAtomic: boolean
+}
+
 /**
- * Waits for the outcome of an atomic deploy, and for its rollback if there is one.
+ * Waits for the outcome of a deploy, and for its rollback if there is one.
  * @param failures the errors from waiting for each service, by service name
  * @returns the failures to report, with the stack's failure last
  */
-export async function atomicFailures(
+export async function outcomeFailures(
   context: CommandContext,
   api: Api,
-  { name, revision }: { readonly name: string; readonly revision: number },
+  { name, revision, isAtomic }: AwaitedDeploy,
   failures: ReadonlyMap<string, Failure>,
   flags: WaitFlags,
 ): Promise<readonly Failure[]> {
@@ -60,7 +66,8 @@ export async function atomicFailures(
   }
   if (!outcome) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : (all.at(-1)?.exit ?? Exit.TIMEOUT)
-    const message = `${name} is still being deployed, and will be rolled back if a service fails`
+    const undoing = isAtomic ? ', and will be rolled back if a service fails' : ''
+    const message = `${name} is still being deployed${undoing}`
     return [...all, new Failure(message, { exit, why: all.length > 0 ? [] : waits.lines(), next })]
   }
   const failed = outcome.services.filter(isFailure)

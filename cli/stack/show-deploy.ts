@@ -12,7 +12,7 @@ import type { ValueFlags } from '../output/values.ts'
 import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
 import type { WaitGoal } from '../wait/outcome.ts'
 import { type FailOnFlags, requireUnmarked } from './fail-on.ts'
-import { atomicFailures } from './outcome.ts'
+import { outcomeFailures } from './outcome.ts'
 import { stepLines, stepReports } from './steps.ts'
 import { isChange } from '../../services/model/stack-steps.ts'
 import { displayName } from '../../services/model/object-names.ts'
@@ -92,8 +92,12 @@ export async function showDeploy(
   const unchanged = services.filter(service => actionOf(service) === 'keep')
   const isAtomic = atomic && revision && flags.detach !== true
   const conclude = async (seen: ReadonlyMap<string, Failure>): Promise<readonly Failure[]> => {
-    const all = isAtomic
-      ? await atomicFailures(context, api, { name, revision }, seen, left())
+    // A handover or a network move continues after the updates, and only the leader sees its end.
+    const isSettling = seen.size === 0 && flags.detach !== true && !services.some(isPausedManually)
+    const awaited = isAtomic ? revision : isSettling && response.unsettledRevision
+    const deploy = { name, revision: awaited || 0, isAtomic: Boolean(isAtomic) }
+    const all = awaited
+      ? await outcomeFailures(context, api, deploy, seen, left())
       : [...seen.values()]
     const down = unchanged.filter(service =>
       all.some(failure => failure === seen.get(displayName(service)) && isOutage(failure)),

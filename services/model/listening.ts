@@ -45,6 +45,28 @@ export function hasFailedToListen({ status }: Task): boolean {
   return status?.state === TaskState.STARTING && status.reason === 'not-listening'
 }
 
+/** The first task of a service becomes RUNNING in the end, even if its port stays closed. */
+export function listens(task: Task): boolean {
+  const { listeners, exposedPorts = [] } = task.status?.container ?? {}
+  const isOpen = (port: number): boolean => !listeners || listeners.ports.includes(port)
+  const [routed, published] = [routedPorts(task.routePorts, exposedPorts), publishedTcpPorts(task)]
+  if (task.routePorts.length > 0)
+    return routed.length === task.routePorts.length && routed.every(isOpen)
+  return published.length === 0 || published.some(isOpen)
+}
+
+/** Says which ports are closed in a task for which listens() is false. */
+export function silenceText(task: Task): string {
+  const { listeners, exposedPorts = [] } = task.status?.container ?? {}
+  const { routePorts } = task
+  const declared =
+    routePorts.length > 0 ? routedPorts(routePorts, exposedPorts) : publishedTcpPorts(task)
+  const closed = declared.filter(port => !listeners?.ports.includes(port))
+  return listeners && closed.length > 0
+    ? closedPortsText(closed, listeners)
+    : 'a route has no port, and the image does not expose exactly one'
+}
+
 export function closedPortsText(closed: readonly number[], listeners: Listeners): string {
   const local = closed.filter(port => listeners.loopbackPorts.includes(port))
   if (local.length > 0)

@@ -504,7 +504,8 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   },
   [WaitReason.WAIT_STACK_OUTCOME]: {
     code: 'stack-outcome',
-    meaning: 'An atomic deploy or its rollback ends once each of its services has.',
+    meaning:
+      'A deploy or its rollback ends once each of its services, handovers and network moves has.',
     subject: 'STACK',
     isRoutine: true,
     text: w => `waiting for the outcome of ${w.detail} of ${w.subject}`,

@@ -15,6 +15,7 @@ import { storedRecords } from '../model/databases.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { linkFinding, retryFinding } from './git.ts'
+import { keptPortFinding } from './handovers.ts'
 import { type NewerData, newerDataFinding, newerDataText } from './migrations.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
@@ -96,7 +97,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
         storedRecords(state, service.id),
       ),
       outdatedFinding(state.tasksOfService(service.id), nodes),
-      retirementFinding(service, nowMs),
+      retirementFinding(service, nowMs) ?? keptPortFinding(state, service, nowMs),
       killedProcessFinding(state.tasksOfService(service.id), nodes),
       contentProblem !== '' && {
         code: 'content-copies-missing',

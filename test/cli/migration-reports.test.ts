@@ -2,7 +2,7 @@
 // Method: answer its polls from a script, with a clock that advances a second at each poll.
 import t from 'tap'
 import { Exit, Failure } from '../../cli/failure.ts'
-import { atomicFailures } from '../../cli/stack/outcome.ts'
+import { outcomeFailures } from '../../cli/stack/outcome.ts'
 import { hasFailedMigration, withMigrationAdvice } from '../../cli/stack/migration-advice.ts'
 import { lineOf } from '../../cli/wait/lines.ts'
 import { make } from '../../proto/codec.ts'
@@ -39,10 +39,10 @@ async function report(migrationMs: number, printed: string[] = []): Promise<Fail
   })
   const failures = new Map([['cache', new Failure('paused', { exit: Exit.PAUSED })]])
   const api = { control: { listStackRevisions } }
-  const all = await atomicFailures(
+  const all = await outcomeFailures(
     context as never,
     api as never,
-    { name: 'shop', revision: 2 },
+    { name: 'shop', revision: 2, isAtomic: true },
     failures,
     {} as never,
   )

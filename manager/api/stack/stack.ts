@@ -28,6 +28,7 @@ import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy
 import { declaredAt, revisionAt, revisionsOf } from '../../workloads/stack/history.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/labels.ts'
 import { referredBy } from '../../workloads/stack/leaving.ts'
+import { unsettledRevision } from '../../workloads/stack/outcome-state.ts'
 import { recordOutcomes } from '../../workloads/stack/outcome-loop.ts'
 import { deleteSources } from '../../workloads/stack/source.ts'
 import { endPolicy, volumesWithPolicy } from '../../workloads/stack/volumes.ts'
@@ -182,12 +183,14 @@ async function applyStack(
       ),
     ]
     const services = written.map(service => redact('service', service))
+    const unsettled = dryRun ? undefined : unsettledRevision(tx, name)
     return {
       ...deployed,
       stack: publicStack(tx, name) ?? null,
       services,
       warnings,
       marksSteps: true,
+      ...(unsettled && { unsettledRevision: unsettled }),
     }
   })
 }

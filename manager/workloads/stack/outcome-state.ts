@@ -1,14 +1,19 @@
 // Compares a stack revision with the services as they are now.
 import { make } from '../../../proto/codec.ts'
 import { type DeployOutcome, DeployState, type Revision, v1 } from '../../../proto/index.ts'
-import { isProvisional, rollbackTarget } from '../../../services/model/deploy-outcome.ts'
+import {
+  isProvisional,
+  isUndecided,
+  rollbackTarget,
+} from '../../../services/model/deploy-outcome.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hookName } from '../rollout/hook.ts'
+import { pendingSuccessors, takeoverBy } from './handover/pending.ts'
 import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
-import { isLeavingNetwork } from './network-moves.ts'
+import { isLeavingNetwork, networkMoves } from './network-moves.ts'
 import { excusesOf } from './outcome-blame.ts'
 import { decideOutcome, hasChanged, type StackService } from './outcome.ts'
 
@@ -65,6 +70,16 @@ export function repeatedOutcome(
   })
 }
 
+/** Returns the stack's newest revision, if its outcome depends on more than its services' updates. */
+export function unsettledRevision(tx: ReadTx, name: string): number | undefined {
+  const [stack] = tx.byName('stack', name)
+  const { number, outcome } = (stack && revisionsOf(tx, stack.id).at(-1)) ?? {}
+  if (!outcome) return undefined
+  const pending = pendingSuccessors(tx)
+  const isMoving = isUndecided(outcome) && networkMoves(tx, name).length > 0
+  return isMoving || servicesOf(tx, name).some(({ id }) => pending.has(id)) ? number : undefined
+}
+
 /** Returns the names of the services that were added, changed, scaled or removed since. */
 export function changedServices(tx: ReadTx, { stack, atMs }: Revision): readonly string[] {
   return [...stackServices(tx, stack, atMs)]
@@ -84,6 +99,7 @@ function stackServices(
   const successorIds = new Set(
     [...current.values()].flatMap(({ movingRoutes }) => movingRoutes.map(it => it.successorId)),
   )
+  const pending = pendingSuccessors(tx)
   const leavesNetwork = isLeavingNetwork(tx, stack?.name ?? '')
   for (const name of new Set([...deployed.keys(), ...current.keys()])) {
     const service = current.get(name)
@@ -99,6 +115,7 @@ function stackServices(
         .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),
       takesOverRoute: successorIds.has(service?.id ?? ''),
+      takeover: service && pending.has(service.id) ? takeoverBy(tx, service, nowMs) : undefined,
       leavesNetwork,
       excuses: service && excusesOf(tx, service, atMs, nowMs),
     })

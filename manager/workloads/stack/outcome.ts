@@ -55,6 +55,7 @@ import {
 } from '../../../services/model/migrations.ts'
 import { hasFailedRevision, isWatchOpen } from '../../../services/model/working-revision.ts'
 import { isInFirstMinute, lateCrashText } from './added-watch.ts'
+import type { Takeover } from './handover/pending.ts'
 import { followUnchanged, type UnchangedVerdict } from './unchanged-watch.ts'
 
 /**
@@ -71,6 +72,8 @@ export interface StackService {
   readonly files?: readonly SeedHistory[]
   /** True if a route is moving to the service, whose watch may begin only with the handover. */
   readonly takesOverRoute?: boolean
+  /** Set while another service is serving one of its ports or routes. */
+  readonly takeover?: Takeover | undefined
   /** True while the stack's tasks are leaving a network that has been replaced. */
   readonly leavesNetwork?: boolean
   readonly excuses?: FailureExcuses | undefined
@@ -220,7 +223,7 @@ function evaluateService(
       : as(ServiceResult.SERVICE_SUPERSEDED)
   if (outcome === 'failed' || (outcome === 'paused' && !isPausedManually(service)))
     return { name, result: ServiceResult.SERVICE_FAILED, reason: failureOf(service) }
-  const detail = found.files?.find(({ failed }) => failed)?.problem
+  const detail = found.files?.find(({ failed }) => failed)?.problem || found.takeover?.failure
   if (detail)
     return {
       ...as(ServiceResult.SERVICE_FAILED),
@@ -229,7 +232,7 @@ function evaluateService(
   if (found.files?.some(isReverting)) return as(ServiceResult.SERVICE_IN_PROGRESS)
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
-  if (!isDone || found.leavesNetwork) return as(ServiceResult.SERVICE_IN_PROGRESS)
+  if (!isDone || found.takeover || found.leavesNetwork) return as(ServiceResult.SERVICE_IN_PROGRESS)
   const isWatched =
     isWatchOpen(service) ||
     found.takesOverRoute ||

@@ -4,6 +4,7 @@
 import type { MovingPort, Port, Service, ServiceSpec } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
+import { listens } from '../../../../services/model/listening.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { PortSet, portsConflict } from '../../../../services/model/port.ts'
 import { isRollback } from '../../../../services/model/update.ts'
@@ -73,9 +74,10 @@ export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
     if (!declares(to.spec, port)) return isRollback(to) && !moving.handedOver ? moving : []
     const serves = (service: Service): boolean =>
       servingTasks(tx, service).some(task => new PortSet(task.endpoint?.ports ?? []).has(port))
-    const handedOver =
-      moving.handedOver ||
-      (serves(to) && (!serves(from) || canServeInstead(tx, { from, to }, nowMs)))
+    // The old holder may be only between two tasks, so the successor has to listen even then.
+    const isPreferred = (): boolean =>
+      serves(from) ? canServeInstead(tx, { from, to }, nowMs) : servingTasks(tx, to).some(listens)
+    const handedOver = moving.handedOver || (serves(to) && isPreferred())
     // A rollout that is held keeps the port allocated, and the record resolves that conflict.
     return handedOver && !isAllocated ? [] : { ...moving, handedOver }
   })

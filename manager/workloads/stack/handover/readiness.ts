@@ -3,7 +3,7 @@
 // @see docs/design/handover.md#between-services
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
-import { publishedTcpPorts, routedPorts } from '../../../../services/model/listening.ts'
+import { listens } from '../../../../services/model/listening.ts'
 import { isEngineUp, isLostNode } from '../../../../services/model/node.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
@@ -47,16 +47,6 @@ export function servingTasks(tx: ReadTx, { id }: Service): readonly Task[] {
   return tx
     .tasksOfService(id)
     .filter(task => takesRequests(task) && !isLostNode(tx.get('node', task.nodeId)))
-}
-
-/** The first task of a service becomes RUNNING in the end, even if its port stays closed. */
-function listens(task: Task): boolean {
-  const { listeners, exposedPorts = [] } = task.status?.container ?? {}
-  const isOpen = (port: number): boolean => !listeners || listeners.ports.includes(port)
-  const [routed, published] = [routedPorts(task.routePorts, exposedPorts), publishedTcpPorts(task)]
-  if (task.routePorts.length > 0)
-    return routed.length === task.routePorts.length && routed.every(isOpen)
-  return published.length === 0 || published.some(isOpen)
 }
 
 /**

@@ -13,7 +13,7 @@ import { equal } from '../../../../runtime/equal.ts'
 import { hasCode } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { effectiveService, isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { routedPorts } from '../../../../services/model/listening.ts'
+import { listens, routedPorts } from '../../../../services/model/listening.ts'
 import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
 import { isPaused, isRollback } from '../../../../services/model/update.ts'
 import { hasFailedRevision, isWatchOpen } from '../../../../services/model/working-revision.ts'
@@ -169,7 +169,8 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   const serves = (service: Service): boolean =>
     servingTasks(tx, service).some(({ routePorts }) => routePorts.length > 0)
   if (move.isUndone) return false
-  if (!serves(from) && serves(to)) return true
+  // The previous service may be only between two tasks, so the successor has to listen even then.
+  if (!serves(from) && serves(to) && servingTasks(tx, to).some(listens)) return true
   if (hasFailedRevision(to)) return false
   if (move.handedOver) return serves(to) || !serves(from)
   const moved = tasksOnOtherPorts(tx, move)

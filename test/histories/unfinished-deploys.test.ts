@@ -1,0 +1,111 @@
+// Goal: a deploy succeeds only once its ports and routes have passed, and its networks are empty.
+// Method: deploy with the real CLI to simulated nodes, whose containers all listen on port 80.
+import t, { type Test } from 'tap'
+import { keptPorts } from '../../manager/allocator/ports.ts'
+import { pendingMoves } from '../../manager/nodes/routes/moves.ts'
+import { TaskState } from '../../proto/index.ts'
+import { isRunnable } from '../../services/model/task.ts'
+import { SECOND } from '../manager/world.ts'
+import { aCluster } from './cluster.ts'
+
+async function aStack(t: Test, first: string, ports = [80]) {
+  const cluster = await aCluster(t, { nodes: [{}] })
+  for (const node of cluster.nodes) {
+    const { details } = node
+    node.details = (task, state) => ({
+      ...details(task, state),
+      container: { listeners: { ports } },
+    })
+    node.stopMs = () => 2 * SECOND
+  }
+  const deploy = (file: string, ...flags: string[]) =>
+    cluster.deploy({ 'compose.yml': file }, '--prune', ...flags)
+  t.equal((await deploy(first)).exit, 0)
+  const list = <K extends 'service' | 'task'>(kind: K) => cluster.store.view(tx => tx.list(kind))
+  return { cluster, deploy, list }
+}
+
+const PUBLISHED = 'services: { web: { image: "web:1", ports: ["8090:80"] } }'
+const behindProxy = (target: number, version = 1): string => `services:
+  web: { image: "web:${version}", volumes: ["data:/data"] }
+  proxy: { image: "proxy:1", depends_on: [web], ports: ["8090:${target}"] }
+volumes: { data: {} }`
+const renamed = (target: number): string =>
+  `services: { site: { image: "web:1", ports: ["8090:${target}"] } }`
+
+t.test('a port stays with its service while the successor does not listen', async t => {
+  const { cluster, deploy, list } = await aStack(t, PUBLISHED)
+  const kept = () => list('service').flatMap(keptPorts).length
+  const failed = await deploy(behindProxy(81))
+  t.match(failed, { exit: 1, output: /app_proxy: cannot take over .*nothing listens on port 81/ })
+  t.match((await cluster.skein('status')).output, /port 8090 .*nothing listens on port 81/)
+  t.equal((await deploy(behindProxy(81))).exit, 1, 'a repeated deploy fails too')
+  t.same([(await deploy(behindProxy(81, 2))).exit, kept()], [1, 1], 'a stop-first update')
+  t.same([(await deploy(behindProxy(80, 2))).exit, kept()], [0, 0])
+})
+
+t.test('an atomic rename is rolled back if the successor does not listen', async t => {
+  const { deploy, list } = await aStack(t, PUBLISHED)
+  t.match((await deploy(renamed(81), '--atomic')).output, /rolled back to revision 1/)
+  t.match(list('service'), { length: 1, 0: { spec: { annotations: { name: 'app_web' } } } })
+})
+
+t.test('a successor need not open a port that has never been open', async t => {
+  const { deploy } = await aStack(t, PUBLISHED, [])
+  t.equal((await deploy(renamed(80))).exit, 0)
+})
+
+t.test('a route stays with its service while the successor does not listen', async t => {
+  const route = (port: number) => `x-skein: { routes: [{ host: a.test, port: ${port} }] }`
+  const web = (version: number, more = '') =>
+    `web: { image: "web:${version}", deploy: { update_config: { order: stop-first } }, ${more} }`
+  const file = (version: number) =>
+    `services: { ${web(version)}, proxy: { image: "proxy:1", ${route(81)} } }`
+  const { cluster, deploy } = await aStack(t, `services: { ${web(1, route(80))} }`)
+  t.match(await deploy(file(1)), { exit: 1, output: /cannot take over .*listens on port 81/ })
+  await deploy(file(2))
+  t.equal(cluster.store.view(pendingMoves).length, 1)
+})
+
+const onSubnet = (subnet: number, mode = 'replicated'): string => `services:
+  db: { image: "store:1", volumes: ["data:/data"] }
+  web: { image: "web:1", volumes: ["files:/files"], deploy: { mode: ${mode} } }
+volumes: { data: {}, files: {} }
+networks: { default: { ipam: { config: [{ subnet: 10.${subnet}.0.0/24 }] } } }`
+
+t.test('a deploy returns once the tasks have left a replaced network', async t => {
+  const { deploy, list } = await aStack(t, onSubnet(77))
+  const { exit, output } = await deploy(onSubnet(78))
+  t.equal(exit, 0)
+  t.match(output, /replaced twice/)
+  t.same(
+    list('task')
+      .filter(isRunnable)
+      .map(({ networks, status }) => [networks.length, status?.state]),
+    [
+      [1, TaskState.RUNNING],
+      [1, TaskState.RUNNING],
+    ],
+  )
+})
+
+t.test('a plan marks the interruption of a service whose task is leaving a network', async t => {
+  const { cluster, deploy, list } = await aStack(t, onSubnet(77))
+  await deploy(onSubnet(78), '--detach')
+  const isLeaving = () =>
+    list('task').some(it => it.serviceName === 'app_web' && it.displaced && !isRunnable(it))
+  for (let step = 0; step < 200 && !isLeaving(); step++) await cluster.run(SECOND / 2)
+  t.ok(isLeaving())
+  t.match((await deploy(onSubnet(78, 'global'), '--dry-run')).output, /! interruption/)
+})
+
+t.test('a plan warns the clients of a renamed service that its address changes', async t => {
+  const file = (name: string): string => `services:
+  ${name}: { image: "web:1", volumes: ["data:/data"] }
+  proxy: { image: "proxy:1", command: [${name}], depends_on: [${name}], deploy: { replicas: 2 } }
+volumes: { data: {} }`
+  const { deploy } = await aStack(t, file('web'))
+  const { output } = await deploy(file('site'), '--dry-run')
+  t.match(output, /! interruption: .*cached the virtual IP of app_web/)
+  t.notMatch(output, /no interruption/)
+})
