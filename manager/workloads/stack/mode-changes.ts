@@ -15,7 +15,8 @@ import { changesMode, desiredReplicas, isGlobal, isJob } from '../../../services
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { byAge, isRunnable, isSameSlot } from '../../../services/model/task.ts'
 import { copiesAfter } from '../../data/volumes/home.ts'
-import { declaredSharing, serviceVolumes } from '../../data/volumes/mounted.ts'
+import { declaredSharing, mayWriteTo, serviceVolumes } from '../../data/volumes/mounted.ts'
+import { tasksUsing } from '../../data/volumes/users.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
@@ -48,16 +49,21 @@ export function deployModeChanges(
       plan.add({ kind: 'service', name: nameOf(service), ...dataOf(tx, change, change.nodeIds) })
       continue
     }
-    const homes = nextNodes(tx, change)
-    carryKeptVolumes(tx, change, homes)
     users ??= groupBy(
       tx.list('service').flatMap(({ spec }) => [...new Set(serviceVolumes(spec))]),
       name => name,
     )
-    for (const name of isGlobal(service.spec) ? [] : keptNames(change)) {
+    const names = isGlobal(service.spec) ? [] : keptNames(change)
+    const shared = names.filter(
+      name => declaredSharing(change.spec.task, name) ?? users?.get(name)?.length !== 1,
+    )
+    // Replicas that share a volume all run on one node.
+    const homes = nextNodes(tx, change).slice(0, shared.length > 0 ? 1 : undefined)
+    carryKeptVolumes(tx, change, homes)
+    for (const name of names.filter(each => !hasDataOfOthers(tx, old, each))) {
       const mount = service.spec.task?.container?.mounts.find(({ source }) => source === name)
       if (mount && homes.length > 0) ensureVolume(tx, mount, `${newId}-m${created++}`)
-      recordCopies(tx, change, { name, homes, isAlone: users.get(name)?.length === 1, nowMs })
+      recordCopies(tx, change, { name, homes, isShared: shared.includes(name), nowMs })
     }
     plan.add({ kind: 'service', name: nameOf(service), ...dataOf(tx, change, homes) })
   }
@@ -84,7 +90,19 @@ function nextNodes(tx: ReadTx, change: ModeChange): readonly string[] {
       .toSorted((a, b) => a.owner.localeCompare(b.owner, 'en', { numeric: true })),
     ...(service.keptVolumes?.slots ?? []).filter(({ slot }) => slot > 0),
   ].flatMap(({ nodeId }) => (candidates.includes(nodeId) ? nodeId : []))
-  return [...new Set([...earlier, ...candidates])].slice(0, desiredReplicas(spec) || 1)
+  const written = candidates.filter(id =>
+    keptNames(change).some(name => tasksUsing(tx, name, id).some(task => mayWriteTo(task, name))),
+  )
+  return [...new Set([...earlier, ...written, ...candidates])].slice(0, desiredReplicas(spec) || 1)
+}
+
+/**
+ * Whether the service has only read a volume whose data has a known location. On any other node,
+ * its task has mounted an empty volume, which must not be recorded as a copy.
+ */
+function hasDataOfOthers(tx: ReadTx, { id }: Service, name: string): boolean {
+  const isLocated = Boolean(tx.byName('volume', name)[0]?.copies.length)
+  return isLocated && !tx.tasksOfService(id).some(task => mayWriteTo(task, name))
 }
 
 /** The named volumes that the service mounts both before and after the change. */
@@ -115,17 +133,16 @@ function carryKeptVolumes(tx: Tx, { service, spec }: ModeChange, homes: readonly
 interface CopyOrder {
   readonly name: string
   readonly homes: readonly string[]
-  /** Whether no other service mounts the volume. */
-  readonly isAlone: boolean
+  /** Whether all replicas use one copy. */
+  readonly isShared: boolean
   readonly nowMs: number
 }
 
 /** A global service's copies are not recorded, so a replica would start on any node. */
-function recordCopies(tx: Tx, { service, spec }: ModeChange, order: CopyOrder): void {
-  const { name, homes, isAlone, nowMs } = order
+function recordCopies(tx: Tx, { service }: ModeChange, order: CopyOrder): void {
+  const { name, homes, isShared, nowMs } = order
   const [volume] = tx.byName('volume', name)
   if (!volume || volume.move) return
-  const isShared = declaredSharing(spec.task, name) ?? !isAlone
   let { copies } = volume
   for (const [at, nodeId] of homes.entries()) {
     const owner = isShared ? '' : `${nameOf(service)}.${at + 1}`
@@ -145,7 +162,9 @@ interface StepNotes {
 
 function dataOf(tx: ReadTx, change: ModeChange, homes: readonly string[]): StepNotes {
   const { old, spec, nodeIds } = change
-  const volumes = keptNames(change).map(name => `volume ${name}`)
+  const volumes = keptNames(change)
+    .filter(name => !isGlobal(old.spec ?? spec) || !hasDataOfOthers(tx, old, name))
+    .map(name => `volume ${name}`)
   const anonymous = hasKeptVolumes(old) ? ['its anonymous volumes'] : []
   const on = (ids: readonly string[]): string => namesText(ids.map(id => nodeNameOf(tx, id)).sort())
   const all = namesText([...volumes, ...anonymous])

@@ -56,8 +56,9 @@ export function orphanedDataTexts(
 const globalCopies = memoized((tasks: readonly Task[]): ReadonlyMap<string, readonly string[]> => {
   const nodeIds = new Map<string, string[]>()
   for (const { nodeId, spec } of tasks.filter(task => task.slot === 0 && isServing(task)))
-    for (const { type, source, volumeDriver, volumeOptions } of spec?.container?.mounts ?? [])
-      if (type === MountType.VOLUME && !isRemote(volumeDriver, volumeOptions))
+    for (const { type, source, readOnly, volumeDriver, volumeOptions } of spec?.container?.mounts ??
+      [])
+      if (type === MountType.VOLUME && !readOnly && !isRemote(volumeDriver, volumeOptions))
         addTo(nodeIds, source, nodeId)
   return nodeIds
 })
