@@ -59,11 +59,9 @@ export function mountChangeWarnings(tx: ReadTx, before: Service): readonly strin
 
 /** Describes the data that the service had before a change, and no longer finds in its place. */
 export function abandonedData(tx: ReadTx, before: Service, after: Service): readonly string[] {
-  return [
-    ...dataLeftBehind(tx, before),
-    ...movedMounts(tx, before, after),
-    ...coveredVolumes(tx, before, after),
-  ]
+  // After a change of mode, the records of both modes name the same anonymous volume.
+  const covered = new Set(coveredVolumes(tx, before, after))
+  return [...dataLeftBehind(tx, before), ...movedMounts(tx, before, after), ...covered]
 }
 
 /**

@@ -23,6 +23,7 @@ import { pathAdvice } from '../../data/paths/advice.ts'
 import { splitAdvice } from '../../workloads/scheduler/data-groups/advice.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { volumeAdvice } from '../../data/volumes/advice.ts'
+import { layoutNotices } from '../../data/volumes/layout-notices.ts'
 import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
 import { hasExpectedOwner } from '../../state/name-binding.ts'
 import { storedOwner } from '../../state/owner.ts'
@@ -39,7 +40,13 @@ const LOOPBACK = parseCidr('127.0.0.0/8')
 
 /** Returns one warning for each setting that is valid but probably unintended. */
 export function serviceWarnings(tx: ReadTx, service: Service): readonly string[] {
-  return [...(service.spec?.task ? tagWarnings(service.spec) : []), ...clusterWarnings(tx, service)]
+  if (!service.spec?.task) return []
+  return [
+    ...tagWarnings(service.spec),
+    ...clusterWarnings(tx, service),
+    ...layoutNotices(tx, service),
+    ...splitAdvice(tx, service),
+  ]
 }
 
 /** Returns the warnings that depend on the cluster's nodes and other objects. */
@@ -81,7 +88,7 @@ export function clusterWarnings(tx: ReadTx, service: Service): readonly string[]
     ...ownerWarnings(tx, spec, storedOwner(service)),
     ...sharedMiddlewareWarnings(tx, service),
   )
-  return [...warnings, ...splitAdvice(tx, service), ...labelWarnings(tx, spec)]
+  return [...warnings, ...labelWarnings(tx, spec)]
 }
 
 /** Any role can take a name that has no stack prefix, so an external object may be another team's. */

@@ -6,6 +6,7 @@ import {
   type RemoveStackResponse,
   type Revision,
   type RollBackStackRequest,
+  type Service,
   type ServiceSpec,
   type Stack,
   type StackPart,
@@ -49,7 +50,7 @@ import {
 import { revertWarnings } from '../../git/reverted-variables.ts'
 import { authorOf } from '../author.ts'
 import { declaredSettings } from '../volume/backup/declared-settings.ts'
-import { spansNodes } from '../../workloads/scheduler/data-groups/advice.ts'
+import { spansNodes, splitAdvice } from '../../workloads/scheduler/data-groups/advice.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
 import { requireBundles } from '../service/bundles.ts'
 import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
@@ -161,7 +162,9 @@ async function applyStack(
       : link
         ? []
         : [...renewPause(tx, name, nowMs), ...overwriteWarnings(tx, name)]
-    return { ...result, warnings: [...result.warnings, ...notices] }
+    // After a dry run, the store no longer has the new specs.
+    const ofServices = warningsOf(tx, result.services, clusterWarnings)
+    return { ...result, warnings: [...result.warnings, ...notices, ...ofServices] }
   }
   await requireBundles(deps, name, specs, dryRun)
   if (!dryRun) await releaseBeforeDeploy(deps, specs, deploy)
@@ -178,9 +181,8 @@ async function applyStack(
     const warnings = [
       ...deployed.warnings,
       ...copyWarnings(specs),
-      ...written.flatMap(service =>
-        clusterWarnings(tx, service).map(text => `service ${nameOf(service)}: ${text}`),
-      ),
+      // The release of empty volumes may have ended a split.
+      ...warningsOf(tx, deployed.services, splitAdvice),
     ]
     const services = written.map(service => redact('service', service))
     const unsettled = dryRun ? undefined : unsettledRevision(tx, name)
@@ -193,6 +195,16 @@ async function applyStack(
       ...(unsettled && { unsettledRevision: unsettled }),
     }
   })
+}
+
+function warningsOf(
+  tx: ReadTx,
+  serviceIds: readonly string[],
+  find: (tx: ReadTx, service: Service) => readonly string[],
+): readonly string[] {
+  return serviceIds
+    .flatMap(id => tx.get('service', id) ?? [])
+    .flatMap(service => find(tx, service).map(text => `service ${nameOf(service)}: ${text}`))
 }
 
 /** The client has checked a dry run, but the cluster may have changed since then. */

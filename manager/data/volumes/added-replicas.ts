@@ -12,6 +12,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { holdsDatabase, isPerTask, storedRecords } from '../../../services/model/databases.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isJob, maxReplicas } from '../../../services/model/service.ts'
@@ -66,7 +67,7 @@ export function addedReplicaRisks(tx: ReadTx, changed: ChangedServices): readonl
     return {
       service: specName(spec),
       kind: 'empty-database',
-      text: `volume ${specName(volume.spec)} holds a database, so each new replica would be a second server on its files, or a separate, empty database under the same name; keep one replica, or set x-skein.volumes.NAME.shared (volume-shared in --mount) to false if it replicates or is only a cache, or to true if the replicas can share the files`,
+      text: `volume ${specName(volume.spec)} holds a database, so each new replica would be a second server on its files, or a separate, empty database under the same name; keep one replica, or set ${sharedSetting(spec, specName(volume.spec))} to false if it replicates or is only a cache, or to true if the replicas can share the files`,
     }
   })
 }
@@ -147,6 +148,13 @@ function separate(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): void {
     copies = [...copies.filter(copy => !isReplaced(copy)), ...added]
   }
   if (!equal(copies, volume.copies)) tx.update('volume', { ...volume, copies })
+}
+
+/** Names the setting for users. A volume's key in the file is its name without the stack's prefix. */
+export function sharedSetting({ annotations }: ServiceSpec, volume: string): string {
+  const stack = annotations?.labels[STACK_LABEL]
+  const key = stack && volume.startsWith(`${stack}_`) ? volume.slice(stack.length + 1) : volume
+  return `x-skein.volumes.${key}.shared (volume-shared in --mount)`
 }
 
 export function declaresCopies(spec: ServiceSpec, mount: Mount): boolean {

@@ -5,7 +5,7 @@ import { nodeNameOf, specName } from '../../../services/model/object-names.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { lastSlotHome, layoutNotices } from './layout-notices.ts'
+import { lastSlotHome } from './layout-notices.ts'
 import { serviceVolumes } from './mounted.ts'
 
 /**
@@ -15,12 +15,11 @@ import { serviceVolumes } from './mounted.ts'
 export function volumeAdvice(tx: ReadTx, service: Service): readonly string[] {
   const { id, spec } = service
   const name = specName(spec) || id
-  const located = (spec ? namesIn(spec) : []).flatMap(source => {
+  return (spec ? namesIn(spec) : []).flatMap(source => {
     const [volume] = tx.byName('volume', source)
     const text = spec && volume && adviceOn(tx, volume, service, source)
     return text ? [text.replace('%s', name)] : []
   })
-  return [...located, ...layoutNotices(tx, service)]
 }
 
 function adviceOn(

@@ -7,7 +7,7 @@ import { isGlobal, maxReplicas } from '../../../services/model/service.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { dataSlotName, isDesired } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { declaresCopies } from './added-replicas.ts'
+import { declaresCopies, sharedSetting } from './added-replicas.ts'
 import { homeOf, type VolumeHome } from './home.ts'
 import { declaredSharing, literalVolumes, serviceVolumes } from './mounted.ts'
 
@@ -54,7 +54,7 @@ function defaultLayout(
   const { owner, nodeIds, isUnsettled } = lastSlotHome(tx, service, name)
   if (owner === undefined || isUnsettled) return undefined
   const tasks = `${maxReplicas(spec)} tasks of ${nameOf(service)}`
-  const choice = `set x-skein.volumes.NAME.shared (volume-shared in --mount) to true to keep one copy, or to false for a copy per replica`
+  const choice = `set ${sharedSetting(spec, name)} to true to keep one copy, or to false for a copy per replica`
   if (owner === '' && nodeIds.length > 0)
     return `volume ${name} has data on ${hostsOf(tx, nodeIds)}, so all ${tasks} will run there and share it; ${choice}`
   if (mount.readOnly || (owner !== '' && declaresCopies(spec, mount))) return undefined

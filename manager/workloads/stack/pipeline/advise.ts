@@ -2,6 +2,7 @@
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { tagWarnings } from '../../../../services/spec/tag-warnings.ts'
 import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
+import { layoutNotices } from '../../../data/volumes/layout-notices.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { autoscaleWarnings } from '../../admission/autoscale.ts'
 import { failoverWarnings } from '../../failover/policy.ts'
@@ -43,6 +44,8 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   }
   plan.warn(backupWarnings(tx, comparison))
   plan.remark(tagRemarks(tx, comparison))
+  for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? []))
+    plan.remark(layoutNotices(tx, service).map(text => `service ${nameOf(service)}: ${text}`))
   addVolumeSteps(tx, comparison, plan)
   // This comes last, because it takes the marks of the other steps into account.
   addServiceEffects(tx, comparison, plan)

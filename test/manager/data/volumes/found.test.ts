@@ -3,6 +3,7 @@
 // Method: write the engines' volume listings into an in-memory store.
 import t from 'tap'
 import { createMemoryStore } from '../../../../manager/state/store/memory-proposer.ts'
+import { layoutNotices } from '../../../../manager/data/volumes/layout-notices.ts'
 import { volumeAdvice } from '../../../../manager/data/volumes/advice.ts'
 import { checkVolumes } from '../../../../manager/data/volumes/admission.ts'
 import { addFound, isUnrecorded } from '../../../../manager/data/volumes/discovery.ts'
@@ -104,7 +105,7 @@ t.test(
         )
     })
     const advice = (service: Service): string =>
-      store.view(tx => volumeAdvice(tx, service)).join('; ')
+      store.view(tx => [...volumeAdvice(tx, service), ...layoutNotices(tx, service)]).join('; ')
     t.equal(advice(mounting('db', 'full')), '')
     await store.update(tx => {
       const copies = ['n1', 'n2'].map(nodeId => ({ nodeId, unclaimed: true }))
