@@ -30,6 +30,9 @@ const OUTAGE_MAX_MS = 60_000
 /** The same limit, for a dependency in a crash loop. */
 const CRASHES_MAX = 5
 
+/** Whether a revision's tasks exit, or answer requests with errors. */
+export type FailureSymptom = 'crashes' | 'errors'
+
 /** Returns the services that `depends_on` or a shared namespace declares, and their own. */
 export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
   const found = new Map([[service.id, service]])
@@ -94,7 +97,7 @@ export function troubleFinder(
   const find = (): readonly number[] => {
     const times = dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs))
     if (neighborsOf(tx, service).length === 0) return times
-    const untilMs = service.watch ? 0 : restartingUntilMs(tx, service, startedAtMs)
+    const untilMs = service.watch ? 0 : restartingUntilMs(tx, service, startedAtMs, 'crashes')
     return [...times, Math.min(untilMs, startedAtMs + POSTPONE_MAX_MS)]
   }
   let times: readonly number[] | undefined
@@ -105,14 +108,21 @@ export function troubleFinder(
 }
 
 /** Returns the time until which a neighbor of the service was restarting, in Unix ms, or 0. */
-export function restartingUntilMs(tx: ReadTx, service: Service, startedAtMs: number): number {
+export function restartingUntilMs(
+  tx: ReadTx,
+  service: Service,
+  startedAtMs: number,
+  symptom: FailureSymptom,
+): number {
+  // A dependent starts after the service, which therefore runs without it. A request may need it.
+  const mayBeCause = (neighbor: Service): boolean =>
+    symptom === 'errors' || !dependenciesOf(tx, neighbor).some(({ id }) => id === service.id)
   return neighborsOf(tx, service)
     .filter(each => !isFailingRelease(tx, each))
-    .reduce(
-      (atMs, each) =>
-        Math.max(atMs, troubledUntilMs(tx, each, startedAtMs, hasOverlapped(tx, each))),
-      0,
-    )
+    .reduce((atMs, each) => {
+      const untilMs = troubledUntilMs(tx, each, startedAtMs, hasOverlapped(tx, each))
+      return untilMs > atMs && mayBeCause(each) ? untilMs : atMs
+    }, 0)
 }
 
 /** Services that one release breaks together would only prolong each other's outage. */

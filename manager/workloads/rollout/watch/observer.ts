@@ -25,6 +25,7 @@ import {
   dependenciesOf,
   isInAtomicDeploy,
   EXCUSE_MAX_MS,
+  type FailureSymptom,
   neighborsOf,
   POSTPONE_MAX_MS,
   restartingUntilMs,
@@ -125,6 +126,7 @@ export class RevisionObserver {
     const untilMs = await this.#restartingUntilMs(
       service,
       watch,
+      'crashes',
       failed.map(({ nodeId }) => nodeId),
     )
     if (untilMs < firstAtMs) return excusing(troubledUntilMs)
@@ -193,7 +195,7 @@ export class RevisionObserver {
     if (!responses) return this.#doubt(watch)
     if (!(await this.#probeNodes(store.view(tx => dependenciesOf(tx, service)))))
       return this.#excuse(watch)
-    const untilMs = await this.#restartingUntilMs(service, watch, [
+    const untilMs = await this.#restartingUntilMs(service, watch, 'errors', [
       ...this.#sampler.counters.keys(),
     ])
     return clock.now() <= untilMs ? this.#postpone(watch, clock.now()) : { responses }
@@ -247,11 +249,12 @@ export class RevisionObserver {
   async #restartingUntilMs(
     service: Service,
     { startedAtMs, postponedAtMs = Infinity }: RevisionWatch,
+    symptom: FailureSymptom,
     respondingIds: readonly string[],
   ): Promise<number> {
     const { store, clock } = this.#deps
     if (clock.now() >= postponedAtMs + POSTPONE_MAX_MS) return 0
-    const untilMs = store.view(tx => restartingUntilMs(tx, service, startedAtMs))
+    const untilMs = store.view(tx => restartingUntilMs(tx, service, startedAtMs, symptom))
     if (clock.now() <= untilMs) return untilMs
     const neighbors = store.view(tx => neighborsOf(tx, service))
     return (await this.#probeNodes(neighbors, respondingIds)) ? untilMs : Infinity
