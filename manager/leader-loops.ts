@@ -81,7 +81,7 @@ export function leaderLoops(given: LeaderDeps): {
       revisionWatch(nodeDeps),
       autoscaler(nodeDeps),
       oneOffs,
-      stackReconciler(deps),
+      stackReconciler(nodeDeps),
       deployOutcomes(deps, declaredSettings),
       volumeInventory(nodeDeps),
       pathSurveyor(nodeDeps),

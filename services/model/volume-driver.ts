@@ -57,6 +57,13 @@ export function isReplaceable(have: DriverSettings, want: DriverSettings): boole
   return isMountOnly(have) && isMountOnly(want) && !hasSameSettings(have, want)
 }
 
+/** Returns the host path that a volume with these options binds, if any. */
+export function bindDevice(options: DriverSettings['options']): string | undefined {
+  const { o: flags = '', device = '' } = options
+  const isBind = device.startsWith('/') && flags.split(',').some(flag => /^r?bind$/.test(flag))
+  return isBind ? device : undefined
+}
+
 export function driverName({ driver }: DriverSettings): string {
   return driver.replace(/:latest$/, '') || 'local'
 }

@@ -104,3 +104,50 @@ for (const [edit, file] of Object.entries(EDITS)) {
     t.ok(running().some(task => imageOf(task).startsWith('web:2')))
   })
 }
+
+const onDevice = (options: string) => ({
+  'compose.yml': `services: { db: { image: "store:1", volumes: ["data:/data"] } }
+volumes: { data: { driver_opts: { ${options} } } }`,
+})
+const deviceOf = ({ spec }: Task) => spec?.container?.mounts[0]?.volumeOptions['device']
+const runningTasks = ({ store }: SimulatedCluster): readonly Task[] =>
+  store.view(tx => tx.list('task')).filter(({ status }) => status?.state === TaskState.RUNNING)
+
+t.test('a missing bind device fails the deploy, and stops nothing', async t => {
+  const cluster = await aCluster(t, { nodes: [{}] })
+  const file = (name: string) => onDevice(`type: none, o: bind, device: ${cluster.project}/${name}`)
+  await cluster.deploy({ ...file('old'), 'old/file': '' })
+  await cluster.run(5 * SECOND)
+  const before = runningTasks(cluster).map(({ id }) => id)
+  const failed = await cluster.deploy(file('new'), '--timeout', '40s')
+  t.not(failed.exit, 0)
+  t.match(failed.output, /new of volume app_data does not exist on n1, so no task was stopped/)
+  await cluster.run(30 * SECOND)
+  t.same(
+    runningTasks(cluster).map(({ id }) => id),
+    before,
+  )
+  const marks = cluster.store.view(tx => tx.list('volume')).flatMap(volume => volume.marks)
+  t.notOk(
+    marks.some(({ missing }) => missing),
+    'the old task could be restarted',
+  )
+  cluster.write({ 'new/file': '' })
+  await cluster.skein('service', 'resume', 'app_db')
+  await cluster.run(30 * SECOND)
+  t.same(runningTasks(cluster).map(deviceOf), [`${cluster.project}/new`])
+})
+
+for (const state of [TaskState.REJECTED, TaskState.FAILED])
+  t.test(`the old options return if the new ones cannot be mounted: ${state}`, async t => {
+    const cluster = await aCluster(t)
+    const file = (path: string) => onDevice(`type: nfs, o: addr=files, device: ":/${path}"`)
+    await cluster.deploy(file('old'))
+    for (const node of cluster.nodes)
+      node.outcome = task => (deviceOf(task) === ':/typo' ? state : TaskState.RUNNING)
+    const failed = await cluster.deploy(file('typo'), '--timeout', '40s')
+    t.not(failed.exit, 0)
+    t.match(failed.output, /a failure is undone/)
+    await cluster.run(20 * SECOND)
+    t.same(runningTasks(cluster).map(deviceOf), [':/old'])
+  })

@@ -25,7 +25,9 @@ const STATES: ReadonlyMap<unknown, PathCopy['state']> = new Map([
   ['other', SPECIAL],
 ])
 
-type SurveyDeps = Omit<VolumeDiscoveryDeps, 'store'> & { readonly store: Pick<Store, 'view'> }
+export type SurveyDeps = Omit<VolumeDiscoveryDeps, 'store'> & {
+  readonly store: Pick<Store, 'view'>
+}
 
 /**
  * Checks the paths on the nodes and stores the results. This runs before a spec that mounts the

@@ -2,6 +2,7 @@
 import type { DataMark, Volume } from '../../../proto/index.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { bindDevice } from '../../../services/model/volume-driver.ts'
 
 interface Marked {
   readonly marks: readonly DataMark[]
@@ -22,7 +23,5 @@ export function marksExcept({ marks }: Marked, ...nodeIds: readonly string[]): r
 
 /** Returns the host path that has the volume's data on the node, or else the volume's name. */
 export function markedSource(volume: Volume, nodeId: string): string {
-  const { o: flags = '', device = '' } = volume.spec?.options ?? {}
-  const isBind = device.startsWith('/') && flags.split(',').some(flag => /^r?bind$/.test(flag))
-  return directoryOn(volume, nodeId) ?? (isBind ? device : nameOf(volume))
+  return directoryOn(volume, nodeId) ?? bindDevice(volume.spec?.options ?? {}) ?? nameOf(volume)
 }

@@ -1,3 +1,4 @@
+import type { SurveyDeps } from '../../data/paths/survey.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
@@ -22,7 +23,7 @@ const MOVE_RECHECK_MS = 500
  * Advances the handovers between services, and deletes resources that a stack no longer declares
  * once the last task that uses them has stopped.
  */
-export function stackReconciler(deps: LoopDeps): LeaderLoop {
+export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
   const { store, clock } = deps
   /** Whether any stack has resources pending removal. If not, task changes are ignored. */
   let isWaiting = false

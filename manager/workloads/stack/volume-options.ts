@@ -53,7 +53,9 @@ export function deployVolumeOptions(
       const spec = record.spec && { ...record.spec, ...want }
       // A volume's copies would tie its tasks to a node, even though a share does not.
       const copies = isRemote(want.driver, want.options) ? [] : record.copies
-      tx.update('volume', { ...record, spec, copies, isRecreated: true })
+      // The old device's marks would make the new one look like an empty stand-in for it.
+      const marks = have.options['device'] === want.options['device'] ? record.marks : []
+      tx.update('volume', { ...record, spec, copies, marks, isRecreated: true })
       planRecreation(plan, name, settingsOf(old), want)
       plan.warn(leftOverWarnings(tx, name, outdated, before))
     } else plan.warn(mismatchWarnings(tx, declared.name, name, { have, want, isChanged: !!old }))

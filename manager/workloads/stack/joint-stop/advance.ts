@@ -22,6 +22,7 @@ import {
   observedState,
 } from '../../../../services/model/task.ts'
 import { isPaused } from '../../../../services/model/update.ts'
+import { type SurveyDeps, surveyPaths } from '../../../data/paths/survey.ts'
 import { stopTask } from '../../../gate/stop.ts'
 import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
@@ -29,21 +30,38 @@ import { deleteService } from '../../../state/delete-service.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { transition } from '../../rollout/machine.ts'
 import { pointToSuccessor } from '../network-moves.ts'
+import { isMissing, missingDeviceText, newDevices } from './devices.ts'
 import { hasBegun, type JointStop, jointStops, oldTasks } from './find.ts'
 import { isPulled, newPullJob, type Pull, pullJobs, pullsOf } from './pulls.ts'
 import { stopObstacle } from './wait.ts'
 
 /** @returns whether any joint stop is unfinished */
-export async function advanceJointStops(deps: LoopDeps, writer: LoopWriter): Promise<boolean> {
+export async function advanceJointStops(
+  deps: LoopDeps & SurveyDeps,
+  writer: LoopWriter,
+): Promise<boolean> {
   const { store, clock, random } = deps
   const stops = store.view(jointStops)
   const wanted = new Set<string | undefined>()
+  const paths = store.view(tx =>
+    stops
+      .filter(stop => !hasBegun(tx, stop) && !stopObstacle(tx, stop))
+      .flatMap(stop => newDevices(tx, stop).map(({ path }) => path)),
+  )
+  const survey = paths.length > 0 ? await surveyPaths(deps, [...new Set(paths)]) : undefined
   for (const { subject, services } of stops)
     await writer.one({ kind: 'service', id: services[0]?.id ?? '' }, tx => {
       // A deploy or a rollback may have changed the stack since the stops were listed.
       const stop = jointStops(tx).find(each => each.subject === subject)
       if (!stop) return
-      if (!stopObstacle(tx, stop)) return stopServices(tx, stop, clock.now())
+      if (!stopObstacle(tx, stop)) {
+        const devices = hasBegun(tx, stop) ? [] : newDevices(tx, stop)
+        // The next pass looks for a device that has been declared since the survey.
+        if (devices.some(({ path }) => !paths.includes(path))) return
+        const missing = survey && devices.find(device => isMissing(device, survey))
+        if (missing) return pause(tx, missing.service, missingDeviceText(tx, missing), clock.now())
+        return stopServices(tx, stop, clock.now())
+      }
       if (hasBegun(tx, stop)) return
       for (const pull of pullsOf(tx, stop)) advancePull(tx, pull, () => newId(random), clock.now())
     })
@@ -70,13 +88,17 @@ function advancePull(tx: Tx, pull: Pull, nextId: () => string, nowMs: number): v
   if (isPaused(service) || isPulled(pull)) return
   if (!job) tx.create('service', newPullJob(pull, nextId(), nowMs))
   else if (task && observedState(task) === TaskState.REJECTED) {
-    // A rollback of this service alone would let the others be interrupted for a failed deploy.
     const failure = `its image could not be provided on ${nodeNameOf(tx, task.nodeId)}, so no task was stopped: ${task.status?.error}`
-    const reason = reasonOf(RolloutCode.PAUSED_BY_FAILURE, { failure })
-    tx.update('service', transition(service, { kind: 'pause', reason }, nowMs))
+    pause(tx, service, failure, nowMs)
   }
   // The job has lost its node or run out of time, so the next pass creates another one.
   else if (!job.runs?.current) deleteService(tx, job.id)
+}
+
+/** A rollback of this service alone would let the others be interrupted for a failed deploy. */
+function pause(tx: Tx, service: Service, failure: string, nowMs: number): void {
+  const reason = reasonOf(RolloutCode.PAUSED_BY_FAILURE, { failure })
+  tx.update('service', transition(service, { kind: 'pause', reason }, nowMs))
 }
 
 function stopServices(tx: Tx, stop: JointStop, nowMs: number): void {
