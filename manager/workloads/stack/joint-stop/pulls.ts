@@ -96,7 +96,9 @@ function nodesWithoutImage(tx: ReadTx, service: Service): readonly string[] {
     return used
       .filter(({ id, description }) => !having.has(id) && supports(description, 'oneOffCommands'))
       .map(({ id }) => id)
-  const canRun = tx.list('node').some(node => acceptsTasks(node) && nodeMatches(service, node))
+  const eligible = tx.list('node').filter(node => acceptsTasks(node) && nodeMatches(service, node))
+  const canRun = eligible.length > 0
+  if (canRun && !eligible.some(node => supports(node.description, 'oneOffCommands'))) return []
   // A global service has no task to wait for if no node qualifies.
   return having.size > 0 || (!canRun && service.spec?.mode === 'global') ? [] : ['']
 }
