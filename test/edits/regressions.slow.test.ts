@@ -99,6 +99,10 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([{ ...HOST, ...ROUTE }]),
     aStep([{ ...ROUTE, dependsOn: ['s2'] }, {}, HOST]),
   ],
+  'a service holds no place for the host port that it has given to its dependency': [
+    aStep([{ ...HOST, replicas: 3, dependsOn: ['s2'] }, {}]),
+    aStep([{ replicas: 3, dependsOn: ['s2'] }, HOST]),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 

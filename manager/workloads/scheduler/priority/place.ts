@@ -137,6 +137,8 @@ function restartPlace(
   if (next ? !['', last.nodeId].includes(next.nodeId) : !getsSuccessor(tasks, isOfJob))
     return undefined
   const task = next ?? last
+  // A revision that was stopped for another service never starts again.
+  if (service.yieldedVersion && task.specVersion <= service.yieldedVersion) return undefined
   const common = commonResources(demandOf(last.spec), demandOf(task.spec))
   const resources = unshared(common, task, last.nodeId, tasks)
   const ports = boundPorts(last).filter(port => boundPorts(task).includes(port))
