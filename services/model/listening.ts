@@ -1,8 +1,16 @@
 // The ports on which a task should listen, and what its agent has reported about them.
-import { type Listeners, PortProtocol, type Task, TaskState } from '../../proto/index.ts'
+import {
+  type Listeners,
+  PortProtocol,
+  type Service,
+  type Task,
+  TaskState,
+} from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
 import { publishedTargets } from '../routes/address.ts'
+import { watchConfig } from './working-revision.ts'
 
+const LIMIT_MS = 120_000
 /** How long ports that the spec does not declare may delay a task's readiness. */
 export const UNDECLARED_PORTS_MS = 30_000
 /** Among more UDP ports than this, consecutive ones are taken to open on demand, as for RTP. */
@@ -38,6 +46,15 @@ export function surveyedUdpSockets(task: Task): readonly string[] {
 export function awaitsPorts(task: Pick<Task, 'status'>): boolean {
   const { state, reason } = task.status ?? {}
   return state === TaskState.STARTING && (reason === 'awaiting-port' || reason === 'not-listening')
+}
+
+/** Returns how long a task may take to open a port on which its predecessor listened. */
+export function listenLimitMs(service: Service): number {
+  return Math.max(
+    LIMIT_MS,
+    service.spec?.update?.monitorMs ?? 0,
+    watchConfig(service)?.monitorMs ?? 0,
+  )
 }
 
 /** Whether a new version has not opened its ports in time, although the previous version listened. */

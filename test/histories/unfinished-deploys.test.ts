@@ -68,9 +68,9 @@ t.test('a route stays with its service while the successor does not listen', asy
 })
 
 const onSubnet = (subnet: number, mode = 'replicated'): string => `services:
-  db: { image: "store:1", volumes: ["data:/data"] }
   web: { image: "web:1", volumes: ["files:/files"], deploy: { mode: ${mode} } }
-volumes: { data: {}, files: {} }
+  proxy: { image: "proxy:1", depends_on: [web], deploy: { replicas: 3 } }
+volumes: { files: {} }
 networks: { default: { ipam: { config: [{ subnet: 10.${subnet}.0.0/24 }] } } }`
 
 t.test('a deploy returns once the tasks have left a replaced network', async t => {
@@ -82,10 +82,7 @@ t.test('a deploy returns once the tasks have left a replaced network', async t =
     list('task')
       .filter(isRunnable)
       .map(({ networks, status }) => [networks.length, status?.state]),
-    [
-      [1, TaskState.RUNNING],
-      [1, TaskState.RUNNING],
-    ],
+    Array.from({ length: 4 }, () => [1, TaskState.RUNNING]),
   )
 })
 

@@ -7,9 +7,10 @@ import {
   isReachedOnlyByName,
   publishedTcpPorts,
   surveyedUdpSockets,
+  listenLimitMs,
 } from '../../../services/model/listening.ts'
 import { isDesired, isJobTask, isSameSlot } from '../../../services/model/task.ts'
-import { limitOf, mayFailAfter, openDeclaredPorts } from './port-wait.ts'
+import { mayFailAfter, openDeclaredPorts } from './port-wait.ts'
 import { isRunning } from './slots.ts'
 
 /** What the tasks of one service have reported, indexed once for all tasks that a plan creates. */
@@ -48,7 +49,7 @@ export class SocketHistory {
     const mayFail = sidecars.length === 0 && mayFailAfter(predecessor, service)
     const failsIfClosed = mayFail && isPrompt && (wait?.required ?? true)
     return {
-      ...(wait ?? { ports: [], limitMs: limitOf(service), required: false, retargeted: [] }),
+      ...(wait ?? { ports: [], limitMs: listenLimitMs(service), required: false, retargeted: [] }),
       inherited: { names, failsAtLoopback: mayFail, failsIfClosed },
     }
   }

@@ -11,16 +11,16 @@ import {
 import {
   isReachedOnlyByName,
   awaitsPorts,
+  listenLimitMs,
   publishedTcpPorts,
   routedPorts,
 } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
-import { mayFailRevision, watchConfig } from '../../../services/model/working-revision.ts'
+import { mayFailRevision } from '../../../services/model/working-revision.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */
 const FIRST_LIMIT_MS = 30_000
-const LIMIT_MS = 120_000
 
 /** Returns the task that shows best on which ports the service listens. */
 export function precedentOf(tasks: readonly Task[]): Task | undefined {
@@ -54,7 +54,7 @@ export function portWaitOf(
   return {
     ports: [...new Set([...ports, ...retargeted])],
     retargeted,
-    limitMs: limitOf(service),
+    limitMs: listenLimitMs(service),
     required: mayFailAfter(precedent, service),
   }
 }
@@ -69,14 +69,6 @@ function retargetedPorts(task: Task, precedent: Task): number[] {
   return tcpPorts(task)
     .filter(({ published, target }) => working.has(published) && !listensOn(precedent, target))
     .map(({ target }) => target)
-}
-
-export function limitOf(service: Service): number {
-  return Math.max(
-    LIMIT_MS,
-    service.spec?.update?.monitorMs ?? 0,
-    watchConfig(service)?.monitorMs ?? 0,
-  )
 }
 
 /** Whether a task that replaces this one belongs to an update that can fail. */

@@ -1,12 +1,11 @@
 // Finds the ports and routes that have yet to pass to a successor, for which its deploy waits.
 // @see docs/design/handover.md#when-a-deploy-ends
 import type { Service, Task } from '../../../../proto/index.ts'
-import { listens, silenceText } from '../../../../services/model/listening.ts'
+import { listenLimitMs, listens, silenceText } from '../../../../services/model/listening.ts'
 import { publishedTargets } from '../../../../services/routes/address.ts'
 import { type TrafficHandover, trafficHandovers } from '../../../nodes/routes/handovers.ts'
 import { pendingMoves } from '../../../nodes/routes/moves.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { limitOf } from '../../orchestrator/port-wait.ts'
 import { servingTasks } from './readiness.ts'
 
 /** Returns the IDs of the services whose ports or routes another service is still serving. */
@@ -33,7 +32,7 @@ export function takeoverBy(tx: ReadTx, successor: Service, nowMs: number): Takeo
   const isOverdue = ({ status, portWait }: Task): boolean => {
     // A task that does not listen has become RUNNING only at the end of its own wait.
     const startedAtMs = (status?.runningAtMs || nowMs) - (portWait?.limitMs ?? 0)
-    return nowMs - startedAtMs >= limitOf(successor)
+    return nowMs - startedAtMs >= listenLimitMs(successor)
   }
   const silent = tasks.find(task => !listens(task) && isOverdue(task))
   return { failure: silent && `cannot take over its ports or routes: ${silenceText(silent)}` }
