@@ -71,7 +71,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/stopped.ts': 'request',
     'workloads/rollout/loop.ts': 'request',
     'workloads/scheduler/priority/evictions.ts': 'eviction',
-    'workloads/stack/joint-stop/advance.ts': 'request',
+    'workloads/joint-stop/advance.ts': 'request',
   })
 })
 
@@ -113,8 +113,8 @@ t.test(
       // A pruned service without a serving task.
       'manager/workloads/stack/handover/begin.ts',
       // Pull jobs, which never start.
-      'manager/workloads/stack/joint-stop/advance.ts',
-      'manager/workloads/stack/joint-stop/advance.ts',
+      'manager/workloads/joint-stop/advance.ts',
+      'manager/workloads/joint-stop/advance.ts',
       // The user removes the stack.
       'manager/workloads/stack/removal.ts',
       'manager/workloads/stack/removal.ts',

@@ -19,7 +19,7 @@ import { isActive, isStandalone, taskName } from '../../../services/model/task.t
 import { exclusiveVolumes } from '../../data/volumes/exclusive.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { stackOf } from '../stack/labels.ts'
+import { stackOf } from '../revisions/stacks.ts'
 
 /**
  * Only spares the user a wait. The scheduler is what keeps two tasks off an exclusive volume.

@@ -26,7 +26,7 @@ import { hasOlderImage } from '../rollout/working.ts'
 import type { ServiceFacts, TaskFacts } from './plan.ts'
 import { isDataHome } from './slot/local-data.ts'
 import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
-import { jointStopWaits } from '../stack/joint-stop/wait.ts'
+import { jointStopWaits } from '../joint-stop/wait.ts'
 
 /** Read once for all the services of a transaction. */
 export interface ClusterFacts {

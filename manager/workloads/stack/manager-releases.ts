@@ -5,8 +5,8 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { changesMode } from '../../../services/model/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { isOn } from './attachments.ts'
-import { networkMoves } from './network-moves.ts'
+import { isOn } from '../networks/attachments.ts'
+import { networkMoves } from '../networks/moves.ts'
 import type { StackComparison } from './pipeline/comparison.ts'
 
 /** Returns a manager that runs a release before 0.6, if there is one. */

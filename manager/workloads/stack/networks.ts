@@ -25,7 +25,7 @@ import {
   changedSettings,
   replacementSpec,
 } from './network-settings.ts'
-import { outsideWorkloads } from './network-users.ts'
+import { outsideWorkloads } from '../networks/users.ts'
 import { requireOwnedByStack, requireExternalExists, nodesWithNetwork } from './ownership.ts'
 
 interface DeployedNetwork {

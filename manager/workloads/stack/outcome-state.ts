@@ -13,7 +13,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { hookName } from '../rollout/hook.ts'
 import { pendingSuccessors, takeoverBy } from './handover/pending.ts'
 import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
-import { isLeavingNetwork, networkMoves } from './network-moves.ts'
+import { isLeavingNetwork, networkMoves } from '../networks/moves.ts'
 import { excusesOf } from './outcome-blame.ts'
 import { decideOutcome, hasChanged, type StackService } from './outcome.ts'
 

@@ -3,7 +3,7 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { outgoingSpec } from '../../../services/model/working-revision.ts'
-import { isOn } from './attachments.ts'
+import { isOn } from '../networks/attachments.ts'
 
 /** Use it only while the transaction does not change. */
 export class StackPeers {

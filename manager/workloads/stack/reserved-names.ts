@@ -6,7 +6,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { aliasesOf, networksOf } from './attachments.ts'
+import { aliasesOf, networksOf } from '../networks/attachments.ts'
 import { partsOf, stackOf } from './labels.ts'
 
 type Names = ReadonlySet<string>

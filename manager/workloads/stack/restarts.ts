@@ -4,7 +4,7 @@ import type { Tx } from '../../state/store/types.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { dependsOn } from '../../gate/dependents.ts'
-import { isOn, networksOf, releasedVirtualIps } from './attachments.ts'
+import { isOn, networksOf, releasedVirtualIps } from '../networks/attachments.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
 import type { StackPlanBuilder } from './pipeline/plan.ts'
 

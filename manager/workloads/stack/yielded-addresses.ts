@@ -19,7 +19,7 @@ import { handoverOrder } from './effects/order.ts'
 import { partsOf, stackOf } from './labels.ts'
 import { cachedAddressTexts } from './lost-peers.ts'
 import { StackPeers } from './peers.ts'
-import { workloadText } from './network-users.ts'
+import { workloadText } from '../networks/users.ts'
 import type { StackPlanBuilder } from './pipeline/plan.ts'
 
 /** Call this once the stack's networks and services have been written to `tx`. */

@@ -1,12 +1,12 @@
 // Marks the services that a joint stop interrupts, including one that an earlier deploy has begun.
-import { make } from '../../../../proto/codec.ts'
-import { v1 } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
-import type { StackComparison } from '../pipeline/comparison.ts'
-import type { StackPlanBuilder } from '../pipeline/plan.ts'
-import { jointStops, oldTasks } from './find.ts'
+import { make } from '../../../proto/codec.ts'
+import { v1 } from '../../../proto/index.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { interruption } from '../../../services/model/step-marks.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import type { StackComparison } from './pipeline/comparison.ts'
+import type { StackPlanBuilder } from './pipeline/plan.ts'
+import { jointStops, oldTasks } from '../joint-stop/find.ts'
 
 export function describeJointStops(
   tx: ReadTx,

@@ -1,12 +1,12 @@
 // Looks for new bind devices on the nodes before a joint stop. Whether a share can be mounted is
 // known only when a task starts.
-import type { Service, TaskSpec } from '../../../../proto/index.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { bindDevice } from '../../../../services/model/volume-driver.ts'
-import type { PathSurvey } from '../../../data/paths/surveyed.ts'
-import { declaredMounts, recreatedVolumes } from '../../../data/volumes/driver-options.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
+import type { Service, TaskSpec } from '../../../proto/index.ts'
+import { nodeNameOf } from '../../../services/model/object-names.ts'
+import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { bindDevice } from '../../../services/model/volume-driver.ts'
+import type { PathSurvey } from '../../data/paths/surveyed.ts'
+import { declaredMounts, recreatedVolumes } from '../../data/volumes/driver-options.ts'
+import type { ReadTx } from '../../state/store/types.ts'
 import { type JointStop, oldTasks } from './find.ts'
 
 /** A directory that a service's next task on a node mounts, and its old task does not. */

@@ -28,7 +28,7 @@ import { gapLimit, isWrittenOff } from '../../gate/handover.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
-import { stackOf } from './labels.ts'
+import { stackOf } from '../revisions/stacks.ts'
 
 export interface NetworkMove {
   readonly old: Network

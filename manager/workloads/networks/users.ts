@@ -6,7 +6,7 @@ import { isRunnable } from '../../../services/model/task.ts'
 import { outgoingSpec } from '../../../services/model/working-revision.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
-import { stackOf } from './labels.ts'
+import { stackOf } from '../revisions/stacks.ts'
 
 /** Describes each service and container outside the stack that is attached to the network. */
 export function outsideWorkloads(tx: ReadTx, stack: string, networkId: string): readonly string[] {

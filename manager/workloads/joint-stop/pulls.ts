@@ -1,19 +1,19 @@
 // Gets new images onto the nodes before a joint stop. The new tasks cannot do that themselves,
 // because their network or volume does not exist yet. A *pull job* is a one-off command that has
 // nothing but the image, and is never allowed to start.
-import { make } from '../../../../proto/codec.ts'
-import { type Service, type Task, TaskState, v1 } from '../../../../proto/index.ts'
-import { supports } from '../../../../proto/log-format.ts'
-import { groupBy, memoized } from '../../../../runtime/collections.ts'
-import { acceptsTasks } from '../../../../services/model/node.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { isRunnable, observedState } from '../../../../services/model/task.ts'
-import { referencedService } from '../../../state/name-binding.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
-import { newService } from '../../admission/service.ts'
-import { oneOffJob } from '../../one-off/job.ts'
+import { make } from '../../../proto/codec.ts'
+import { type Service, type Task, TaskState, v1 } from '../../../proto/index.ts'
+import { supports } from '../../../proto/log-format.ts'
+import { groupBy, memoized } from '../../../runtime/collections.ts'
+import { acceptsTasks } from '../../../services/model/node.ts'
+import { hasSameImage } from '../../../services/model/same-tasks.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
+import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { referencedService } from '../../state/name-binding.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { newService } from '../admission/service.ts'
+import { oneOffJob } from '../one-off/job.ts'
 import type { JointStop } from './find.ts'
 
 /** A node that has not run the image of a service's newest spec. */

@@ -1,16 +1,16 @@
 // Finds the services whose tasks have to stop together, because they all use a network or a volume
 // that can be created again only once nothing uses it.
 // @see docs/design/replacement.md#joint-stops
-import { RolloutStage, type Service, type Task } from '../../../../proto/index.ts'
-import { addTo, memoized } from '../../../../runtime/collections.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
-import { isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { createdAtMs, isRunnable } from '../../../../services/model/task.ts'
-import { servicesByNetwork } from '../../../allocator/replaced-networks.ts'
-import { outdatedVolume, recreatedVolumes } from '../../../data/volumes/driver-options.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
-import { type NetworkMove, networkMoves, servicesOn, uses } from '../network-moves.ts'
+import { RolloutStage, type Service, type Task } from '../../../proto/index.ts'
+import { addTo, memoized } from '../../../runtime/collections.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
+import { createdAtMs, isRunnable } from '../../../services/model/task.ts'
+import { servicesByNetwork } from '../../allocator/replaced-networks.ts'
+import { outdatedVolume, recreatedVolumes } from '../../data/volumes/driver-options.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { type NetworkMove, networkMoves, servicesOn, uses } from '../networks/moves.ts'
 
 export interface JointStop {
   /** For users, such as "network shop_default". */

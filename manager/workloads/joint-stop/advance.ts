@@ -1,7 +1,7 @@
 // Carries out joint stops: it pulls the new images, and then stops the services as `stack stop`
 // does, so that they start again in dependency order and with their newest revisions.
 // @see docs/design/replacement.md#joint-stops
-import { make } from '../../../../proto/codec.ts'
+import { make } from '../../../proto/codec.ts'
 import {
   RolloutCode,
   RolloutStage,
@@ -9,27 +9,22 @@ import {
   type Task,
   TaskState,
   v1,
-} from '../../../../proto/index.ts'
-import { newId } from '../../../../runtime/random.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
-import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import {
-  isJobTask,
-  isRunnable,
-  isVacating,
-  observedState,
-} from '../../../../services/model/task.ts'
-import { isPaused } from '../../../../services/model/update.ts'
-import { type SurveyDeps, surveyPaths } from '../../../data/paths/survey.ts'
-import { stopTask } from '../../../gate/stop.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
-import { deleteService } from '../../../state/delete-service.ts'
-import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { transition } from '../../rollout/machine.ts'
-import { pointToSuccessor } from '../network-moves.ts'
+} from '../../../proto/index.ts'
+import { newId } from '../../../runtime/random.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { reasonOf } from '../../../services/model/rollout-text.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { isJobTask, isRunnable, isVacating, observedState } from '../../../services/model/task.ts'
+import { isPaused } from '../../../services/model/update.ts'
+import { type SurveyDeps, surveyPaths } from '../../data/paths/survey.ts'
+import { stopTask } from '../../gate/stop.ts'
+import type { LoopDeps } from '../../loops/loop.ts'
+import type { LoopWriter } from '../../loops/writer.ts'
+import { deleteService } from '../../state/delete-service.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { transition } from '../rollout/machine.ts'
+import { pointToSuccessor } from '../networks/moves.ts'
 import { isMissing, missingDeviceText, newDevices } from './devices.ts'
 import { hasBegun, type JointStop, jointStops, oldTasks } from './find.ts'
 import { isPulled, newPullJob, type Pull, pullJobs, pullsOf } from './pulls.ts'
