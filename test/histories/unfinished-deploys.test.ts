@@ -68,8 +68,12 @@ t.test('a route stays with its service while the successor does not listen', asy
 })
 
 const onSubnet = (subnet: number, mode = 'replicated'): string => `services:
-  web: { image: "web:1", volumes: ["files:/files"], deploy: { mode: ${mode} } }
-  proxy: { image: "proxy:1", depends_on: [web], deploy: { replicas: 3 } }
+  api: { image: "api:1", deploy: { replicas: 3 } }
+  web:
+    image: web:1
+    volumes: ["files:/files"]
+    depends_on: [api]
+    deploy: { mode: ${mode}, update_config: { monitor: 30s } }
 volumes: { files: {} }
 networks: { default: { ipam: { config: [{ subnet: 10.${subnet}.0.0/24 }] } } }`
 
