@@ -26,7 +26,7 @@ export function addYieldingEffects(
     // The members of a group stop only as the group allows.
     const stopsAll =
       stopsFirst &&
-      !own.interrupts &&
+      (!own.interrupts || own.order === Order.START_FIRST) &&
       own.order !== Order.BY_MEMBER &&
       runningTasks(tx, from).length > 0
     const orderReason = `${nameOf(to)} takes over what its tasks hold`
