@@ -51,7 +51,6 @@ const TRIED: Readonly<Record<string, string>> = {
   'service replace': 'test/e2e/commands/cluster.ts',
   'service revert': 'test/e2e/commands/services.ts',
   'service scale': 'test/e2e/commands/services.ts',
-  'stack rm': 'test/cli/advice.test.ts',
   'stack rollback': 'test/e2e/commands/stacks.ts',
   'stack start': 'test/e2e/commands/stacks.ts',
   'stack stop': 'test/e2e/commands/stacks.ts',
@@ -72,6 +71,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   deploy: 'users specify their own file',
   'git link': 'users fill in the options to change',
   'host add': 'it needs SSH to another host',
+  'stack rm': 'users first save the data of the volume that it lets them remove',
   'manager repair': 'hosts of the lab need --data-dir; test/e2e/wal.slow.test.ts gives it',
   'network create':
     'it needs a configuration on the engines; test/e2e/local-networks.slow.test.ts has one',

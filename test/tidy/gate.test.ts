@@ -107,14 +107,14 @@ t.test(
       'manager/gate/predecessors.ts',
       // Defines deleteService().
       'manager/state/delete-service.ts',
+      // Pull jobs, which never start.
+      'manager/workloads/joint-stop/advance.ts',
+      'manager/workloads/joint-stop/advance.ts',
       'manager/workloads/one-off/loop.ts',
       // The job of a hook.
       'manager/workloads/rollout/loop.ts',
       // A pruned service without a serving task.
       'manager/workloads/stack/handover/begin.ts',
-      // Pull jobs, which never start.
-      'manager/workloads/joint-stop/advance.ts',
-      'manager/workloads/joint-stop/advance.ts',
       // The user removes the stack.
       'manager/workloads/stack/removal.ts',
       'manager/workloads/stack/removal.ts',
