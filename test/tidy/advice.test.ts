@@ -71,7 +71,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   deploy: 'users specify their own file',
   'git link': 'users fill in the options to change',
   'host add': 'it needs SSH to another host',
-  'stack rm': 'users first save the data of the volume that it lets them remove',
+  'stack rm': 'it is followed by a volume removal that can delete data',
   'manager repair': 'hosts of the lab need --data-dir; test/e2e/wal.slow.test.ts gives it',
   'network create':
     'it needs a configuration on the engines; test/e2e/local-networks.slow.test.ts has one',
