@@ -47,31 +47,47 @@ export function dataMounts(spec: ServiceSpec | null): readonly DataMount[] {
 }
 
 /** Call this after all services of the change have been written to `tx`. */
-export function mountChangeWarnings(tx: ReadTx, before: Service): readonly string[] {
+export function mountChangeWarnings(
+  tx: ReadTx,
+  before: Service,
+  passed?: readonly string[],
+): readonly string[] {
   const after = tx.get('service', before.id)
   if (!after || after.spec === before.spec) return []
   return [
-    ...abandonedData(tx, before, after),
+    ...abandonedData(tx, before, after, passed),
     ...emptyCopies(tx, before, after),
     ...emptyKeptVolumes(before, after),
   ]
 }
 
-/** Describes the data that the service had before a change, and no longer finds in its place. */
-export function abandonedData(tx: ReadTx, before: Service, after: Service): readonly string[] {
+/**
+ * Describes the data that the service had before a change, and no longer finds in its place.
+ * @param passed the locations that the same change gives to another service
+ */
+export function abandonedData(
+  tx: ReadTx,
+  before: Service,
+  after: Service,
+  passed: readonly string[] = [],
+): readonly string[] {
   // After a change of mode, the records of both modes name the same anonymous volume.
   const covered = new Set(coveredVolumes(tx, before, after))
-  return [...dataLeftBehind(tx, before), ...movedMounts(tx, before, after), ...covered]
+  return [...dataLeftBehind(tx, before, passed), ...movedMounts(tx, before, after), ...covered]
 }
 
 /**
  * Describes the data that the service used to write, and the volumes that it used to read and that
  * no service still mounts. A writer that loses its mount writes into its container instead.
  */
-function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
+function dataLeftBehind(
+  tx: ReadTx,
+  { id, spec }: Service,
+  passed: readonly string[],
+): readonly string[] {
   const own = dataMounts(tx.get('service', id)?.spec ?? null)
   return dataMounts(spec).flatMap(({ mount, location }) => {
-    if (mount.readOnly && !volumeOfMount(mount)) return []
+    if ((mount.readOnly && !volumeOfMount(mount)) || passed.includes(location)) return []
     if (isVolatile(location) || own.some(each => each.location === location)) return []
     const mountsIt = (other: Service): boolean =>
       other.id !== id && dataMounts(other.spec).some(each => pathsOverlap(each.location, location))

@@ -53,6 +53,7 @@ export function dataWarnings(
   tx: ReadTx,
   earlier: readonly Service[],
   declared: ServicesBefore,
+  passed: ReadonlyMap<string, readonly string[]>,
 ): readonly string[] {
   const added = addedServices(tx, declared)
   const missed = [...declared].flatMap(([id, before]) => {
@@ -61,7 +62,9 @@ export function dataWarnings(
   })
   const changed = earlier.flatMap(old => {
     if (declared.has(old.id))
-      return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
+      return mountChangeWarnings(tx, old, passed.get(old.id)).map(
+        text => `service ${nameOf(old)}: ${text}`,
+      )
     if (isKept(tx, old.id))
       return added
         .flatMap(service => leftOverWriters(old, service))

@@ -22,6 +22,7 @@ import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { dataLocations, orphanedDataTexts } from './data.ts'
 import { closedEntranceTexts } from './entrances.ts'
+import { passedData } from '../handover/holdings.ts'
 import { failureOutcome } from './failure.ts'
 import { addJoinedEffects } from './joined.ts'
 import { modeChangeOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
@@ -43,6 +44,7 @@ export function addServiceEffects(
   const earlierGroups = new Map(
     comparison.groups.flatMap(group => group.services.map(({ id }) => [id, group] as const)),
   )
+  const passed = passedData(comparison.handovers)
   const isAtomic = rollsBackAsWhole(tx, declared)
   for (const [id, old] of before) {
     const staged = tx.get('service', id)
@@ -68,9 +70,10 @@ export function addServiceEffects(
     const text = condition + interruptionText(own, group)
     const marks = [
       ...(own.interrupts && !isMarked ? [interruption(text)] : []),
-      ...(old && old.spec !== staged.spec ? abandonedData(tx, old, staged) : []).map(
-        dataLeftBehind,
-      ),
+      ...(old && old.spec !== staged.spec
+        ? abandonedData(tx, old, staged, passed.get(id))
+        : []
+      ).map(dataLeftBehind),
     ]
     const routes = old ? [] : (staged.spec?.routes ?? [])
     const details = routes.map(route => `serves ${routeId(route)}`)

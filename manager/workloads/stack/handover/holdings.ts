@@ -84,6 +84,17 @@ export function unheldBy(services: readonly Service[]): (old: Service) => readon
   return old => holdingsOf(old, old.spec).filter(isUnheld)
 }
 
+/** Returns the locations of the data that passes as a whole, by the ID of its old holder. */
+export function passedData(
+  handovers: readonly ServiceHandover[],
+): ReadonlyMap<string, readonly string[]> {
+  const passed = new Map<string, string[]>()
+  for (const { from, holdings } of handovers)
+    for (const [held, wanted] of holdings)
+      if (held.kind === 'data' && held.key === wanted.key) addTo(passed, from.id, held.key)
+  return passed
+}
+
 /** Includes what the revisions hold that the service still runs, or may return to. */
 function heldBy(service: Service): readonly Holding[] {
   const specs = new Set([effectiveService(service).spec, service.spec, service.workingSpec])

@@ -16,6 +16,7 @@ import { deployKeptVolumes } from '../kept-volumes.ts'
 import { partsOf } from '../labels.ts'
 import { deployIgnoredErrors } from '../migration-errors.ts'
 import { recordMovedRoutes } from '../handover/routes.ts'
+import { passedData } from '../handover/holdings.ts'
 import { beginHandovers } from '../handover/begin.ts'
 import { moveLeftOverServices } from '../network-steps.ts'
 import { reserveNames } from '../reserved-names.ts'
@@ -61,7 +62,7 @@ export function compare(
   yieldAddresses(tx, name, plan)
   restartDependents(tx, plan, before, update)
   plan.warn(deployIgnoredErrors(tx, declared, [...before.keys()]))
-  plan.warn(dataWarnings(tx, earlier, before))
+  plan.warn(dataWarnings(tx, earlier, before, passedData(handovers)))
 
   const specs = [...before.keys()].flatMap(id => tx.get('service', id)?.spec ?? [])
   const changes = plan.steps().filter(isChange)

@@ -151,6 +151,9 @@ t.test('data is located, and marked when it is left behind', async t => {
   t.equal(leaves(await plan([spec('web', 'v1', volume('other'))])), true, 'another volume')
   t.equal(leaves(await plan([spec('api', 'v1')])), true, 'removed')
   t.equal(leaves(await plan([spec('api', 'v1', volume('v'))])), false, 'renamed')
+  const passed = await plan([spec('web', 'v1'), spec('api', 'v1', volume('v'))])
+  t.equal(leaves(passed), false, 'given to another service')
+  t.notMatch(passed.warnings?.join(), 'left behind')
   await t.rejects(start([spec('api', 'v1')], { prune: true, failOnDataLeftBehind: true }), {
     code: 'FailedPrecondition',
   })
