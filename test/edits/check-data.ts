@@ -54,7 +54,7 @@ export function checkExclusion(evidence: Evidence): readonly string[] {
 }
 
 function conflicts(evidence: Evidence, a: Container, b: Container): readonly string[] {
-  const { file } = evidence
+  const { file, earlier, attempted } = evidence
   const others = exclusiveHoldings(b)
   const found = exclusiveHoldings(a).filter(each => others.includes(each))
   for (const mount of mountsOf(a.task)) {
@@ -64,8 +64,11 @@ function conflicts(evidence: Evidence, a: Container, b: Container): readonly str
     const isSameDevice = mount.volumeOptions['device'] === other.volumeOptions['device']
     if (isSameNode && !isSameDevice) found.push(`${mount.source}, with different devices`)
     const isSameData = isOnNode(mount) ? isSameNode : isSameDevice
-    const isShared = [a, b].every(
-      ({ task }) => file.services[inFile(task.serviceName)]?.volumes[inFile(mount.source)] === 'rw',
+    const isShared = [file, earlier, ...attempted].some(each =>
+      [a, b].every(
+        ({ task }) =>
+          each?.services[inFile(task.serviceName)]?.volumes[inFile(mount.source)] === 'rw',
+      ),
     )
     // Replicas that write to one network volume together have no sole writer to protect.
     const hadReplicas = !isOnNode(mount) && [a, b].some(each => hadTwin(evidence, each))

@@ -38,6 +38,7 @@ function orderFault(evidence: Evidence, { name, effects }: StackStep): string | 
   )
   if (!effects) return stopped.length > 0 && 'a container stopped'
   const lostCapacity = fewestReady(evidence, own) < Math.min(before.length, after.length)
+  const isFinished = !crashing && !evidence.plan.some(({ blocked }) => blocked)
   switch (effects.order) {
     case Order.NO_RESTART:
     case Order.START:
@@ -45,12 +46,12 @@ function orderFault(evidence: Evidence, { name, effects }: StackStep): string | 
     case Order.STOP:
       return !crashing && after.length > 0 && 'a container still runs'
     case Order.START_FIRST:
-      if (!crashing && stopped.length < before.length) return 'an old container still runs'
+      if (isFinished && stopped.length < before.length) return 'an old container still runs'
       // A crashing container without a health check counts as ready until it exits.
       return lostCapacity && name !== crashing && 'a container stopped before another was ready'
     case Order.STOP_FIRST:
     case Order.BY_MEMBER:
-      if (!crashing && stopped.length < before.length) return 'an old container still runs'
+      if (isFinished && stopped.length < before.length) return 'an old container still runs'
       return replacements.some(({ old, next }) => overlap(old, next)) && 'two containers overlapped'
   }
 }

@@ -44,7 +44,12 @@ export function checkRequests(evidence: Evidence): readonly string[] {
   for (const step of serviceSteps(evidence)) {
     if (!isExcused(step.name) && wasDown(evidence, step.name) && !isCovered(evidence, step.name))
       faults.push(`requests: ${step.name} had no ready container, without a mark`)
-    if (hasConverged && isMarked(step) && !wasInterrupted(evidence, step))
+    if (
+      hasConverged &&
+      isMarked(step) &&
+      !wasInterrupted(evidence, step) &&
+      !hasGrown(evidence, step)
+    )
       faults.push(`requests: ${step.name} is marked, but nothing was interrupted`)
   }
   return faults
@@ -75,6 +80,12 @@ function isCovered(evidence: Evidence, service: string): boolean {
     if (isMember) members.add(inStack(name))
   const containers = [...members].flatMap(name => containersOf(evidence, name))
   return members.has(service) && fewestReady(evidence, containers) > 0
+}
+
+/** Added replicas may happen to be ready before the old task stops, which no plan can promise. */
+function hasGrown({ file, earlier }: Evidence, { name }: StackStep): boolean {
+  const [had, has] = [earlier, file].map(each => each?.services[inFile(name)]?.replicas)
+  return typeof had === 'number' && typeof has === 'number' && has > had
 }
 
 /** The mark of a handover is on the successor, and names the service that stops. */

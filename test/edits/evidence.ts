@@ -10,6 +10,8 @@ export interface Evidence extends Observation {
   readonly file: FileModel
   /** The file of the last deploy that converged. */
   readonly earlier: FileModel | undefined
+  /** The files of the deploys that have failed since, and whose tasks may still run. */
+  readonly attempted: readonly FileModel[]
   /** The service that got a crashing image. */
   readonly crashing: string | undefined
   /** The steps of the failed deploys since the last one that converged. */

@@ -56,6 +56,7 @@ class EditedStack {
   /** The latest revision that each text of the file has had. */
   readonly #revisions = new Map<string, number>()
   #file: FileModel | undefined
+  #attempted: readonly FileModel[] = []
   #unfinished: readonly StackStep[] = []
 
   constructor(cluster: SimulatedCluster) {
@@ -88,9 +89,17 @@ class EditedStack {
     if (!response) return { step, verdict, faults, output, evidence: undefined }
 
     const facts = { plan: response.steps, file: step.file, unfinished: this.#unfinished }
-    const evidence = { ...endObservation(), ...facts, earlier: this.#file, crashing, exit }
+    const evidence = {
+      ...endObservation(),
+      ...facts,
+      earlier: this.#file,
+      attempted: this.#attempted,
+      crashing,
+      exit,
+    }
     faults.push(...checkStatements(evidence), ...this.#checkPreview(response.steps))
     this.#unfinished = result.state === 'converged' ? [] : [...this.#unfinished, ...response.steps]
+    this.#attempted = result.state === 'converged' ? [] : [...this.#attempted, step.file]
     if (result.state === 'converged') {
       this.differences = all
       this.#file = step.file

@@ -46,15 +46,19 @@ export async function commandOutcome(
   const awaitsWatch = exit === 0 && !argv.includes('--detach')
   if (awaitsWatch) await settle(cluster)
   else if (exit === 0) await runUntilFinished(cluster, false, START_LIMIT_MS)
+  const blocked = blockedServices(cluster, plan.steps)
   const undone = servicesOf(cluster)
     .filter(({ id, updateStatus }) => !equal(updateStatus, statuses.get(id)))
+    // An update stops waiting for a blocked dependency in the end.
+    .filter(service => !blocked.has(nameOf(service)))
     .flatMap(service => whyUndone(service, argv.includes('rollback')))
   const faults = cluster.nodes.flatMap(node => node.faults.splice(0))
   const waiting = unfinished(cluster, awaitsWatch)
   const why = [...undone, ...faults, ...[...waiting.values()].flat(), ...error]
   if (undone.length > 0) return { ...result, state: 'undone', why }
   if (exit === 0 && why.length === 0) return { ...result, state: 'converged', why }
-  const isBlocked = faults.length === 0 && wasAnnounced(cluster, [...waiting.keys()], plan.steps)
+  const isAnnounced = [...waiting.keys()].every(service => blocked.has(nameOf(service)))
+  const isBlocked = faults.length === 0 && waiting.size > 0 && isAnnounced
   return { ...result, state: isBlocked ? 'blocked' : 'stuck', why }
 }
 
@@ -105,17 +109,19 @@ function unfinished(cluster: SimulatedCluster, includesWatch: boolean): Map<Serv
   return found
 }
 
-/** Whether the plan said that each of the services is blocked, or one that it depends on. */
-function wasAnnounced(
+/** Returns the names of the services that the plan says are blocked, and of their dependents. */
+function blockedServices(
   cluster: SimulatedCluster,
-  waiting: readonly Service[],
   steps: readonly StackStep[],
-): boolean {
+): ReadonlySet<string> {
   const blocked = new Set(steps.flatMap(step => (step.blocked ? step.name : [])))
-  // The iteration includes the names that it adds. A chain may pass through a running service.
+  // The iteration includes the names that it adds.
   for (const name of blocked)
-    for (const service of servicesOf(cluster))
-      if (service.spec?.rollout?.dependsOn.some(dependency => dependency.service === name))
+    for (const service of servicesOf(cluster)) {
+      // A reverted update has left its dependencies in the previous spec.
+      const specs = [service.spec, service.previousSpec]
+      if (specs.some(spec => spec?.rollout?.dependsOn.some(each => each.service === name)))
         blocked.add(nameOf(service))
-  return waiting.length > 0 && waiting.every(service => blocked.has(nameOf(service)))
+    }
+  return blocked
 }
