@@ -267,6 +267,8 @@ export class Invariants {
         other.nodeId === task.nodeId &&
         other.id !== task.id &&
         !(task.desiredState === TaskState.READY && slotOf(other) === slotOf(task)) &&
+        // A pending task's preassigned node has yet to be confirmed, against the same limit.
+        observedState(other) >= TaskState.ASSIGNED &&
         isActive(other),
     )
     if (most > 0 && bySlot(beside).size >= most)
