@@ -18,6 +18,7 @@ import type { StoreChange, ReadTx, Tx } from '../../state/store/types.ts'
 import { saveService } from '../revisions/history.ts'
 import { deleteService } from '../../state/delete-service.ts'
 import { type RolloutChanges, advance } from './advance.ts'
+import { withinLimit } from './size.ts'
 import { isBaked } from './canary.ts'
 import { compareConnections, type ConnectionComparison } from './connections.ts'
 import { hasRoutedCanary, ResponseSampler } from './response-sampler.ts'
@@ -123,7 +124,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         responses: samplers.get(id)?.counts,
         nowMs: clock.now(),
       })
-      write(tx, service, plan, deps.clock.now())
+      write(tx, service, withinLimit(service, plan), deps.clock.now())
       return plan
     },
   }
