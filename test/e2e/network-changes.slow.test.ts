@@ -1,6 +1,8 @@
 // Goal: one deploy changes the subnet of a stack's network. No request fails unless the old and the
 // new subnet overlap, in which case the plan marks the interruption and the stack comes back.
 // Method: uses three hosts with real engines, and a client service that calls a server by name.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { stringify } from 'yaml'
 import { until } from '../support/cluster.ts'
@@ -8,12 +10,12 @@ import { clusterFor } from '../support/e2e.ts'
 import { containersWith } from '../support/engine-api.ts'
 import { networkFixture, WAIT_MS } from './network/fixture.ts'
 
-const FILE = '/run/shop.yaml'
 const CALLS =
   'trap exit TERM; while sleep 0.2; do curl -sf -m 2 -o /dev/null http://web/ && echo served || echo failed; done'
 
 const cluster = await clusterFor(t, 'renet', { managers: 1 })
 const { h1 } = networkFixture(cluster)
+const FILE = join(h1.dir, 'shop.yaml')
 
 async function deploy(subnet: string): Promise<string> {
   const image = 'skein/tools:1'
@@ -22,7 +24,7 @@ async function deploy(subnet: string): Promise<string> {
     client: { image, command: ['sh', '-c', CALLS], depends_on: ['web'] },
   }
   const file = stringify({ services, networks: { default: { ipam: { config: [{ subnet }] } } } })
-  await h1.exec(['sh', '-c', `printf %s "$0" > ${FILE}`, file])
+  writeFileSync(FILE, file)
   const { code, stdout, stderr } = await cluster.skein(h1, 'stack', 'deploy', '-c', FILE, 'shop')
   if (code !== 0) throw new Error(stdout + stderr)
   return stdout + stderr
