@@ -6,9 +6,9 @@ import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
 import { clusterProblem } from '../../services/status/leader.ts'
 import { rolledBackText } from '../../services/status/updates.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { revisionsOf } from '../workloads/stack/history.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { AFFECTED_MAX, itemOf } from './conditions.ts'
+import { revisionsOf } from '../workloads/revisions/stacks.ts'
 
 export interface CompletedChange {
   readonly version: number

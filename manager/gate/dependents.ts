@@ -8,8 +8,9 @@ import { isDesired, isSameSlot, observedState, taskName } from '../../services/m
 import type { ReadTx } from '../state/store/types.ts'
 import { isDrainedFor } from '../../services/model/node.ts'
 import { waitOf } from '../../services/model/wait.ts'
-import { trusts } from '../state/name-binding.ts'
+import { trusts, referencedService } from '../state/name-binding.ts'
 import { labelledStack, storedOwner } from '../state/owner.ts'
+import { joinedService } from '../../services/model/joined.ts'
 
 /** How long a dependent may take to be replaced, and to exit after its grace period. */
 const LIMIT_MS = 120_000
@@ -77,6 +78,25 @@ export function dependentsAmong(
     for (const other of candidates)
       if (dependsOn(other, each) && counts(other, each)) chain.add(other)
   return [...chain].filter(each => !services.some(({ id }) => id === each.id))
+}
+
+/** Returns the services, and all that they depend on or join, even indirectly. */
+export function withPrerequisites(tx: ReadTx, services: readonly Service[]): readonly Service[] {
+  const found = new Map(services.map(service => [service.id, service]))
+  for (const client of found.values()) {
+    const { task, rollout } = client.spec ?? {}
+    const names = rollout?.dependsOn.map(each => each.service) ?? []
+    for (const name of names.concat(joinedService(task?.container) ?? [])) {
+      const server = referencedService(tx, client, name)
+      if (server && !found.has(server.id)) found.set(server.id, server)
+    }
+  }
+  return [...found.values()]
+}
+
+/** Whether the client depends on another service or joins it, even indirectly. */
+export function needsService(tx: ReadTx, client: Service, { id }: Service): boolean {
+  return id !== client.id && withPrerequisites(tx, [client]).some(each => each.id === id)
 }
 
 export function dependsOn({ spec }: Service, other: Service): boolean {

@@ -133,6 +133,13 @@ export function isWrittenOff(task: Task, node: Node | undefined): boolean {
   return isLostNode(node) && (!hasExclusiveVolume(task) || hasEnforcedLeases(node))
 }
 
+/** Returns a wait if the task's node can neither stop it nor be assumed to have stopped it. */
+export function unstoppableWait(task: Task, node: Node | undefined): Wait | undefined {
+  if (!node || isEngineUp(node) || isWrittenOff(task, node)) return undefined
+  const detail = 'cannot stop the old task'
+  return waitOf(WaitReason.WAIT_NODE, { subject: nodeName(node), detail })
+}
+
 function awaitSuccessor(successor: Task, context: GateContext): Wait {
   const { error = '' } = successor.status ?? {}
   const isStuck = error !== '' && observedState(successor) < TaskState.READY
@@ -148,12 +155,9 @@ function nodeObstacle(
   { predecessor, successor }: Handover,
   context: GateContext,
 ): Wait | undefined {
-  const [from, to] = [context.node(predecessor.nodeId), context.node(successor.nodeId)]
-  if (from && !isEngineUp(from) && !isWrittenOff(predecessor, from))
-    return waitOf(WaitReason.WAIT_NODE, {
-      subject: nodeName(from),
-      detail: 'cannot stop the old task',
-    })
+  const wait = unstoppableWait(predecessor, context.node(predecessor.nodeId))
+  if (wait) return wait
+  const to = context.node(successor.nodeId)
   if (to && !isReady(to))
     return waitOf(WaitReason.WAIT_NODE, {
       subject: nodeName(to),

@@ -9,6 +9,7 @@ import {
   type Task,
   TaskState,
   type Wait,
+  v1,
 } from '../../proto/index.ts'
 import { drainEndsWhenIdle } from '../../services/model/idle-drain.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
@@ -18,6 +19,7 @@ import { statusIn } from '../state/task-status.ts'
 import { isLasting } from '../../services/model/wait.ts'
 import type { Tx } from '../state/store/types.ts'
 import { type GroupCheckOptions, groupObstacle, requireMembers } from './group.ts'
+import { make } from '../../proto/codec.ts'
 
 /** The task has failed or is out of reach, or the user has asked for the stop. */
 export type UncheckedCause = Extract<
@@ -104,6 +106,13 @@ export function stopTogether(
     if (stop) tx.update('task', shutDown(task, stop, context))
   }
   return undefined
+}
+
+/** Marks a stopped task's slot to be started again in dependency order. It gets no more traffic. */
+export function asSuspended(task: Task, nowMs: number): Task {
+  const { fallback: _, ...leaving } =
+    task.leaving ?? make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs })
+  return { ...task, leaving: { ...leaving, suspended: true } }
 }
 
 function shutDown(task: Task, stop: TaskStop, context: StopContext): Task {

@@ -1,6 +1,6 @@
 import { allClaims } from '../nodes/routes/claims.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { servicesOf } from '../workloads/stack/history.ts'
+import { servicesOf } from '../workloads/revisions/stacks.ts'
 
 /**
  * Returns each route of a stack as `host/path`, which any user who can view the stack sees, and the

@@ -14,11 +14,11 @@ import { migrationFinding } from '../../services/status/git.ts'
 import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
 import { phaseWait } from '../../services/status/waits.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { revisionsOf } from '../workloads/stack/history.ts'
 import { partsOf } from '../workloads/stack/labels.ts'
 import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
 import { isDeployDue } from './decide.ts'
 import { waitCause, waitOf } from '../../services/model/wait.ts'
+import { revisionsOf } from '../workloads/revisions/stacks.ts'
 
 /**
  * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is

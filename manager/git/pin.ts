@@ -18,11 +18,11 @@ import { runsEarlierRelease } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { RESTORED } from '../data/cluster-restore/state.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { revisionsOf, servicesOf } from '../workloads/stack/history.ts'
 import { changedServices } from '../workloads/stack/outcome-state.ts'
 import { isUntried } from './decide.ts'
 import { isPinPending, isHalted, isPreparing, withPin } from './attempt.ts'
 import { differingVariables } from './reverted-variables.ts'
+import { revisionsOf, servicesOf } from '../workloads/revisions/stacks.ts'
 
 export interface PinChoice {
   /** If undefined, the newest commit is deployed, unless the link is paused. */

@@ -6,7 +6,6 @@ import { shortCommit } from '../../services/git/link-text.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import type { CallerIdentity } from '../access/principal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import { revisionsOf } from '../workloads/stack/history.ts'
 import {
   isHalted,
   isPinPending,
@@ -18,6 +17,7 @@ import {
 import { changedServices } from '../workloads/stack/outcome-state.ts'
 import { requireNoMigration } from './migration.ts'
 import { isLinkToken } from './tokens.ts'
+import { revisionsOf } from '../workloads/revisions/stacks.ts'
 
 /**
  * Returns the link whose attempt is the caller, if it is one.

@@ -31,11 +31,11 @@ import { withoutPreparation, withPin } from '../../git/attempt.ts'
 import { pinAfterChange } from '../../git/pin.ts'
 import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { servicesOf } from '../../workloads/stack/history.ts'
 import type { ControlDeps } from '../deps.ts'
 import { checkSequence, failedPrecondition } from '../sequence.ts'
 import { type SshSetup, setUpSsh } from './ssh.ts'
 import { linkStatus } from './status.ts'
+import { servicesOf } from '../../workloads/revisions/stacks.ts'
 
 const LINKS_MAX = 500
 

@@ -8,12 +8,12 @@ import { ROLLOUT_WAIT_MS, willFetch } from '../../git/decide.ts'
 import { runningMigration } from '../../git/migration.ts'
 import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { revisionsOf, servicesOf } from '../../workloads/stack/history.ts'
 import { changedServices } from '../../workloads/stack/outcome-state.ts'
 import type { ControlDeps } from '../deps.ts'
 import { updateWait } from '../../../services/model/stored-waits.ts'
 import { waitText } from '../../../services/model/wait.ts'
 import { linkWait } from './wait.ts'
+import { revisionsOf, servicesOf } from '../../workloads/revisions/stacks.ts'
 
 export function linkStatus(
   { gitLinks, clock }: ControlDeps,

@@ -4,8 +4,8 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isRoutine } from '../../../services/model/wait.ts'
 import { serviceWaits } from '../../../services/status/waits.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { servicesOf } from '../../workloads/stack/history.ts'
 import { retryWait } from '../../../services/git/waits.ts'
+import { servicesOf } from '../../workloads/revisions/stacks.ts'
 
 export function linkWait(tx: ReadTx, link: GitLink, nowMs: number): Wait | undefined {
   if (link.attempt?.state !== GitState.GIT_ROLLING_OUT) return retryWait(link)

@@ -26,7 +26,7 @@ import { findPreviousDeployment } from '../../workloads/stack/previous-deploymen
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
-import { declaredAt, revisionAt, revisionsOf } from '../../workloads/stack/history.ts'
+import { declaredAt, revisionAt } from '../../workloads/stack/history.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/labels.ts'
 import { referredBy } from '../../workloads/stack/leaving.ts'
 import { unsettledRevision } from '../../workloads/stack/outcome-state.ts'
@@ -62,6 +62,7 @@ import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { clusterWarnings } from '../service/warnings.ts'
 import { ignoresMigrationErrors } from '../../git/migration-errors.ts'
+import { revisionsOf } from '../../workloads/revisions/stacks.ts'
 
 /**
  * Updates the cluster to match a declared stack, in one transaction.

@@ -1,14 +1,12 @@
 // Carries out joint stops: it pulls the new images, and then stops the services as `stack stop`
 // does, so that they start again in dependency order and with their newest revisions.
 // @see docs/design/replacement.md#joint-stops
-import { make } from '../../../proto/codec.ts'
 import {
   RolloutCode,
   RolloutStage,
   type Service,
   type Task,
   TaskState,
-  v1,
 } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
@@ -18,7 +16,7 @@ import { isJob } from '../../../services/model/service.ts'
 import { isJobTask, isRunnable, isVacating, observedState } from '../../../services/model/task.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import { type SurveyDeps, surveyPaths } from '../../data/paths/survey.ts'
-import { stopTask } from '../../gate/stop.ts'
+import { stopTask, asSuspended } from '../../gate/stop.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import { deleteService } from '../../state/delete-service.ts'
@@ -123,9 +121,6 @@ function suspend(tx: Tx, stop: JointStop, service: Service, nowMs: number): void
     tx.update('service', transition(service, { kind: 'replace' }, nowMs))
   // Tasks that wait for the new network would start out of order. A job's new run is not repeated.
   const stops = (task: Task): boolean => stop.isOld(task) || (!!stop.move && !isJobTask(task))
-  for (const task of tx.tasksOfService(id).filter(isRunnable).filter(stops)) {
-    const stopped = stopTask(task, { cause: 'request' }, { nowMs, spec })
-    const leaving = stopped.leaving ?? make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs })
-    tx.update('task', { ...stopped, leaving: { ...leaving, suspended: true } })
-  }
+  for (const task of tx.tasksOfService(id).filter(isRunnable).filter(stops))
+    tx.update('task', asSuspended(stopTask(task, { cause: 'request' }, { nowMs, spec }), nowMs))
 }

@@ -10,11 +10,11 @@ import { hasSameImage } from '../../../services/model/same-tasks.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { isRunnable, observedState } from '../../../services/model/task.ts'
-import { referencedService } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { newService } from '../admission/service.ts'
 import { oneOffJob } from '../one-off/job.ts'
 import type { JointStop } from './find.ts'
+import { withPrerequisites } from '../../gate/dependents.ts'
 
 /** A node that has not run the image of a service's newest spec. */
 export interface Pull {
@@ -27,7 +27,8 @@ export interface Pull {
 
 export function pullsOf(tx: ReadTx, stop: JointStop): readonly Pull[] {
   const jobs = pullJobs(tx.list('service'))
-  return withDependencies(tx, stop.services)
+  // A stopped service starts again only after the services that it depends on or joins.
+  return withPrerequisites(tx, stop.services)
     .filter(wantsTasks)
     .flatMap(service =>
       nodesWithoutImage(tx, service).map(nodeId => {
@@ -64,17 +65,6 @@ export function newPullJob({ service, nodeId }: Pull, id: string, nowMs: number)
   const job = oneOffJob(service, spec, request, { id, nowMs, place })
   const oneOff = job.oneOff && { ...job.oneOff, released: false }
   return { ...job, oneOff, endpoint: newService(id, job.spec, nowMs).endpoint }
-}
-
-/** A stopped service starts again only after the services that it depends on. */
-function withDependencies(tx: ReadTx, services: readonly Service[]): readonly Service[] {
-  const all = new Map(services.map(service => [service.id, service]))
-  for (const service of all.values())
-    for (const { service: name } of service.spec?.rollout?.dependsOn ?? []) {
-      const other = referencedService(tx, service, name)
-      if (other) all.set(other.id, other)
-    }
-  return [...all.values()]
 }
 
 function wantsTasks({ spec, scaling, stopped, retiring, oneOff, rollout }: Service): boolean {

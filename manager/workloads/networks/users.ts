@@ -1,9 +1,10 @@
 // Finds the workloads on a network that do not belong to the stack which a deploy changes.
-import type { Service, StandaloneContainer } from '../../../proto/index.ts'
+import type { Service } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { outgoingSpec } from '../../../services/model/working-revision.ts'
+import type { ReferringWorkload } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
 import { stackOf } from '../revisions/stacks.ts'
@@ -26,16 +27,21 @@ export function outsideWorkloads(tx: ReadTx, stack: string, networkId: string): 
   ]
 }
 
-/** Names the workload only if the caller may view it, in which case its name resolves. */
-export function workloadText(
-  tx: ReadTx,
-  kind: 'service' | 'container',
-  workload: Service | StandaloneContainer,
-): string {
+type WorkloadKind = 'service' | 'container'
+
+/** Names the workload only if the caller may view it. */
+export function workloadText(tx: ReadTx, kind: WorkloadKind, workload: ReferringWorkload): string {
+  return isVisible(tx, kind, workload)
+    ? `${kind} ${nameOf(workload)}`
+    : 'a workload of another stack'
+}
+
+/** A name resolves only to a workload that the caller may view. */
+export function isVisible(tx: ReadTx, kind: WorkloadKind, workload: ReferringWorkload): boolean {
   try {
-    return `${kind} ${nameOf(tx.resolve(kind, nameOf(workload)))}`
+    return tx.resolve(kind, nameOf(workload)).id === workload.id
   } catch (error) {
-    if (error instanceof StatusError) return 'a workload of another stack'
+    if (error instanceof StatusError) return false
     throw error
   }
 }

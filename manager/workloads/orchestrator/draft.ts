@@ -25,6 +25,7 @@ import {
   stopTask,
   type TaskStop,
   type UncheckedCause,
+  asSuspended,
 } from '../../gate/stop.ts'
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
@@ -309,11 +310,7 @@ export class PlanDraft {
 
   /** Records that a task was stopped with its stack, and must never get traffic again. */
   suspend(task: Task): void {
-    const { nowMs } = this
-    const current = this.latest(task)
-    const { fallback: _, ...leaving } =
-      current.leaving ?? make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs })
-    this.#put({ ...current, leaving: { ...leaving, suspended: true } })
+    this.#put(asSuspended(this.latest(task), this.nowMs))
   }
 
   /** Cancels the task's move to another node. */

@@ -5,8 +5,6 @@
 import { type Task, TaskState, type Wait, WaitReason } from '../../../proto/index.ts'
 import { crashesAfter, restartDelayMs } from '../../../services/model/crash.ts'
 import { changesByNode, modeConflict } from '../../../services/model/mode-change.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
 import { isFailure, mayRestart } from '../../../services/model/restart.ts'
 import { releasedService } from '../../../services/model/rollout.ts'
 import { isImageKnown } from '../../../services/model/standby.ts'
@@ -22,7 +20,7 @@ import {
   taskLabel,
 } from '../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
-import { isWrittenOff } from '../../gate/handover.ts'
+import { isWrittenOff, unstoppableWait } from '../../gate/handover.ts'
 import type { PlanDraft } from './draft.ts'
 import type { ReconcileInput } from './plan.ts'
 import { fitsOnlyInstead } from './slot/room.ts'
@@ -175,13 +173,9 @@ function gapObstacle(
   successors: readonly Task[],
 ): Wait | undefined {
   for (const task of staying) {
-    const node = draft.node(task.nodeId)
     if (isMigrating(draft, task)) return migrationWait(draft, task)
-    if (node && !isEngineUp(node) && !isWrittenOff(task, node))
-      return draft.waitFor(WaitReason.WAIT_NODE, {
-        subject: nodeName(node),
-        detail: 'cannot stop the old task',
-      })
+    const wait = unstoppableWait(task, draft.node(task.nodeId))
+    if (wait) return wait
   }
   if (wantsNoTask(draft)) return undefined
   const live = successors.filter(isRunnable)

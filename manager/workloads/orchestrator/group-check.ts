@@ -27,15 +27,8 @@ export function awaitGroup(
   if (options.overlaps && !draft.situation.sidecars.length) return undefined
   const latest = (each: Task): Task => draft.latest(each)
   const wait = draft.situation.groupObstacle(task, { ...options, latest })
-  if (!wait) return options.overlaps ? undefined : awaitDependents(draft, task)
-  draft.due(draft.nowMs + RECHECK_MS)
+  const dependent = options.overlaps ? undefined : draft.situation.dependentWaits.get(task.id)
+  if (wait || dependent) draft.due(draft.nowMs + RECHECK_MS)
   // Otherwise the pending successor would be reported as the reason why the drain is waiting.
-  return options.staysDown ? { ...wait, progressAtMs: 0 } : wait
-}
-
-function awaitDependents(draft: CheckedDraft, task: Task): Wait | undefined {
-  const wait = draft.situation.dependentWaits.get(task.id)
-  if (!wait) return undefined
-  draft.due(draft.nowMs + RECHECK_MS)
-  return wait
+  return wait && options.staysDown ? { ...wait, progressAtMs: 0 } : (wait ?? dependent)
 }

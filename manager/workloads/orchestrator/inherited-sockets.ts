@@ -12,10 +12,11 @@ import {
 import { isDesired, isJobTask, isSameSlot } from '../../../services/model/task.ts'
 import { mayFailAfter, openDeclaredPorts } from './port-wait.ts'
 import { isRunning } from './slots.ts'
+import { slotName } from '../../../services/model/working-revision.ts'
 
 /** What the tasks of one service have reported, indexed once for all tasks that a plan creates. */
 export class SocketHistory {
-  readonly #bySlot: ReadonlyMap<number | string, readonly Task[]>
+  readonly #bySlot: ReadonlyMap<string, readonly Task[]>
   /** The running tasks that listen, newest first. */
   readonly #listening: readonly Task[]
 
@@ -23,7 +24,7 @@ export class SocketHistory {
     const started = tasks
       .filter(({ status }) => status?.runningAtMs)
       .sort((a, b) => b.createdOrder - a.createdOrder)
-    this.#bySlot = groupBy(started, slotKey)
+    this.#bySlot = groupBy(started, slotName)
     this.#listening = started.filter(isRunning).filter(listens)
   }
 
@@ -34,7 +35,7 @@ export class SocketHistory {
     service: Service,
     sidecars: readonly Task[] = [],
   ): PortWait | null {
-    const own = this.#bySlot.get(slotKey(task)) ?? []
+    const own = this.#bySlot.get(slotName(task)) ?? []
     const predecessor = own.find(isRunning) ?? this.#listening[0] ?? own[0]
     if (!predecessor || isJobTask(task)) return wait
     const isPrompt = predecessor.status?.container?.sockets?.isPrompt === true
@@ -76,10 +77,6 @@ function undeclaredPortsWait(surveyed: readonly string[], predecessor: Task): Po
   if (names.length === 0) return null
   const inherited = { names, failsAtLoopback: false, failsIfClosed: false }
   return { ports: [], limitMs: UNDECLARED_PORTS_MS, required: false, retargeted: [], inherited }
-}
-
-function slotKey({ slot, nodeId }: Task): number | string {
-  return slot || nodeId
 }
 
 function socketsOf({ status }: Task): readonly string[] {

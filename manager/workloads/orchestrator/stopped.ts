@@ -12,7 +12,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { unmetCondition } from '../rollout/dependencies.ts'
 import type { PlanDraft } from './draft.ts'
 import { newest, slotsOf } from './slots.ts'
-import { awaitsVolumeReport } from './update/wait.ts'
+import { unreportedTask } from './update/wait.ts'
 import { dependentsAmong } from '../../gate/dependents.ts'
 import { ORDER_LIMIT_MS } from '../../../services/model/stack-order.ts'
 
@@ -26,7 +26,7 @@ export function stopSlots(draft: PlanDraft): void {
   )
   if (slots.length === 0) return
   const stopMs = draft.situation.dependentsStopMs
-  const isEarly = slots.some(slot => awaitsVolumeReport(draft, slot)) || stopMs !== undefined
+  const isEarly = slots.some(slot => unreportedTask(draft, slot)) || stopMs !== undefined
   if (isEarly && waitsForTurn(draft, stopMs)) {
     const deadlineMs = (draft.service.meta?.updatedAtMs ?? 0) + ORDER_LIMIT_MS + (stopMs ?? 0)
     const wait = draft.waitFor(WaitReason.WAIT_STOP_ORDER, { deadlineMs })

@@ -18,18 +18,10 @@ import { isDesired, observedState, taskName } from '../../../services/model/task
 import { hasHigherFailureRate } from './connections.ts'
 import { countsToStore, hasMoreServerErrors } from './responses.ts'
 import type { RolloutStep } from './machine.ts'
-import type { ServiceTasks, RolloutInput } from './input.ts'
+import type { RolloutInput } from './input.ts'
 
 /** How often to poll for the connection counts. */
 const COUNTING_MS = 200
-
-/** Returns the first slot number above all slots that the service uses. */
-function firstFreeSlot({ service, tasks }: ServiceTasks): number {
-  const replicas = service.previousSpec
-    ? (desiredReplicas(service.previousSpec, service.scaling) ?? 0)
-    : 0
-  return Math.max(replicas, ...tasks.map(task => task.slot)) + 1
-}
 
 /**
  * Evaluates the canary tasks of a new revision. A failed task reverts the revision immediately.
@@ -47,10 +39,9 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   // Skip the canary if the service has no other tasks to compare it with.
   if (!config || others === 0 || changesMode(service.previousSpec, service.spec))
     return { kind: 'pass' }
+  const lastUsedSlot = tasks.reduce((last, { slot }) => Math.max(last, slot), others)
   const { canarySlot, canarySlots } =
-    rollout.canarySlots > 0
-      ? rollout
-      : { canarySlot: firstFreeSlot(input), canarySlots: config.tasks }
+    rollout.canarySlots > 0 ? rollout : { canarySlot: lastUsedSlot + 1, canarySlots: config.tasks }
   const slots = { canarySlot, canarySlots }
   const own = tasks.filter(
     task => isCanarySlot(slots, task.slot) && task.specVersion > service.previousSpecVersion,

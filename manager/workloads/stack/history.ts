@@ -31,8 +31,6 @@ import { fits } from './size.ts'
 import { volumesWithPolicy } from './volumes.ts'
 import { servicesOf, revisionsOf, portable } from '../revisions/stacks.ts'
 
-export { servicesOf, revisionsOf, portable }
-
 /** Maximum size of a revision, which must fit in the deploy's transaction. */
 const REVISION_BYTES = 512 * 1024
 

@@ -9,10 +9,10 @@ import { isAllocated } from '../../allocator/allocated.ts'
 import { bridgingAttachments, servicesByNetwork } from '../../allocator/replaced-networks.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isOn } from '../networks/attachments.ts'
-import { servicesOf } from './history.ts'
 import { type NetworkMove, networkMoves, onSuccessor } from '../networks/moves.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
 import type { StackPlanBuilder } from './pipeline/plan.ts'
+import { servicesOf } from '../revisions/stacks.ts'
 
 /** A service that the file no longer declares, and that was not pruned, moves with the others. */
 export function moveLeftOverServices(

@@ -16,9 +16,10 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deployInto } from './deploy.ts'
-import { declaredAt, revisionsOf } from './history.ts'
+import { declaredAt } from './history.ts'
 import { outcomeNow, withVerdict } from './outcome-state.ts'
 import type { ApplyBackupSettings } from './volumes.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 
 const NAME = 'deploys'
 const DEBOUNCE_MS = 100

@@ -12,10 +12,11 @@ import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hookName } from '../rollout/hook.ts'
 import { pendingSuccessors, takeoverBy } from './handover/pending.ts'
-import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
+import { contentOf } from './history.ts'
 import { isLeavingNetwork, networkMoves } from '../networks/moves.ts'
 import { excusesOf } from './outcome-blame.ts'
 import { decideOutcome, hasChanged, type StackService } from './outcome.ts'
+import { portable, revisionsOf, servicesOf } from '../revisions/stacks.ts'
 
 export function outcomeNow(
   tx: ReadTx,

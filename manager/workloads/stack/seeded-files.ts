@@ -16,7 +16,7 @@ import { isReverting } from '../../../services/model/seed.ts'
 import { beginRevert, versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
-import { revisionsOf } from './history.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 
 export interface SeededFileChanges {
   /** A step for each path that a rollback restores. The client reports the files that it copies. */

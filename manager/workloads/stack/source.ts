@@ -4,8 +4,9 @@ import type { ComposeSource, Stack } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
-import { contentOf, revisionsOf } from './history.ts'
+import { contentOf } from './history.ts'
 import { fits } from './size.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 
 /**
  * Makes the declared file the stack's current file. This is the last write of a deploy, because the

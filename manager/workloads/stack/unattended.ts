@@ -12,8 +12,8 @@ import { abandonedData, dataMounts, emptyCopies } from '../../data/mount-changes
 import type { ReadTx } from '../../state/store/types.ts'
 import { firstUnplaceable } from '../scheduler/room.ts'
 import { isServer } from './data-checks.ts'
-import { servicesOf } from './history.ts'
 import { quorumWarnings } from './group-checks.ts'
+import { servicesOf } from '../revisions/stacks.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`.

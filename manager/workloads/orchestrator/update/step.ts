@@ -31,7 +31,9 @@ const FILES_RECHECK_MS = 500
 export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTurns | undefined {
   if (draft.isHeld || isPaused(draft.service)) return undefined
   const hasFormer = draft.formerTasks.some(isRunnable)
-  if (hasFormer) beginUpdate(draft)
+  // The tasks of a former mode belong to no slot, so no slot's progress would begin the update.
+  if (hasFormer && rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE)
+    raise(draft, { kind: 'replace' })
   if (isUpToDate(draft, all)) return undefined
   const progress = all.filter(slot => isServiceable(draft, slot)).map(s => progressOf(draft, s))
   // A crashed task counts, because the working revision restarts there until the node's turn.
@@ -49,11 +51,6 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
     reportWait(draft, fileRollbackWait(draft))
   } else return chooseTurns(draft, progress)
   return undefined
-}
-
-/** Begins the update of a new spec whose outdated tasks are not replaced slot by slot. */
-export function beginUpdate(draft: PlanDraft): void {
-  if (rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE) raise(draft, { kind: 'replace' })
 }
 
 /** Whether there is no update to begin, continue or judge, so that no slot's progress matters. */

@@ -100,11 +100,7 @@ export function awaitsDaemon(draft: PlanDraft, task: Task): boolean {
 }
 
 /** A task that started before its service kept anonymous volumes has to report them first. */
-export function awaitsVolumeReport(draft: PlanDraft, slot: TaskSlot): boolean {
-  return unreportedTask(draft, slot) !== undefined
-}
-
-function unreportedTask(draft: PlanDraft, slot: TaskSlot): Task | undefined {
+export function unreportedTask(draft: PlanDraft, slot: TaskSlot): Task | undefined {
   if (!draft.service.keptVolumes) return undefined
   return wanted(slot).find(
     task =>

@@ -3,7 +3,6 @@
 import { memoized } from '../../../../runtime/collections.ts'
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { hasCrashed, STABLE_RUN_MS } from '../../../../services/model/crash.ts'
-import { joinedService } from '../../../../services/model/joined.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { WAIT_LIMIT_MS } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
@@ -13,11 +12,11 @@ import {
   isDesired,
   observedState,
 } from '../../../../services/model/task.ts'
-import { referencedService } from '../../../state/name-binding.ts'
 import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { revisionsOf, partsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
+import { needsService, withPrerequisites } from '../../../gate/dependents.ts'
 
 /** How long one outage of a dependency or a node excuses failures. */
 export const EXCUSE_MAX_MS = WAIT_LIMIT_MS
@@ -35,22 +34,13 @@ export type FailureSymptom = 'crashes' | 'errors'
 
 /** Returns the services that `depends_on` or a shared namespace declares, and their own. */
 export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
-  const found = new Map([[service.id, service]])
-  for (const client of found.values()) {
-    const { task, rollout } = client.spec ?? {}
-    const names = rollout?.dependsOn.map(each => each.service) ?? []
-    for (const name of names.concat(joinedService(task?.container) ?? [])) {
-      const server = referencedService(tx, client, name)
-      if (server && !found.has(server.id)) found.set(server.id, server)
-    }
-  }
-  return [...found.values()].filter(each => each !== service && isLongRunning(each))
+  return withPrerequisites(tx, [service]).filter(each => each !== service && isLongRunning(each))
 }
 
 /** Whether the file declares that one of the services needs the other. */
 export function areConnected(tx: ReadTx, a: Service, b: Service): boolean {
   const needs = (client: Service, server: Service): boolean =>
-    dependenciesOf(tx, client).some(({ id }) => id === server.id)
+    isLongRunning(server) && needsService(tx, client, server)
   return needs(a, b) || needs(b, a)
 }
 
@@ -116,7 +106,7 @@ export function restartingUntilMs(
 ): number {
   // A dependent starts after the service, which therefore runs without it. A request may need it.
   const mayBeCause = (neighbor: Service): boolean =>
-    symptom === 'errors' || !dependenciesOf(tx, neighbor).some(({ id }) => id === service.id)
+    symptom === 'errors' || !isLongRunning(service) || !needsService(tx, neighbor, service)
   return neighborsOf(tx, service)
     .filter(each => !isFailingRelease(tx, each))
     .reduce((atMs, each) => {

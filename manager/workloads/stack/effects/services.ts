@@ -16,7 +16,6 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { withWorkingRevision } from '../../rollout/working.ts'
 import { leftAnonymousTexts } from '../data-checks.ts'
 import type { DeclaredStack } from '../declared.ts'
-import { revisionsOf } from '../history.ts'
 import { partsOf } from '../labels.ts'
 import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
@@ -27,6 +26,7 @@ import { failureOutcome } from './failure.ts'
 import { addJoinedEffects } from './joined.ts'
 import { modeChangeOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
 import { addYieldingEffects } from './yielding.ts'
+import { revisionsOf } from '../../revisions/stacks.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 

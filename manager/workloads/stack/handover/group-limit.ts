@@ -12,7 +12,7 @@ import { heldTasks } from '../../../gate/predecessors.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
 import { runningTasks, successorOf } from '../effects/order.ts'
-import { prerequisitesOf } from './readiness.ts'
+import { needsService } from '../../../gate/dependents.ts'
 
 export interface GroupExcess {
   readonly group: string
@@ -27,7 +27,7 @@ export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExces
   const running = runningTasks(tx, old)
   const [group] = groupsOfTasks(tx, running)[0] ?? []
   if (!group || old.retiring) return undefined
-  const isDependent = isRolloutHeld(old) && prerequisitesOf(tx, old).has(nameOf(next))
+  const isDependent = isRolloutHeld(old) && needsService(tx, old, next)
   const isSwap = old.predecessors.some(
     record => record.serviceId === next.id && heldTasks(tx, next, record).length > 0,
   )

@@ -2,10 +2,8 @@
 // its tasks are prepared.
 // @see docs/design/handover.md#between-services
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
-import { joinedService } from '../../../../services/model/joined.ts'
 import { listens } from '../../../../services/model/listening.ts'
 import { isEngineUp, isLostNode } from '../../../../services/model/node.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { desiredReplicas, isBetweenRuns } from '../../../../services/model/service.ts'
@@ -13,11 +11,12 @@ import { isImageKnown } from '../../../../services/model/standby.ts'
 import { holdsResources, isDesired, observedState } from '../../../../services/model/task.ts'
 import { isUpdating } from '../../../../services/model/update.ts'
 import { outgoingSpec } from '../../../../services/model/working-revision.ts'
-import { isWrittenOff } from '../../../gate/handover.ts'
+import { unstoppableWait } from '../../../gate/handover.ts'
 import { takesRequests } from '../../../nodes/routes/in-force.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { hasWorked } from '../../rollout/working.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
+import { needsService } from '../../../gate/dependents.ts'
 
 interface ServicePair {
   readonly from: Service
@@ -60,8 +59,7 @@ export function unpreparedSuccessors(
 ): readonly Service[] {
   const nodeOf = ({ nodeId }: Task) => tx.get('node', nodeId)
   const holders = stopping.filter(task => isDesired(task) && holdsResources(task))
-  if (!holders.every(task => isEngineUp(nodeOf(task)) || isWrittenOff(task, nodeOf(task))))
-    return successors
+  if (holders.some(task => unstoppableWait(task, nodeOf(task)))) return successors
   const isPrepared = (next: Service): boolean => {
     if (isBetweenRuns(next) || (next.spec && desiredReplicas(next.spec, next.scaling) === 0))
       return true
@@ -72,8 +70,7 @@ export function unpreparedSuccessors(
     const hasImage =
       isResolved || isImageKnown({ spec: next.spec?.task ?? null }, [...earlier, ...own])
     // Such a service cannot be prepared before the other successor runs.
-    const needed = prerequisitesOf(tx, next)
-    if (successors.some(other => needed.has(nameOf(other)))) return hasImage
+    if (successors.some(other => needsService(tx, next, other))) return hasImage
     const tasks = own.filter(task => isDesired(task) && !isDirty(task, next, nodeOf(task)))
     const startable = tasks.filter(task => {
       const state = observedState(task)
@@ -91,16 +88,4 @@ export function unpreparedSuccessors(
     return startable.length >= Math.max(1, Math.min(tasks.length, holders.length))
   }
   return successors.filter(next => !isPrepared(next))
-}
-
-/** Returns the names of the services that it depends on or joins, directly or indirectly. */
-export function prerequisitesOf(tx: ReadTx, service: Service): ReadonlySet<string> {
-  const direct = ({ spec }: Service): readonly string[] =>
-    (spec?.rollout?.dependsOn.map(each => each.service) ?? []).concat(
-      joinedService(spec?.task?.container) ?? [],
-    )
-  const names = new Set(direct(service))
-  for (const name of names)
-    for (const each of tx.byName('service', name).flatMap(direct)) names.add(each)
-  return names
 }

@@ -10,8 +10,6 @@ import {
 } from '../../../../proto/index.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { hasCode } from '../../../../runtime/errors.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
 import { effectiveService, isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { listens, routedPorts } from '../../../../services/model/listening.ts'
 import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
@@ -28,8 +26,9 @@ import {
   routeMoveText,
 } from '../../../nodes/routes/moves.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { dependenciesOf } from '../../rollout/watch/dependencies.ts'
 import { canServeInstead, servingTasks } from './readiness.ts'
+import { needsService } from '../../../gate/dependents.ts'
+import { isVisible } from '../../networks/users.ts'
 
 const NOT_BEGUN = { handedOver: false, isUndone: false } as const
 /** How long a new task may take to open the route's port after its other ports. */
@@ -67,18 +66,8 @@ export function recordMovedRoutes(
     .filter(({ handedOver }) => !handedOver)
     .map(
       move =>
-        `route ${routeId(move.route)}: ${routeMoveText(move, isVisible(tx, move.from) ? undefined : 'from')}`,
+        `route ${routeId(move.route)}: ${routeMoveText(move, isVisible(tx, 'service', move.from) ? undefined : 'from')}`,
     )
-}
-
-/** A name resolves only to a service that the caller may view. */
-function isVisible(tx: ReadTx, service: Service): boolean {
-  try {
-    return tx.resolve('service', nameOf(service)).id === service.id
-  } catch (error) {
-    if (hasCode(error, 'NotFound')) return false
-    throw error
-  }
 }
 
 /**
@@ -175,7 +164,7 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   if (move.handedOver) return serves(to) || !serves(from)
   const moved = tasksOnOtherPorts(tx, move)
   // The successor waits for the previous service, whose new task waits for the route's port.
-  const awaitsFrom = isRolloutHeld(to) && dependenciesOf(tx, to).some(({ id }) => id === from.id)
+  const awaitsFrom = isRolloutHeld(to) && needsService(tx, to, from)
   const isOverdue = (task: Task): boolean =>
     !serves(from) || nowMs - appliedAtMs(task) >= OPENING_MS
   if (!serves(to) && awaitsFrom && moved.some(isOverdue)) return true
