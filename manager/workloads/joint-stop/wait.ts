@@ -1,8 +1,6 @@
 // Says why a joint stop has not begun, and with that why its services' updates wait.
 import { type Wait, WaitReason } from '../../../proto/index.ts'
-import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
-import { nameOf, nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
-import { isRunnable } from '../../../services/model/task.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import { waitOf } from '../../../services/model/wait.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
@@ -12,6 +10,7 @@ import type { NetworkMove } from '../networks/moves.ts'
 import { outsideWorkloads } from '../networks/users.ts'
 import { hasBegun, type JointStop, jointStops, oldTasks } from './find.ts'
 import { isPulled, pullsOf } from './pulls.ts'
+import { unstoppableWait } from '../../gate/handover.ts'
 
 /** Returns why an interruption that began now might not end soon, or undefined if it may begin. */
 export function stopObstacle(tx: ReadTx, stop: JointStop): Wait | undefined {
@@ -40,12 +39,9 @@ function networkObstacle(tx: ReadTx, { old, successor }: NetworkMove): Wait | un
     const detail = `network ${nameOf(successor)} is created again only after the workloads outside its stack have left ${nameOf(old)}`
     return waitOf(WaitReason.WAIT_JOINT_STOP, { subject: nameOf(old), detail })
   }
-  const node = tasksOnNetwork(tx.list('task'), old.id)
-    .filter(isRunnable)
-    .flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])
-    .find(each => !isEngineUp(each) && !isLostNode(each))
-  const detail = 'cannot stop the old task'
-  return node && waitOf(WaitReason.WAIT_NODE, { subject: nodeName(node), detail })
+  return tasksOnNetwork(tx.list('task'), old.id)
+    .map(task => unstoppableWait(task, tx.get('node', task.nodeId)))
+    .find(Boolean)
 }
 
 /** Maps the ID of each service whose old tasks a joint stop has yet to stop to its wait. */

@@ -4,6 +4,7 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import {
   MountType,
+  NodeState,
   type NetworkSpecInit,
   StackChange,
   type Task,
@@ -247,6 +248,31 @@ t.test('a lost node does not hold up an overlapping subnet', async t => {
   await s.change(WIDER)
   t.same(s.summary(), [`${NET} 10.1.0.0/16`])
   t.match(s.results(), [/succeeded/, /succeeded/])
+})
+
+t.test('nothing stops for an overlapping subnet while a lost node may still write', async t => {
+  const volume = { type: MountType.VOLUME, source: 'data', target: '/data' }
+  const volumeLabels = { 'com.docker.stack.namespace': 'shop' }
+  const mounts = [{ ...volume, volumeLabels, volumeExclusive: true }]
+  const networks = [{ target: NET }]
+  const pinned = (node: string) => ({ networks, placement: { constraints: [`node.id==${node}`] } })
+  const services = [
+    spec('db', 'v1', { task: { ...pinned('n2'), container: { mounts } } }),
+    spec('web', 'v1', { task: pinned('n1') }),
+  ]
+  const s = await aNetworkedStack(t, services)
+  const before = s.ids()
+  t.equal(before.length, 2)
+  s.w.agent('n2').silent = true
+  await s.run(15 * SECOND)
+  // Without a fence, nobody knows when the task has left the old network.
+  await s.w.store.update(tx => {
+    const node = tx.resolve('node', 'n2')
+    const status = node.status && { ...node.status, state: NodeState.DOWN, fenced: false }
+    tx.update('node', { ...node, status })
+  })
+  await s.change(WIDER)
+  t.same(s.ids(), before)
 })
 
 t.test('two networks exchange their subnets', async t => {
