@@ -19,6 +19,7 @@ import { imageOf } from '../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { perSlotWarnings } from '../../data/volumes/replica-copies.ts'
 import type { ServicesBefore } from './pipeline/comparison.ts'
+import { findHandovers, type ServiceHandover } from './handover/holdings.ts'
 
 /**
  * Finds the renames that would leave the old service running on the same data.
@@ -29,14 +30,22 @@ export function leftOverWriterRisks(
   earlier: readonly Service[],
   declared: ServicesBefore,
 ): readonly DataRisk[] {
-  const added = addedServices(tx, declared)
-  return earlier
-    .filter(({ id }) => !declared.has(id) && isKept(tx, id))
-    .flatMap(old =>
-      added.flatMap(service =>
-        isRenamed(old, service) ? leftOverWriters(old, service).slice(0, 1) : [],
-      ),
-    )
+  return leftOverPairs(tx, earlier, declared)
+    .filter(({ from, to }) => isRenamed(from, to))
+    .flatMap(({ from, to }) => leftOverWriters(from, to).slice(0, 1))
+}
+
+/** Returns what new services would take over from the left-over ones, if those were pruned. */
+function leftOverPairs(
+  tx: ReadTx,
+  earlier: readonly Service[],
+  declared: ServicesBefore,
+): readonly ServiceHandover[] {
+  const leftOver = earlier.filter(({ id }) => !declared.has(id) && isKept(tx, id))
+  return findHandovers([
+    ...leftOver.map(before => ({ before, after: undefined })),
+    ...addedServices(tx, declared).map(after => ({ before: undefined, after })),
+  ])
 }
 
 function addedServices(tx: ReadTx, declared: ServicesBefore): readonly Service[] {
@@ -65,10 +74,7 @@ export function dataWarnings(
       return mountChangeWarnings(tx, old, passed.get(old.id)).map(
         text => `service ${nameOf(old)}: ${text}`,
       )
-    if (isKept(tx, old.id))
-      return added
-        .flatMap(service => leftOverWriters(old, service))
-        .map(({ service, text }) => `service ${service}: ${text}`)
+    if (isKept(tx, old.id)) return []
     const [left] = leftAnonymousTexts(tx, old)
     if (left === undefined) return []
     const renamed = added.filter(service => hasSameRepository(old, service))
@@ -82,7 +88,10 @@ export function dataWarnings(
     earlier.filter(({ id }) => !declared.has(id)),
     added,
   )
-  return [...changed, ...missed, ...emptied]
+  const shared = leftOverPairs(tx, earlier, declared)
+    .flatMap(({ from, to }) => leftOverWriters(from, to))
+    .map(({ service, text }) => `service ${service}: ${text}`)
+  return [...new Set(changed), ...shared, ...missed, ...emptied]
 }
 
 /** Describes the anonymous volumes of a removed service that no other service mounts. */

@@ -26,6 +26,7 @@ import { hostnames, pathHome } from '../../../data/paths/placement.ts'
 import { changeCopies, withUser } from '../../../data/paths/record.ts'
 import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
 import { requireCurrentMounts } from '../../../data/volumes/directories/release.ts'
+import { addTo } from '../../../../runtime/collections.ts'
 
 export interface DeployedPaths {
   readonly stack: string
@@ -47,31 +48,31 @@ export interface DeployedPaths {
 export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep[] {
   const { stack, locations, nowMs } = deployed
   const specs = deployed.specs.map(spec => withHostDirectories(tx, spec))
-  const paths = new Set(specs.flatMap(dataPaths))
-  const before = new Map([...paths].map(path => [path, tx.get('path', path)]))
+  const users = new Map<string, ServiceSpec[]>()
+  for (const spec of specs) for (const path of new Set(dataPaths(spec))) addTo(users, path, spec)
+  const before = new Map([...users.keys()].map(path => [path, tx.get('path', path)]))
   const volumes = new Set(specs.flatMap(serviceVolumes))
   const steps: StackStep[] = []
   const names = new Map<string, string>()
   for (const { location, newId } of locations) {
     if (volumes.has(location.volume))
       steps.push(volumeStep(tx, stack, location, { id: newId, nowMs }))
-    if (!paths.has(location.path)) continue
+    if (!users.has(location.path)) continue
     names.set(location.path, location.name)
     if (!tx.get('node', location.nodeId)) continue
-    pin(tx, { ...deployed, specs }, location)
+    pin(tx, stack, users.get(location.path) ?? [], location)
     rebindDirectory(tx, stack, location, nowMs)
   }
-  const placed = locations.map(({ location }) => location).filter(({ path }) => paths.has(path))
+  const placed = locations.map(({ location }) => location).filter(({ path }) => users.has(path))
   recordUnwritten(tx, stack, placed)
   deployed.checkNewPaths?.()
   chooseHomes(tx, deployed.specs, nowMs)
   for (const spec of deployed.specs) requireCurrentMounts(tx, spec)
   const around = pathContextOf(tx)
-  for (const path of paths) {
-    const users = specs.filter(spec => dataPaths(spec).includes(path))
+  for (const [path, mounting] of users) {
     const name = names.get(path) ?? path
     const change = tx.get('path', path) === before.get(path) ? StackChange.KEEP : StackChange.ADD
-    const location = `${name === path ? '' : `${path} `}${describePath(path, users, around)}`
+    const location = `${name === path ? '' : `${path} `}${describePath(path, mounting, around)}`
     steps.push(make(v1.StackStep, { kind: 'path', change, name, location }))
   }
   return steps
@@ -98,10 +99,9 @@ function volumeStep(
 }
 
 /** Pins the services that mount a project path to the node that stores the path. */
-function pin(tx: Tx, { stack, specs }: DeployedPaths, { name, path, nodeId }: PathLocation): void {
-  const services = specs
-    .filter(spec => !isGlobal(spec) && dataPaths(spec).includes(path))
-    .map(specName)
+function pin(tx: Tx, stack: string, users: readonly ServiceSpec[], location: PathLocation): void {
+  const { name, path, nodeId } = location
+  const services = users.filter(spec => !isGlobal(spec)).map(specName)
   const key = projectKey(stack, name)
   const released = (copy: PathCopy): PathCopy => ({
     ...copy,

@@ -10,7 +10,7 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { bench } from '../../api/fixture.ts'
-import { apiOf } from '../../isolation/fixture.ts'
+import { apiOf, requestOf } from '../../isolation/fixture.ts'
 
 const session = new Session()
 session.connect()
@@ -35,7 +35,11 @@ async function takeCalls(): Promise<ReadonlyMap<string, number>> {
 
 type StackFile = (count: number, isChanged: boolean) => string
 
-async function callsOf(file: StackFile, count: number): Promise<ReadonlyMap<string, number>> {
+async function callsOf(
+  file: StackFile,
+  count: number,
+  flags: object,
+): Promise<ReadonlyMap<string, number>> {
   const { store, clock, newId } = await bench()
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   const deps = { store, clock, random: seededRandom(9), log: silentLog, nodeId: () => 'm1' }
@@ -52,7 +56,7 @@ async function callsOf(file: StackFile, count: number): Promise<ReadonlyMap<stri
     }
   })
   await takeCalls()
-  await api.deploy(api.bob, 'shop', file(count, true))
+  await api.call(api.bob, 'deployStack', { ...requestOf('shop', file(count, true)), ...flags })
   await store.update(tx => advanceHandovers(tx, 'shop', clock.now()))
   return takeCalls()
 }
@@ -68,6 +72,7 @@ const renamed =
 const FILES: Readonly<Record<string, StackFile>> = {
   'other names': renamed(() => ''),
   'other names, with volumes': renamed(at => `volumes: ["v${at}:/data"]`),
+  'other names, without pruning': renamed(at => `volumes: ["v${at}:/data"]`),
   'another network': (count, isChanged) => {
     const network = isChanged ? 'y' : 'x'
     const service = (at: number) => `a${at}: {image: "app${at}:1", networks: [${network}]}`
@@ -80,7 +85,8 @@ const sum = (calls: ReadonlyMap<string, number>): number =>
 
 for (const [name, file] of Object.entries(FILES))
   t.test(`four times as many services cost less than five times as much: ${name}`, async t => {
-    const [few, many] = [await callsOf(file, 25), await callsOf(file, 100)]
+    const flags = name.includes('without pruning') ? { prune: false, force: true } : {}
+    const [few, many] = [await callsOf(file, 25, flags), await callsOf(file, 100, flags)]
     const fastestGrowing = [...many]
       .filter(([key, count]) => count > 8 * (few.get(key) ?? 0))
       .sort((a, b) => b[1] - a[1])
