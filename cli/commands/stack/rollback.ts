@@ -10,6 +10,11 @@ import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { applyUnlessMarked, failOnOption, fatalMarks } from '../../stack/fail-on.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 
+interface RollbackFlags extends ApplyFlags {
+  readonly to?: string
+  readonly force?: boolean
+}
+
 /** `stack rollback` redeploys an earlier revision of a stack. */
 export function command(context: CommandContext): Command {
   return addMessageOption(addRolloutWaitOptions(new Command('rollback')))
@@ -21,10 +26,11 @@ export function command(context: CommandContext): Command {
     )
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
+    .option('--force', 'roll back even if an exclusive volume would get a second writer')
     .addOption(failOnOption())
     .addOption(formatOption('--dry-run'))
     .addOption(showValuesOption())
-    .action(async (name: string, flags: ApplyFlags & { readonly to?: string }) => {
+    .action(async (name: string, flags: RollbackFlags) => {
       requirePlanForFormat(flags)
       const fatal = fatalMarks(flags)
       const api = await context.connect()
@@ -37,6 +43,7 @@ export function command(context: CommandContext): Command {
           revision,
           dryRun,
           ...fatal,
+          ...(flags.force && { force: true }),
           message: flags.message ?? '',
         }),
       )

@@ -135,9 +135,10 @@ export async function rollBackStack(
   await discoverMountedData(deps, specs)
   await requireOriginalDirectories(deps, name, specs)
   const reverted = deps.store.view(tx => revertWarnings(tx, name, number))
-  const response = await applyStack(deps, request, caller, specs, tx =>
-    declaredAt(tx, name, number, () => newId(deps.random), about),
-  )
+  const response = await applyStack(deps, request, caller, specs, tx => ({
+    ...declaredAt(tx, name, number, () => newId(deps.random), about),
+    force: request.force === true,
+  }))
   return { ...response, warnings: [...reverted, ...response.warnings] }
 }
 

@@ -15,10 +15,11 @@ const MARK_KINDS = {
 
 /** @throws StatusError FailedPrecondition unless the deploy is forced */
 export function checkRisks(tx: ReadTx, comparison: StackComparison): void {
-  const { force, commit, name } = comparison.declared
+  const { force, commit, name, isRollback } = comparison.declared
   if (force) return
-  const command = commit ? `skein git sync ${name} --force` : 'skein deploy --force'
-  rejectRisks(risksOf(tx, comparison), command)
+  const deploy = commit ? `git sync ${name}` : 'deploy'
+  const command = isRollback ? `stack rollback ${name}` : deploy
+  rejectRisks(risksOf(tx, comparison), `skein ${command} --force`)
 }
 
 /** Call this before the stack's data is assigned to nodes, like checkRisks(). */
