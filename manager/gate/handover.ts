@@ -28,6 +28,9 @@ import { hasDefaultOrder } from '../../services/spec/default-order.ts'
 import type { PlannedStop } from './stop.ts'
 import { waitOf } from '../../services/model/wait.ts'
 
+/** The reason for a stop-first update of tasks that could overlap. */
+export const CONFIGURED_ORDER = 'the update order is stop-first'
+
 export interface Handover {
   readonly cause: StopCause
   readonly predecessor: Task
@@ -84,7 +87,7 @@ function stopFirstReason(handover: Handover, context: OrderContext): string | un
   if (context.givesWay(handover.predecessor)) return 'another service takes over what it holds'
   if (leavesHostMode(handover, context)) return undefined
   const { updateConfig } = context
-  if (updateConfig?.order !== UpdateOrder.START_FIRST) return 'the update order is stop-first'
+  if (updateConfig?.order !== UpdateOrder.START_FIRST) return CONFIGURED_ORDER
   // If both tasks made their first write during an overlap, the slot could keep only one volume.
   const mayStoreData = handover.predecessor.status?.container?.hasUnwrittenVolumes
   return mayStoreData && hasDefaultOrder(updateConfig)

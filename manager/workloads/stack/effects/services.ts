@@ -4,13 +4,14 @@ import { make } from '../../../../proto/codec.ts'
 import { type Service, type ServiceEffects, StackChange, v1 } from '../../../../proto/index.ts'
 import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
 import { groupsOf, type MemberGroup } from '../../../../services/model/group.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { hasSameImage } from '../../../../services/model/same-tasks.ts'
 import { changesMode, desiredReplicas, isJob } from '../../../../services/model/service.ts'
 import { dataLeftBehind, interruption } from '../../../../services/model/step-marks.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { abandonedData, dataMounts } from '../../../data/mount-changes.ts'
+import { CONFIGURED_ORDER } from '../../../gate/handover.ts'
 import { imageOf } from '../../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { withWorkingRevision } from '../../rollout/working.ts'
@@ -25,6 +26,7 @@ import { passedData } from '../handover/holdings.ts'
 import { failureOutcome } from './failure.ts'
 import { addJoinedEffects } from './joined.ts'
 import { modeChangeOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
+import { orderSource } from './order-source.ts'
 import { addYieldingEffects } from './yielding.ts'
 import { revisionsOf } from '../../revisions/stacks.ts'
 
@@ -46,6 +48,7 @@ export function addServiceEffects(
   )
   const passed = passedData(comparison.handovers)
   const isAtomic = rollsBackAsWhole(tx, declared)
+  const requests = new Map(declared.services.map(({ spec }) => [specName(spec), spec]))
   for (const [id, old] of before) {
     const staged = tx.get('service', id)
     if (!staged) continue
@@ -57,9 +60,15 @@ export function addServiceEffects(
     const own = old ? updateEffects(tx, old, service, groups.get(id)) : creationEffects(tx, service)
     // Another part of the deploy may have found an interruption, and has described it.
     const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
+    const { order, orderReason } = step.effects ?? own
+    const requested = requests.get(subject.name)
     const effects = {
       ...own,
-      ...(step.effects && { order: step.effects.order, orderReason: step.effects.orderReason }),
+      order,
+      orderReason:
+        orderReason === CONFIGURED_ORDER && requested && service.spec
+          ? orderSource(requested, service.spec, declared.isRollback)
+          : orderReason,
       interrupts: own.interrupts || isMarked,
       ...(isAtomic && { onFailure: OnFailure.STACK_ROLLS_BACK }),
       ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
