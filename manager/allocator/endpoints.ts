@@ -37,12 +37,11 @@ export function allocateService(tx: Tx, reservation: AddressReservation, service
       wanted.length > 0 ? resolvePorts(wanted, known, unavailablePorts(tx, service.id)) : []
     const isLeft = ({ published }: Port): boolean =>
       isDynamic(published) && !ports.some(port => port.published === published)
-    const virtualIps = virtualNetworks(tx, service).flatMap(
-      id =>
-        has.find(vip => vip.networkId === id) ??
-        takeVirtualIp(tx, reservation, id, service.id) ??
-        [],
-    )
+    const virtualIps = virtualNetworks(tx, service).flatMap(id => {
+      // It has several on one network if it has taken over those of a pruned service.
+      const kept = has.filter(vip => vip.networkId === id)
+      return kept.length > 0 ? kept : (takeVirtualIp(tx, reservation, id, service.id) ?? [])
+    })
     const formerPorts = equal(spec, service.endpoint?.spec) ? former : before.filter(isLeft)
     const endpoint = { spec, ports, virtualIps, formerPorts }
     const watch = service.watch && {
@@ -76,8 +75,8 @@ function isEndpointAllocated(tx: ReadTx, service: Service): boolean {
   if (!endpoint || !equal(endpoint.spec, spec?.endpoint ?? null)) return false
   if (watch && !equal(watch.workingPorts, workingPortsOf(tx, service, endpoint.ports))) return false
   const wanted = virtualNetworks(tx, service)
-  const has = endpoint.virtualIps
-  return has.length === wanted.length && wanted.every(id => has.some(vip => vip.networkId === id))
+  const has = new Set(endpoint.virtualIps.map(({ networkId }) => networkId))
+  return has.size === wanted.length && wanted.every(id => has.has(id))
 }
 
 /**

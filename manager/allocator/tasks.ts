@@ -24,6 +24,7 @@ import { ingressNetwork, isMeshPort } from './ingress.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { statusIn } from '../state/task-status.ts'
 import { isStandby, isStandbyFor } from '../../services/model/standby.ts'
+import { trafficSpec } from '../../services/routes/working.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import { withHostname } from './hostnames.ts'
 import { awaitsRecord, inheritedAddress } from './member-addresses.ts'
@@ -127,13 +128,14 @@ function withKeptPorts(endpoint: Endpoint, service: Service): Endpoint {
 
 function endpointOf(tx: ReadTx, task: Task, service: Service | undefined): Task['endpoint'] {
   if (!service) return task.endpoint
-  if (!service.endpoint)
+  const spec = task.endpoint?.spec ?? null
+  // A new service may have inherited a virtual IP before its own endpoint is allocated.
+  if (!service.endpoint || (spec && !service.endpoint.spec && trafficSpec(service)?.endpoint))
     throw new StatusError(
       'Unavailable',
       service.blockedBy ||
         `service ${task.serviceName}: waiting for ports and virtual IPs to be allocated`,
     )
-  const spec = task.endpoint?.spec ?? null
   if (equal(service.endpoint.spec, spec)) return service.endpoint
   if (!service.workingSpec || !equal(service.workingSpec.endpoint, spec)) return task.endpoint
   return { ...service.endpoint, spec, ports: portsOfWorkingTask(tx, service) }

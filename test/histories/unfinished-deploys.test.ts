@@ -99,14 +99,3 @@ t.test('a plan marks the interruption of a service whose task is leaving a netwo
   t.ok(isLeaving())
   t.match((await deploy(onSubnet(78, 'global'), '--dry-run')).output, /! interruption/)
 })
-
-t.test('a plan warns the clients of a renamed service that its address changes', async t => {
-  const file = (name: string): string => `services:
-  ${name}: { image: "web:1", volumes: ["data:/data"] }
-  proxy: { image: "proxy:1", command: [${name}], depends_on: [${name}], deploy: { replicas: 2 } }
-volumes: { data: {} }`
-  const { deploy } = await aStack(t, file('web'))
-  const { output } = await deploy(file('site'), '--dry-run')
-  t.match(output, /! interruption: .*cached the virtual IP of app_web/)
-  t.notMatch(output, /no interruption/)
-})

@@ -1,12 +1,19 @@
 // The managers reserve names for services. This does the same for tasks that have no service:
 // standalone containers, and the stopping tasks of a removed service.
 // @see docs/design/handover.md#reserved-names
-import type { NetworkTable } from '../../../proto/index.ts'
+import type { NetworkTable, ServiceEntry } from '../../../proto/index.ts'
 import { addTo } from '../../../runtime/collections.ts'
 import { rowChanges } from '../../tables/changes.ts'
 
 /** The aliases that a task's project has lost on one network while the task ran, by task ID. */
 export type LostAliases = ReadonlyMap<string, readonly string[]>
+
+/** Returns the names that the managers have reserved for a service of the table. */
+export function reservedNamesOf(table: NetworkTable, service: ServiceEntry): readonly string[] {
+  if (!service.reservesStackNames) return service.reservedNames
+  // A stack's names include those that any of its services stores.
+  return table.stackNames.find(it => it.project === service.project)?.names ?? service.reservedNames
+}
 
 /** @param exists whether the project has the alias in `after` */
 export function lostAliases(
@@ -26,7 +33,9 @@ export function lostAliases(
         addTo(lost, each.project, alias.toLowerCase())
   }
   const reserved = new Map(
-    services.filter(it => it.reservedNames.length > 0).map(it => [it.serviceId, it.reservedNames]),
+    services
+      .map(it => [it.serviceId, reservedNamesOf(before, it)] as const)
+      .filter(([, names]) => names.length > 0),
   )
   if (lost.size + reserved.size === 0 && !removed.some(row => known.has(row.taskId))) return known
   const managed = new Set(after.services.map(({ serviceId }) => serviceId))

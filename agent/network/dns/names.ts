@@ -9,7 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import type { Cidr } from '../../../services/net/ip.ts'
 import { hasSameFrame, rowChanges } from '../../tables/changes.ts'
-import { type LostAliases, lostAliases } from './lost-aliases.ts'
+import { type LostAliases, lostAliases, reservedNamesOf } from './lost-aliases.ts'
 import {
   addressesOf,
   isPeer,
@@ -111,7 +111,8 @@ export class NetworkNames {
 
   /** Returns the names that the client resolves only within its project. */
   reservedNames({ serviceId, taskId }: EndpointEntry): readonly string[] {
-    return this.#byId.get(serviceId)?.reservedNames ?? this.#lost.get(taskId) ?? []
+    const service = this.#byId.get(serviceId)
+    return service ? reservedNamesOf(this.#table, service) : (this.#lost.get(taskId) ?? [])
   }
 
   /**
@@ -204,7 +205,9 @@ export class NetworkNames {
 
   /** Returns the DNS name for an address. Used for reverse lookups. */
   nameOf(address: string): string | undefined {
-    const service = this.#table.services.find(({ virtualIp }) => virtualIp === address)
+    const service = this.#table.services.find(
+      each => each.virtualIp === address || each.inheritedVirtualIps.includes(address),
+    )
     const owner = this.memberAt(address) ?? this.at(address).findLast(row => row.names.length > 0)
     const name = service?.name ?? owner?.names[0]
     return name === undefined ? undefined : `${name}.${this.#table.name}`

@@ -51,6 +51,9 @@ export interface PortBackend {
 export function virtualServices(table: NetworkTable, nodeId: string): VirtualService[] {
   const ready = readyByService(table)
   return table.services
+    .flatMap(({ serviceId, virtualIp: own, inheritedVirtualIps }) =>
+      [own, ...inheritedVirtualIps].map(virtualIp => ({ serviceId, virtualIp })),
+    )
     .filter(({ virtualIp }) => tryIpToNumber(virtualIp) !== undefined)
     .map(({ serviceId, virtualIp }) => ({
       address: canonicalIp(virtualIp),

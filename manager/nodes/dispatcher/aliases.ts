@@ -1,6 +1,12 @@
 // Decides which aliases lead to a service after it or one of its aliases was renamed.
 // @see docs/design/handover.md#names
-import type { NetworkAttachmentSpec, Service } from '../../../proto/index.ts'
+import type {
+  EndpointEntry,
+  NetworkAttachmentSpec,
+  NetworkTable,
+  Service,
+  ServiceEntry,
+} from '../../../proto/index.ts'
 import { memoized } from '../../../runtime/collections.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
@@ -22,10 +28,23 @@ const declaredNames = memoized((services: readonly Service[]): ReadonlySet<strin
   return new Set(services.flatMap(it => namesOf(it).map(name => `${storedOwner(it)} ${name}`)))
 })
 
-/** Returns the names that the service's tasks resolve only within their stack. */
-export function reservedNamesOf(tx: ReadTx, service: Service): readonly string[] {
-  if (!service.reservedStackNames) return service.reservedNames
-  const [owner, services] = [storedOwner(service), tx.list('service')]
+/**
+ * Returns the names of the stacks whose services on one network reserve all of them. They matter
+ * only where a lookup can find another project, so a stack's private networks do not repeat them.
+ */
+export function stackNamesOn(
+  tx: ReadTx,
+  services: readonly ServiceEntry[],
+  endpoints: readonly EndpointEntry[],
+): NetworkTable['stackNames'] {
+  const projects = new Set(services.flatMap(it => (it.reservesStackNames ? it.project : [])))
+  return [...projects]
+    .filter(project => [services, endpoints].some(all => all.some(it => it.project !== project)))
+    .map(project => ({ project, names: namesOfStack(tx, project) }))
+}
+
+function namesOfStack(tx: ReadTx, owner: string): readonly string[] {
+  const services = tx.list('service')
   const known = stackNames(services).get(owner)
   if (known) return known
   const own = services.filter(each => storedOwner(each) === owner)

@@ -28,6 +28,7 @@ import { effectiveService } from '../../../services/model/rollout.ts'
 import { subnetsOf } from '../../../services/net/subnets.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
 import { expandTask } from '../../../services/template/expand.ts'
+import { virtualIpsOf } from '../../allocator/held-addresses.ts'
 import { isMeshPort } from '../../allocator/ingress.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -38,7 +39,7 @@ import { awaitsPorts, hasFailedToListen } from '../../../services/model/listenin
 import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
-import { aliasesOn, reservedNamesOf } from './aliases.ts'
+import { aliasesOn, stackNamesOn } from './aliases.ts'
 import { lastGoodVersion } from '../../../services/model/working-revision.ts'
 import { awaitsContainer } from '../../../services/model/route-hold.ts'
 
@@ -54,6 +55,7 @@ export function tableOf(
 ): NetworkTable {
   const owners = rows.owners()
   for (const id of services) owners.add(id)
+  const entries = [...owners].sort().flatMap(id => serviceEntry(tx, id, network) ?? [])
   return {
     networkId: network.id,
     name: displayName(network),
@@ -65,7 +67,8 @@ export function tableOf(
     internal: network.spec?.internal ?? false,
     gateways: network.gateways,
     endpoints: rows.entries,
-    services: [...owners].sort().flatMap(id => serviceEntry(tx, id, network) ?? []),
+    services: entries,
+    stackNames: stackNamesOn(tx, entries, rows.entries),
     ingress: network.spec?.ingress ?? false,
     addedSubnets: subnetsOf(network)
       .slice(1)
@@ -246,17 +249,22 @@ function serviceEntry(tx: ReadTx, id: string, network: Network): ServiceEntry | 
     'service',
     service.rollout?.hookOf || (service.oneOff?.source?.serviceId ?? ''),
   )
-  const virtualIp = service.endpoint?.virtualIps.find(vip => vip.networkId === network.id)
+  const [virtualIp = '', ...inheritedVirtualIps] = virtualIpsOf(service)
+    .filter(({ networkId }) => networkId === network.id)
+    .map(({ address }) => address)
+  const client = network.spec?.ingress ? undefined : (source ?? service)
   return {
     serviceId: id,
     name: nameOf(service),
-    virtualIp: virtualIp?.address ?? '',
+    virtualIp,
+    inheritedVirtualIps,
     mode: spec?.endpoint?.mode ?? EndpointMode.VIP,
     ports: network.spec?.ingress ? openMeshPorts(tx, service) : (service.endpoint?.ports ?? []),
     aliases: aliasesOn(tx, service, network.id),
     project: projectOfService(service),
     group: groupEntries(service).get(network.id) ?? null,
-    reservedNames: network.spec?.ingress ? [] : reservedNamesOf(tx, source ?? service),
+    reservedNames: client?.reservedNames ?? [],
+    ...(Boolean(client?.reservedStackNames) && { reservesStackNames: true }),
   }
 }
 

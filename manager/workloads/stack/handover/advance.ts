@@ -27,6 +27,7 @@ import { advanceMovingPorts } from './ports.ts'
 import { isSuccessorReady, unpreparedSuccessors } from './readiness.ts'
 import { advanceMovedRoutes } from './routes.ts'
 import { releaseCopies } from './slots.ts'
+import { passOnVirtualIps } from './virtual-ips.ts'
 
 export function hasHandover({
   retiring,
@@ -107,6 +108,8 @@ export function advancePruned(tx: Tx, services: readonly Service[], nowMs: numbe
     else if (retirement && !equal(retirement, current.retirement))
       tx.update('service', { ...current, retirement })
   }
+  const deleted = pruned.filter(({ id }) => !tx.get('service', id))
+  passOnVirtualIps(tx, deleted, services)
 }
 
 type ServiceIndex = ReadonlyMap<string, readonly Service[]>

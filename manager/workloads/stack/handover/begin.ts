@@ -37,6 +37,7 @@ import {
 import { dnsNamesOf, NAME_GRACE_MS } from './names.ts'
 import { recordMovingPorts } from './ports.ts'
 import { pairedSlots, passOnHostnames, releaseCopies, shareCopies } from './slots.ts'
+import { passOnVirtualIps } from './virtual-ips.ts'
 
 /**
  * Releases the routes and ports of the services that a deploy prunes, and deletes those that do not
@@ -110,6 +111,8 @@ export function beginHandovers(
       })
   }
   keepGroups(tx, groups, stored)
+  const deleted = stored.filter(({ id }) => !tx.get('service', id))
+  passOnVirtualIps(tx, deleted, partsOf(tx, 'service', name))
   advancePruned(tx, partsOf(tx, 'service', name), nowMs)
   return handovers
 }

@@ -140,7 +140,7 @@ export function dnsNamesOf(service: Service): readonly NetworkAlias[] {
   return [...own, ...service.predecessors.flatMap(({ aliases }) => aliases)]
 }
 
-const aliasKey = ({ networkId, name }: NetworkAlias): string => `${networkId} ${name}`
+export const aliasKey = ({ networkId, name }: NetworkAlias): string => `${networkId} ${name}`
 
 const versionOf = ({ meta }: Service): number =>
   meta?.specVersion === SPEC_CHANGED ? Infinity : (meta?.specVersion ?? 0)

@@ -13,6 +13,7 @@ import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { hasServingTask } from './begin.ts'
 import { excessText, fitsBeside, groupExcess } from './group-limit.ts'
 import type { RecordedHandover } from './holdings.ts'
+import { heirFinder } from './virtual-ips.ts'
 
 export function adviseHandovers(
   tx: ReadTx,
@@ -69,16 +70,19 @@ function blockedBy(tx: ReadTx, handover: RecordedHandover, what: string): Partia
   return isBlocked ? { blocked: excessText(old, what, excess) } : {}
 }
 
-/** The names of a pruned service pass to the successor for which it stops, but not its address. */
+/** A successor cannot take over a virtual IP if it uses `dnsrr`, or is on another network. */
 function markCachingClients(
   tx: ReadTx,
   { handovers, before }: StackComparison,
   plan: StackPlanBuilder,
 ): void {
+  const declared = [...before.keys()].flatMap(id => tx.get('service', id) ?? [])
+  const heirOf = heirFinder(tx, declared)
   const released = new Set(
     handovers
       .filter(({ from, stopsFirst }) => stopsFirst && !before.has(from.id))
-      .filter(({ from }) => from.endpoint?.virtualIps.length && hasServingTask(tx, from))
+      .filter(({ from }) => hasServingTask(tx, from))
+      .filter(({ from }) => from.endpoint?.virtualIps.some(address => !heirOf(from, address)))
       .map(({ from }) => nameOf(from)),
   )
   for (const client of before.values()) {

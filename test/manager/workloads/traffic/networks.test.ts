@@ -305,3 +305,16 @@ t.test(
     t.same([service('s_app').reservedNames, resolve('db'), resolve('name7')], [['db'], '', ''])
   },
 )
+
+t.test("the tables list a large stack's names once, and not for each service", async t => {
+  const many = Array.from({ length: 70 }, (_, at) =>
+    spec(`s_w${at}`, 'v1', {
+      replicated: { replicas: at < 3 ? 1 : 0 },
+      task: { networks: [...on(`own${at % 20}`, `name${at}`), { target: 'shared' }] },
+    }),
+  )
+  const { agent, resolve } = await aShop(t, app('a shared'), db('b'), ...many)
+  const listed = JSON.stringify([...tablesAt(agent).networks.values()]).match(/"name69"/g) ?? []
+  t.equal(listed.length, 1, 'only the table of the shared network has it')
+  t.equal(resolve('db'), '')
+})
