@@ -54,7 +54,7 @@ import {
   migrationNames,
 } from '../../../services/model/migrations.ts'
 import { hasFailedRevision, isWatchOpen } from '../../../services/model/working-revision.ts'
-import { isInFirstMinute, lateCrashText } from './added-watch.ts'
+import { hasWatchedSlot, lateCrashText } from './added-watch.ts'
 import type { Takeover } from './handover/pending.ts'
 import { followUnchanged, type UnchangedVerdict } from './unchanged-watch.ts'
 
@@ -158,7 +158,7 @@ function runningMigration({ outcome, services, nowMs }: DeployOutcomeInput): str
 
 /** Only the managers' verdict fails a deployed service. A user's change ends the deploy's watch. */
 function followWatch(
-  { services, nowMs }: DeployOutcomeInput,
+  { services, nodes, nowMs }: DeployOutcomeInput,
   before: ServiceOutcome,
 ): ServiceOutcome {
   const { watched, ...settled } = before
@@ -184,14 +184,13 @@ function followWatch(
       : settled
   }
   if (isAdded(service)) {
-    if (!isInFirstMinute(tasks, nowMs)) return settled
-    const detail = lateCrashText(tasks, excuses)
-    if (detail === undefined) return before
+    const detail = lateCrashText(service, tasks, nodes, nowMs, excuses)
+    if (detail === undefined) return hasWatchedSlot(tasks, nowMs) ? before : settled
     const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
     return { ...settled, result: ServiceResult.SERVICE_FAILED, reason }
   }
   if (!isWatchOpen(service))
-    return takesOverRoute && isInFirstMinute(tasks, nowMs) ? before : settled
+    return takesOverRoute && hasWatchedSlot(tasks, nowMs) ? before : settled
   return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
 }
 
