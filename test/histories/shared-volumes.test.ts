@@ -52,3 +52,17 @@ t.test('a dry run has the warnings of the deploy, and later deploys count the ad
   }
   t.same(await warned(file('replicas: 2', 'html:/html:ro')), [])
 })
+
+t.test('a plan does not list the copies that settling a volume has set aside', async t => {
+  const cluster = await aCluster(t)
+  const copies = (replicas: number, version: number) => ({
+    'compose.yml': `services:
+  site: { image: "site:${version}", volumes: ["html:/html"], deploy: { replicas: ${replicas} } }
+volumes: { html: {} }`,
+  })
+  await cluster.deploy(copies(3, 1))
+  await cluster.deploy(copies(0, 1))
+  const settled = await cluster.skein('volume', 'settle', 'app_html', '--node', 'n3')
+  t.equal(settled.exit, 0, settled.output)
+  t.match((await cluster.deploy(copies(1, 2), '--dry-run')).output, /data: volume app_html on n3\n/)
+})

@@ -2,6 +2,7 @@
 import { make } from '../../../../proto/codec.ts'
 import {
   type DataLocation,
+  type Mount,
   MountType,
   type Service,
   type Task,
@@ -15,6 +16,7 @@ import { isServing } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { addTo, groupBy, memoized } from '../../../../runtime/collections.ts'
 import { type DataMount, dataMounts, dataName, holdersOf } from '../../../data/mount-changes.ts'
+import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /** Lists the volumes and paths that the service writes to. */
@@ -23,7 +25,7 @@ export function dataLocations(tx: ReadTx, service: Service): readonly DataLocati
     const path = mount.volumeLabels[PATH_LABEL]
     const kind = mount.type === MountType.VOLUME && path === undefined ? 'volume' : 'path'
     const unlisted = globalCopies(tx.list('task')).get(location) ?? []
-    const nodes = nodeNames(tx, [...holdersOf(tx, mount), ...unlisted])
+    const nodes = nodeNames(tx, [...homesOf(tx, mount), ...unlisted])
     return make(v1.DataLocation, { kind, name: path ?? location, nodes })
   })
   const kept = (service.keptVolumes?.slots ?? []).flatMap(slot =>
@@ -50,6 +52,13 @@ export function orphanedDataTexts(
     if (nodes.length === 0 || withParents(data.location).some(each => inUse.has(each))) return []
     return `${dataName(data)} stays on ${nodes.join(', ')}, and no service of the stack mounts it`
   })
+}
+
+/** Omits the copies that `volume settle` has set aside, unless the volume has no others. */
+function homesOf(tx: ReadTx, mount: Mount): readonly string[] {
+  const [volume] = tx.byName('volume', volumeOfMount(mount)?.name ?? '')
+  const claimed = volume?.copies.flatMap(copy => (copy.unclaimed ? [] : copy.nodeId)) ?? []
+  return holdersOf(tx, mount).filter(id => claimed.length === 0 || claimed.includes(id))
 }
 
 /** A volume does not list the copies of a global service, so this finds their nodes by volume. */
