@@ -267,7 +267,8 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     code: 'dependency',
     meaning: 'A revision starts once the conditions in its `depends_on` are met.',
     subject: 'SERVICE',
-    limit: "`--wait-limit` (10 minutes), but none for a service's first revision",
+    limit:
+      "`--wait-limit` (10 minutes), but none for a service's first revision, and by default none while a dependency cannot be scheduled",
     isRoutine: true,
     text: w => w.detail,
     override: a => `to continue without waiting, run: skein service promote ${a.service}`,

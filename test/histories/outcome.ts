@@ -49,8 +49,6 @@ export async function commandOutcome(
   const blocked = blockedServices(cluster, plan.steps)
   const undone = servicesOf(cluster)
     .filter(({ id, updateStatus }) => !equal(updateStatus, statuses.get(id)))
-    // An update stops waiting for a blocked dependency in the end.
-    .filter(service => !blocked.has(nameOf(service)))
     .flatMap(service => whyUndone(service, argv.includes('rollback')))
   const faults = cluster.nodes.flatMap(node => node.faults.splice(0))
   const waiting = unfinished(cluster, awaitsWatch)
@@ -117,11 +115,8 @@ function blockedServices(
   const blocked = new Set(steps.flatMap(step => (step.blocked ? step.name : [])))
   // The iteration includes the names that it adds.
   for (const name of blocked)
-    for (const service of servicesOf(cluster)) {
-      // A reverted update has left its dependencies in the previous spec.
-      const specs = [service.spec, service.previousSpec]
-      if (specs.some(spec => spec?.rollout?.dependsOn.some(each => each.service === name)))
+    for (const service of servicesOf(cluster))
+      if (service.spec?.rollout?.dependsOn.some(each => each.service === name))
         blocked.add(nameOf(service))
-    }
   return blocked
 }

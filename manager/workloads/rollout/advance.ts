@@ -14,7 +14,7 @@ import { hasCompleted, isRunnable, observedState } from '../../../services/model
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
-import { fallenDependencies, unmetCondition } from './dependencies.ts'
+import { fallenDependencies, isAnyBlocked, unmetCondition } from './dependencies.ts'
 import {
   downNodeText,
   hookJob,
@@ -126,13 +126,23 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
   // A service's first revision has nothing to roll back to, so it waits without a timeout. For
   // other revisions, the timeout restarts after a pause.
   if (service.previousSpec === null || rollout.pause) return { kind: 'wait', reason }
+  // Only a limit that the user has set applies while a dependency is blocked.
+  const names = unmet.map(each => each.service)
+  if (waitLimitMs === 0 && isAnyBlocked(names, find)) return { kind: 'wait', reason }
   const durationMs = waitLimitMs || WAIT_LIMIT_MS
-  const dueAtMs = rollout.sinceMs + durationMs
+  const dueAtMs = waitLimitMs ? rollout.sinceMs + waitLimitMs : defaultDeadlineMs(rollout, nowMs)
   if (nowMs < dueAtMs) return { kind: 'wait', reason: { ...reason, deadlineMs: dueAtMs }, dueAtMs }
   return {
     kind: 'fail',
     reason: { ...reason, code: RolloutCode.DEPENDENCIES_TIMED_OUT, durationMs },
   }
+}
+
+/** If the wait has had no deadline so far, its time limit begins now. */
+function defaultDeadlineMs({ reason, sinceMs }: Rollout, nowMs: number): number {
+  const isWaiting = reason?.code === RolloutCode.DEPENDENCIES_UNMET
+  const earlierMs = isWaiting ? reason.deadlineMs || nowMs + WAIT_LIMIT_MS : 0
+  return Math.max(sinceMs + WAIT_LIMIT_MS, earlierMs)
 }
 
 function isRestarting(found: ServiceTasks | undefined, nodes: RolloutInput['nodes']): boolean {

@@ -108,6 +108,27 @@ export function fallenDependencies(
   return fallen
 }
 
+/**
+ * Whether one of the services has not had a chance to start, because it has no node or address, or
+ * waits for a service that has none. That says nothing about any revision.
+ */
+export function isAnyBlocked(services: readonly string[], find: RolloutInput['find']): boolean {
+  const names = new Set(services)
+  for (const name of names) {
+    const { service, tasks = [] } = find(name) ?? {}
+    if (tasks.some(isUnplaceable)) return true
+    const unmet = service && isRolloutHeld(service) ? service.rollout?.reason?.unmet : undefined
+    for (const each of unmet ?? []) names.add(each.service)
+  }
+  return false
+}
+
+/** The replacement of a crashed task does not count, because that service has had its chance. */
+function isUnplaceable(task: Task): boolean {
+  const isUnassigned = isDesired(task) && observedState(task) < TaskState.ASSIGNED
+  return isUnassigned && task.crashCount === 0 && Boolean(task.status?.error)
+}
+
 /** Whether an update is in progress, or the orchestrator is about to begin one. */
 function isBeingReplaced(
   { service, tasks }: ServiceTasks,

@@ -95,6 +95,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
       return true
     }
     if (open.size === 0) return false
+    if (before?.status?.error !== after?.status?.error) return true
     return hasNewState(before, after) || before?.groupWait !== after?.groupWait
   }
 
