@@ -8,6 +8,7 @@ import { nodeMatches } from './task-constraints.ts'
 import { hasRoutePorts } from '../routes/servers.ts'
 import { hasFailedToListen } from './listening.ts'
 import { hasMovedPort, taskRoutes } from '../routes/moving.ts'
+import { matchesEndpoint } from './moving-ports.ts'
 import { isGlobal, isJob } from './service.ts'
 
 /**
@@ -25,7 +26,7 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (hasFormerMode(task, service)) return true
   const [have, want] = [task.spec, service.spec?.task]
   if (!have || !want) return false
-  if (!equal(task.endpoint?.spec ?? null, service.spec?.endpoint ?? null)) return true
+  if (!matchesEndpoint(task.endpoint?.spec ?? null, service)) return true
   if (!hasRoutePorts(task, taskRoutes(service))) return true
   const state = observedState(task)
   const hasRun = Boolean(task.status?.runningAtMs)

@@ -4,6 +4,7 @@ import t, { type Test } from 'tap'
 import { keptPorts } from '../../manager/allocator/ports.ts'
 import { pendingMoves } from '../../manager/nodes/routes/moves.ts'
 import { TaskState } from '../../proto/index.ts'
+import { isReachedOnlyByName } from '../../services/model/listening.ts'
 import { isRunnable } from '../../services/model/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
@@ -14,7 +15,8 @@ async function aStack(t: Test, first: string, ports = [80]) {
     const { details } = node
     node.details = (task, state) => ({
       ...details(task, state),
-      container: { listeners: { ports } },
+      // An agent looks for listeners only if the task's spec has ports or routes.
+      container: isReachedOnlyByName(task) ? {} : { listeners: { ports } },
     })
     node.stopMs = () => 2 * SECOND
   }
@@ -98,4 +100,35 @@ t.test('a plan marks the interruption of a service whose task is leaving a netwo
   for (let step = 0; step < 200 && !isLeaving(); step++) await cluster.run(SECOND / 2)
   t.ok(isLeaving())
   t.match((await deploy(onSubnet(78, 'global'), '--dry-run')).output, /! interruption/)
+})
+
+const WITH_VOLUME = `services:
+  web: { image: "web:1", volumes: ["data:/data"], ports: ["8090:80"] }
+volumes: { data: {} }`
+
+for (const [target, exit, ...flags] of [
+  [80, 0],
+  [81, 1],
+  [81, 4, '--atomic'],
+] as const)
+  t.test(`a service that only gives a port away keeps running: ${target} ${flags}`, async t => {
+    const { cluster, deploy, list } = await aStack(t, WITH_VOLUME)
+    const tasks = () => list('task').filter(({ serviceName }) => serviceName === 'app_web')
+    const [first] = tasks()
+    const result = await deploy(behindProxy(target), ...flags)
+    t.equal(result.exit, exit)
+    t.notMatch(result.output, /will be replaced|! interruption/)
+    await cluster.run(70 * SECOND)
+    const served = tasks().map(it => [it.id, isRunnable(it), it.endpoint?.ports.length])
+    t.same(served, [[first?.id, true, exit === 0 ? 0 : 1]])
+    t.equal((await deploy(behindProxy(80), '--wait-watch')).exit, 0)
+    t.match(tasks(), { length: 1, 0: { id: first?.id, endpoint: { ports: { length: 0 } } } })
+  })
+
+t.test('a service keeps running if its port is dropped before it has passed', async t => {
+  const { deploy, list } = await aStack(t, WITH_VOLUME)
+  const [first] = list('task')
+  await deploy(behindProxy(81))
+  await deploy(WITH_VOLUME.replace(', ports: ["8090:80"]', ''), '--wait-watch')
+  t.match(list('task').filter(isRunnable), { length: 1, 0: { id: first?.id } })
 })

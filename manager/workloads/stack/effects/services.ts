@@ -86,7 +86,9 @@ export function addServiceEffects(
     ]
     const routes = old ? [] : (staged.spec?.routes ?? [])
     const details = routes.map(route => `serves ${routeId(route)}`)
-    plan.add({ ...subject, effects, marks, details })
+    const keepsTasks =
+      staged.movingPorts.length > 0 && effects.order === Order.NO_RESTART && !isUnbuilt
+    plan.add({ ...subject, effects, marks, details, ...(keepsTasks && { replacesTasks: false }) })
   }
   addYieldingEffects(tx, comparison, plan)
   addJoinedEffects(tx, comparison, plan)

@@ -5,8 +5,11 @@ import type { MovingPort, Port, Service, ServiceSpec } from '../../../../proto/i
 import { equal } from '../../../../runtime/equal.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { listens } from '../../../../services/model/listening.ts'
+import { isLeavingPort } from '../../../../services/model/moving-ports.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { isDirty } from '../../../../services/model/outdated.ts'
 import { PortSet, portsConflict } from '../../../../services/model/port.ts'
+import { isDesired } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
@@ -56,7 +59,7 @@ export function recordMovingPorts(
       // Nodes bind the ports of the mesh, so a task in host mode needs its port to be closed.
       return [{ port, successorId: to.id, handedOver: isOver || !isMeshPort(wanted) }]
     })
-    if (!equal(movingPorts, service.movingPorts)) tx.update('service', { ...service, movingPorts })
+    setMovingPorts(tx, service, movingPorts)
   }
 }
 
@@ -81,7 +84,31 @@ export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
     // A rollout that is held keeps the port allocated, and the record resolves that conflict.
     return handedOver && !isAllocated ? [] : { ...moving, handedOver }
   })
-  if (!equal(movingPorts, from.movingPorts)) tx.update('service', { ...from, movingPorts })
+  setMovingPorts(tx, from, movingPorts)
+}
+
+function setMovingPorts(tx: Tx, service: Service, movingPorts: readonly MovingPort[]): void {
+  if (equal(movingPorts, service.movingPorts)) return
+  tx.update('service', { ...service, movingPorts })
+  takePortsFromTasks(tx, service, { ...service, movingPorts })
+}
+
+/**
+ * Removes the ports that have left a service from its up-to-date tasks, which would otherwise be
+ * outdated from now on. They stay on the ingress network until they are next replaced.
+ */
+function takePortsFromTasks(tx: Tx, before: Service, after: Service): void {
+  const stays = (port: Port): boolean => !isLeavingPort(port, before) || isLeavingPort(port, after)
+  for (const task of tx.tasksOfService(before.id)) {
+    const { endpoint } = task
+    if (!endpoint || !isDesired(task) || endpoint.ports.every(stays)) continue
+    // A staged spec has no version yet, so only the content can be compared.
+    if (isDirty({ ...task, specVersion: Infinity }, before, tx.get('node', task.nodeId))) continue
+    const own = endpoint.spec && { ...endpoint.spec, ports: endpoint.spec.ports.filter(stays) }
+    const spec = own?.ports.length ? own : (after.spec?.endpoint ?? null)
+    const ports = endpoint.ports.filter(stays)
+    tx.update('task', { ...task, endpoint: { ...endpoint, spec, ports } })
+  }
 }
 
 const portsOf = (spec: ServiceSpec | null): readonly Port[] => spec?.endpoint?.ports ?? []
