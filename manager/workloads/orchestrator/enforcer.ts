@@ -7,7 +7,7 @@ import {
   TaskState,
 } from '../../../proto/index.ts'
 import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
-import { isStandalone, observedState } from '../../../services/model/task.ts'
+import { isStandalone, holdsResources } from '../../../services/model/task.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
@@ -37,17 +37,12 @@ export function orphans(
   nowMs: number,
   holdsStorage: (task: Task) => boolean = () => false,
 ): readonly Task[] {
-  if (node === undefined) return tasks.filter(isWithAgent)
+  if (node === undefined) return tasks.filter(holdsResources)
   const { state, sinceMs = nowMs } = node.status ?? {}
   if (state !== NodeState.DOWN || nowMs - sinceMs < ORPHAN_AFTER_MS) return []
   return tasks.filter(
-    task => isWithAgent(task) && task.desiredState > TaskState.RUNNING && !holdsStorage(task),
+    task => holdsResources(task) && task.desiredState > TaskState.RUNNING && !holdsStorage(task),
   )
-}
-
-function isWithAgent(task: Task): boolean {
-  const state = observedState(task)
-  return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING
 }
 
 /**

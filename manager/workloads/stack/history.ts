@@ -8,6 +8,8 @@ import {
   type StackContent,
   type StackPart,
   v1,
+  type Service,
+  type Task,
 } from '../../../proto/index.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
 import {
@@ -24,12 +26,17 @@ import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { pendingSuccessors } from './handover/pending.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
-import { isWorking } from './unchanged-watch.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { isOn } from '../networks/attachments.ts'
 import { fits } from './size.ts'
 import { volumesWithPolicy } from './volumes.ts'
 import { servicesOf, revisionsOf, portable } from '../revisions/stacks.ts'
+import { isMonitored } from '../../../services/model/monitor.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { isDesired, isServing } from '../../../services/model/task.ts'
+import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { isWatchOpen, WATCH_MS } from '../../../services/model/working-revision.ts'
 
 /** Maximum size of a revision, which must fit in the deploy's transaction. */
 const REVISION_BYTES = 512 * 1024
@@ -115,6 +122,19 @@ export function recordStackRevision(
     if (old !== target && old !== proven) tx.delete('revision', old.id)
   const skips = `stack ${content.name}: revision ${number - 1} has not succeeded, so if this deploy fails, the stack will be rolled back to revision ${target?.number}`
   return { revision: number, warnings: target && target !== kept.at(-1) ? [skips] : [] }
+}
+
+/** Whether a later failure of the service would be news, which a deploy may have caused. */
+function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean {
+  if (!service.spec || isJob(service.spec) || service.stopped) return false
+  if (isUpdating(service) || isPaused(service) || isWatchOpen(service)) return false
+  const isSteady = (task: Task): boolean =>
+    isServing(task) &&
+    isEngineUp(tx.get('node', task.nodeId)) &&
+    !isMonitored(task) &&
+    (task.crashCount === 0 || nowMs >= (task.status?.runningAtMs ?? 0) + WATCH_MS)
+  const tasks = tx.tasksOfService(service.id).filter(isDesired)
+  return tasks.length > 0 && tasks.every(isSteady)
 }
 
 /**

@@ -12,12 +12,11 @@ import {
 } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { crashText, hasCrashed } from '../../../services/model/crash.ts'
-import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
+import { RECOVERY_MS } from '../../../services/model/monitor.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import type { FailureExcuses } from '../../../services/model/permanent-failure.ts'
 import { abandonedTask } from '../../../services/model/restart.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
-import { isJob } from '../../../services/model/service.ts'
 import {
   appliedAtMs,
   byAge,
@@ -25,9 +24,7 @@ import {
   observedState,
   taskName,
 } from '../../../services/model/task.ts'
-import { isPaused, isUpdating } from '../../../services/model/update.ts'
-import { isWatchOpen, WATCH_MS } from '../../../services/model/working-revision.ts'
-import type { ReadTx } from '../../state/store/types.ts'
+import { WATCH_MS } from '../../../services/model/working-revision.ts'
 import { EXCUSE_MAX_MS } from '../rollout/watch/dependencies.ts'
 
 interface WatchedService {
@@ -48,18 +45,6 @@ export interface UnchangedVerdict {
   readonly failures: readonly ServiceOutcome[]
   /** Set if the watch continues. */
   readonly watch?: UnchangedWatch
-}
-
-/** Whether a later failure of the service would be news, which a deploy may have caused. */
-export function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean {
-  if (!service.spec || isJob(service.spec) || service.stopped) return false
-  if (isUpdating(service) || isPaused(service) || isWatchOpen(service)) return false
-  const isSteady = (task: Task): boolean =>
-    isServing(task, tx.get('node', task.nodeId)) &&
-    !isMonitored(task) &&
-    (task.crashCount === 0 || nowMs >= (task.status?.runningAtMs ?? 0) + WATCH_MS)
-  const tasks = tx.tasksOfService(service.id).filter(isDesired)
-  return tasks.length > 0 && tasks.every(isSteady)
 }
 
 /**
@@ -120,13 +105,7 @@ function isNodeAwaited({ services, nodes }: UnchangedInput): boolean {
 
 function isRecovering(task: Task, nowMs: number): boolean {
   if (!isDesired(task)) return false
-  if (isUnhealthy(task)) return true
+  if (task.status?.container?.health === 'unhealthy') return true
   const runningAtMs = observedState(task) === TaskState.RUNNING && task.status?.runningAtMs
   return task.crashCount > 0 && (!runningAtMs || nowMs < runningAtMs + RECOVERY_MS)
 }
-
-function isServing(task: Task, node: Node | undefined): boolean {
-  return observedState(task) === TaskState.RUNNING && !isUnhealthy(task) && isEngineUp(node)
-}
-
-const isUnhealthy = ({ status }: Task): boolean => status?.container?.health === 'unhealthy'
