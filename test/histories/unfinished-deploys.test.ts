@@ -111,19 +111,22 @@ for (const [target, exit, ...flags] of [
   [81, 1],
   [81, 4, '--atomic'],
 ] as const)
-  t.test(`a service that only gives a port away keeps running: ${target} ${flags}`, async t => {
-    const { cluster, deploy, list } = await aStack(t, WITH_VOLUME)
-    const tasks = () => list('task').filter(({ serviceName }) => serviceName === 'app_web')
-    const [first] = tasks()
-    const result = await deploy(behindProxy(target), ...flags)
-    t.equal(result.exit, exit)
-    t.notMatch(result.output, /will be replaced|! interruption/)
-    await cluster.run(70 * SECOND)
-    const served = tasks().map(it => [it.id, isRunnable(it), it.endpoint?.ports.length])
-    t.same(served, [[first?.id, true, exit === 0 ? 0 : 1]])
-    t.equal((await deploy(behindProxy(80), '--wait-watch')).exit, 0)
-    t.match(tasks(), { length: 1, 0: { id: first?.id, endpoint: { ports: { length: 0 } } } })
-  })
+  t.test(
+    `a service that only gives a port away keeps running: ${target}, exit ${exit}`,
+    async t => {
+      const { cluster, deploy, list } = await aStack(t, WITH_VOLUME)
+      const tasks = () => list('task').filter(({ serviceName }) => serviceName === 'app_web')
+      const [first] = tasks()
+      const result = await deploy(behindProxy(target), ...flags)
+      t.equal(result.exit, exit)
+      t.notMatch(result.output, /will be replaced|! interruption/)
+      await cluster.run(70 * SECOND)
+      const served = tasks().map(it => [it.id, isRunnable(it), it.endpoint?.ports.length])
+      t.same(served, [[first?.id, true, exit === 0 ? 0 : 1]])
+      t.equal((await deploy(behindProxy(80), '--wait-watch')).exit, 0)
+      t.match(tasks(), { length: 1, 0: { id: first?.id, endpoint: { ports: { length: 0 } } } })
+    },
+  )
 
 t.test('a service keeps running if its port is dropped before it has passed', async t => {
   const { deploy, list } = await aStack(t, WITH_VOLUME)
@@ -131,4 +134,18 @@ t.test('a service keeps running if its port is dropped before it has passed', as
   await deploy(behindProxy(81))
   await deploy(WITH_VOLUME.replace(', ports: ["8090:80"]', ''), '--wait-watch')
   t.match(list('task').filter(isRunnable), { length: 1, 0: { id: first?.id } })
+})
+
+t.test('a mistyped port fails every deploy, however often its holder is replaced', async t => {
+  const { cluster, deploy } = await aStack(t, WITH_VOLUME)
+  for (let version = 2; version < 9; version++) {
+    t.match(await deploy(behindProxy(81, version)), { exit: 1, output: /listens on port 81/ })
+    await cluster.run(70 * SECOND)
+  }
+})
+
+t.test('a mistyped port fails a rename whose old service stops first', async t => {
+  const { deploy } = await aStack(t, WITH_VOLUME)
+  const file = WITH_VOLUME.replace('web: {', 'site: {').replace('8090:80', '8090:81')
+  t.match(await deploy(file, '--atomic'), { exit: 4, output: /nothing listens on port 81/ })
 })

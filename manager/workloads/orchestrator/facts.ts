@@ -46,6 +46,7 @@ const NONE: ReadonlySet<string> = new Set()
 /** For a preview, which predicts where tasks end up and skips the waits on the way there. */
 export const NO_FACTS: ServiceFacts & TaskFacts = {
   predecessors: [],
+  predecessorTasks: [],
   lastHeldVersion: 0,
   awaitsFileRollback: false,
   isMigration: false,
@@ -96,6 +97,7 @@ export function serviceFacts(
   const grouped = groupsOfTasks(tx, [...oneOfEach.values()]).flatMap(([, members]) => members)
   return {
     predecessors: awaitedPredecessors(tx, service),
+    predecessorTasks: service.predecessors.flatMap(({ serviceId }) => tx.tasksOfService(serviceId)),
     lastHeldVersion: heldVersions().get(service.id) ?? 0,
     awaitsFileRollback: literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
       isHeldForRollback(tx.byName('volume', name)[0]),

@@ -8,7 +8,7 @@ import { monitorMs } from '../../../services/model/monitor.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { SocketHistory } from './inherited-sockets.ts'
-import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
+import { portWaitOf, precedentOf, sidecarWait, takeoverWait } from './port-wait.ts'
 import { withLastNode } from '../../data/slot-data.ts'
 import type { ReconcileInput } from './plan.ts'
 
@@ -72,6 +72,8 @@ export class TaskBuilder {
     }
     this.#precedent ??= { task: precedentOf(input.tasks) }
     let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
+    if (input.mayAwaitPorts && !this.#precedent.task)
+      portWait ??= takeoverWait(blank, service, input.predecessorTasks)
     if (portWait && input.sidecars.length)
       portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
     this.#sockets ??= new SocketHistory(input.tasks)

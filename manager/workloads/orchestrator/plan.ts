@@ -33,6 +33,8 @@ export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
 export interface ServiceFacts {
   /** The services that still hold what new tasks need, so that those are only prepared. */
   readonly predecessors: readonly AwaitedPredecessor[]
+  /** The tasks of the services that stop for this one. */
+  readonly predecessorTasks: readonly Task[]
   /** The newest version whose tasks hold what another service waits for, or 0. */
   readonly lastHeldVersion: number
   /** Whether new tasks must wait for a rollback to restore the files in their volumes. */

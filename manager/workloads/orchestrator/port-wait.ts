@@ -59,6 +59,21 @@ export function portWaitOf(
   }
 }
 
+/**
+ * Returns the wait of a service's first task, if it takes a working port over from another service
+ * and forwards it to a target on which that one has not listened.
+ */
+export function takeoverWait(
+  task: Task,
+  service: Service,
+  predecessorTasks: readonly Task[],
+): PortWait | null {
+  const precedent = isJobTask(task) ? undefined : precedentOf(predecessorTasks)
+  const ports = precedent ? retargetedPorts(task, precedent) : []
+  if (ports.length === 0) return null
+  return { ports, retargeted: ports, limitMs: listenLimitMs(service), required: false }
+}
+
 /** Returns the new targets of the published ports that have worked so far. */
 function retargetedPorts(task: Task, precedent: Task): number[] {
   const tcpPorts = ({ endpoint }: Task): readonly Port[] =>

@@ -24,7 +24,7 @@ import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
-import { pendingSuccessors } from './handover/pending.ts'
+import { isPendingSuccessor } from './handover/pending.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
 import { migrationNames } from '../../../services/model/migrations.ts'
 import { isOn } from '../networks/attachments.ts'
@@ -158,8 +158,10 @@ function awaited(
     .filter(each => each.watched && tx.byName('service', each.name)[0]?.watch)
     .map(({ name }) => name)
   const names = new Set([...changed, ...inherited, ...broken, ...watched])
-  for (const id of pendingSuccessors(tx)) names.add(nameOf(tx.get('service', id)))
-  return services.map(specName).filter(name => names.has(name))
+  const isPending = isPendingSuccessor(tx)
+  return services
+    .map(specName)
+    .filter(name => names.has(name) || tx.byName('service', name).some(isPending))
 }
 
 /** Returns the stack's contents, excluding unused resources that are pending removal. */

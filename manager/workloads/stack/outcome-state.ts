@@ -11,7 +11,7 @@ import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { hookName } from '../rollout/hook.ts'
-import { pendingSuccessors, takeoverBy } from './handover/pending.ts'
+import { isPendingSuccessor, takeoverBy } from './handover/pending.ts'
 import { contentOf } from './history.ts'
 import { isLeavingNetwork, networkMoves } from '../networks/moves.ts'
 import { excusesOf } from './outcome-blame.ts'
@@ -76,9 +76,9 @@ export function unsettledRevision(tx: ReadTx, name: string): number | undefined 
   const [stack] = tx.byName('stack', name)
   const { number, outcome } = (stack && revisionsOf(tx, stack.id).at(-1)) ?? {}
   if (!outcome) return undefined
-  const pending = pendingSuccessors(tx)
+  const isPending = isPendingSuccessor(tx)
   const isMoving = isUndecided(outcome) && networkMoves(tx, name).length > 0
-  return isMoving || servicesOf(tx, name).some(({ id }) => pending.has(id)) ? number : undefined
+  return isMoving || servicesOf(tx, name).some(isPending) ? number : undefined
 }
 
 /** Returns the names of the services that were added, changed, scaled or removed since. */
@@ -100,7 +100,7 @@ function stackServices(
   const successorIds = new Set(
     [...current.values()].flatMap(({ movingRoutes }) => movingRoutes.map(it => it.successorId)),
   )
-  const pending = pendingSuccessors(tx)
+  const isPending = isPendingSuccessor(tx)
   const leavesNetwork = isLeavingNetwork(tx, stack?.name ?? '')
   for (const name of new Set([...deployed.keys(), ...current.keys()])) {
     const service = current.get(name)
@@ -116,7 +116,7 @@ function stackServices(
         .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),
       takesOverRoute: successorIds.has(service?.id ?? ''),
-      takeover: service && pending.has(service.id) ? takeoverBy(tx, service, nowMs) : undefined,
+      takeover: service && isPending(service) ? takeoverBy(tx, service, nowMs) : undefined,
       leavesNetwork,
       excuses: service && excusesOf(tx, service, atMs, nowMs),
     })

@@ -8,13 +8,20 @@ import { pendingMoves } from '../../../nodes/routes/moves.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { servingTasks } from './readiness.ts'
 
-/** Returns the IDs of the services whose ports or routes another service is still serving. */
-export function pendingSuccessors(tx: ReadTx): ReadonlySet<string> {
+/** Returns a test for the services that do not yet serve a port or route which passes to them. */
+export function isPendingSuccessor(tx: ReadTx): (service: Service) => boolean {
   const handovers = [
     ...trafficHandovers(tx).filter(each => !isUnused(tx, each)),
     ...pendingMoves(tx).filter(({ isUndone }) => !isUndone),
   ]
-  return new Set(handovers.map(({ to }) => to.id))
+  const ids = new Set(handovers.map(({ to }) => to.id))
+  return service => ids.has(service.id) || hasClosedPassedPort(tx, service)
+}
+
+/** An old holder that stops first is deleted, so only the new tasks recall that a port worked. */
+function hasClosedPassedPort(tx: ReadTx, service: Service): boolean {
+  if (service.previousSpec || service.updateStatus || !service.endpoint?.ports.length) return false
+  return servingTasks(tx, service).some(task => task.portWait?.retargeted.length && !listens(task))
 }
 
 export interface Takeover {
@@ -42,9 +49,8 @@ export function takeoverBy(tx: ReadTx, successor: Service, nowMs: number): Takeo
 function isUnused(tx: ReadTx, { from, to, routes, ports }: TrafficHandover): boolean {
   if (routes.length > 0 || servingTasks(tx, to).every(listens)) return false
   const targets = publishedTargets(ports)
-  return tx
-    .tasksOfService(from.id)
-    .every(
-      ({ status }) => !targets.some(port => status?.container?.listeners?.ports.includes(port)),
-    )
+  const reports = tx.tasksOfService(from.id).flatMap(it => it.status?.container?.listeners ?? [])
+  // A task that serves only ports which its spec no longer declares does not report its listeners.
+  if (reports.length === 0) return servingTasks(tx, from).length === 0
+  return !reports.some(({ ports: open }) => targets.some(port => open.includes(port)))
 }
