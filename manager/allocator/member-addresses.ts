@@ -25,6 +25,9 @@ import { groupSettings } from '../../services/model/group-settings.ts'
 /** Bounds the size of a service and of its entries in the endpoint tables. */
 const SLOTS_MAX = 256
 
+/** During a change of mode, a group has global tasks. They all have slot 0, on different nodes. */
+const isRecordable = (slot: number): boolean => slot > 0 && slot <= SLOTS_MAX
+
 export interface MemberAttachment {
   readonly slot: number
   readonly spec: NetworkAttachmentSpec
@@ -86,7 +89,7 @@ export function inheritedAddress(
 
 /** Whether the slot's addresses have to be recorded before the task gets them. */
 export function awaitsRecord(tx: ReadTx, service: Service, { slot }: Task): boolean {
-  if (slot > SLOTS_MAX || !keepsAddresses(tx, service)) return false
+  if (!isRecordable(slot) || !keepsAddresses(tx, service)) return false
   return networksOf(tx, service).some(({ target }) => !recordedAddress(tx, service, slot, target))
 }
 
@@ -116,10 +119,12 @@ function usedAddress(tasks: readonly Task[], networkId: string): MemberAddress |
 function slotsOf(service: Service, occupied: readonly number[]): readonly number[] {
   const recorded = new Set(memberAddresses(service).map(({ slot }) => slot))
   const count = (service.spec && desiredReplicas(service.spec, service.scaling)) || recorded.size
-  const slots = new Set(occupied.filter(slot => !isCanarySlot(service.rollout, slot)))
+  const slots = new Set(
+    occupied.filter(slot => isRecordable(slot) && !isCanarySlot(service.rollout, slot)),
+  )
   for (const slot of recorded) if (slots.size < count) slots.add(slot)
   for (let slot = 1; slots.size < count && slot <= SLOTS_MAX; slot++) slots.add(slot)
-  return [...slots].filter(slot => slot <= SLOTS_MAX).sort((a, b) => a - b)
+  return [...slots].sort((a, b) => a - b)
 }
 
 function networksOf(tx: ReadTx, service: Service): readonly NetworkAttachmentSpec[] {
