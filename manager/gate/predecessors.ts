@@ -8,7 +8,7 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
+import { groupBy, memoized } from '../../runtime/collections.ts'
 import type { MemberGroup } from '../../services/model/group.ts'
 import { groupWait, holdsSlot, isWorkingMember } from '../../services/model/group-members.ts'
 import { isLostNode } from '../../services/model/node.ts'
@@ -16,6 +16,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { isDirty } from '../../services/model/outdated.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { holdsResources, isDesired, isRunnable } from '../../services/model/task.ts'
+import { isRollback } from '../../services/model/update.ts'
 import { waitOf } from '../../services/model/wait.ts'
 import { deleteService } from '../state/delete-service.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -33,12 +34,20 @@ import { stopTask, stopTogether } from './stop.ts'
 export function awaitedPredecessors(tx: ReadTx, service: Service): readonly AwaitedPredecessor[] {
   return service.predecessors.flatMap(record => {
     const old = tx.get('service', record.serviceId)
-    const isWhole = old !== undefined && Boolean(old.retiring || service.retiring)
+    const isWhole = old !== undefined && holdsAsWhole(old, service)
     const tasks = old && !isWhole ? heldTasks(tx, old, record) : tx.tasksOfService(record.serviceId)
     const holders = tasks.filter(task => (isWhole && holdsSlot(task)) || mayHold(tx, task))
     if (holders.length === 0 && !old?.retiring) return []
     return { ...record, heldSlots: new Set(holders.map(({ slot }) => slot)) }
   })
+}
+
+/**
+ * Whether every task of the old holder counts, and not only the outdated ones. A service whose
+ * update has been reverted keeps what it was to give away, until it is deployed again.
+ */
+export function holdsAsWhole(old: Service, successor: Service): boolean {
+  return Boolean(old.retiring || successor.retiring) || (isRollback(old) && !old.previousSpec)
 }
 
 export interface AwaitedPredecessor extends Predecessor {
@@ -85,12 +94,14 @@ export function heldTasks(
 }
 
 /** Returns the newest version that a successor waits for, by the ID of the service that stays. */
-export function lastHeldVersions(services: readonly Service[]): ReadonlyMap<string, number> {
-  const versions = new Map<string, number>()
-  for (const { serviceId, lastVersion } of services.flatMap(each => each.predecessors))
-    if (lastVersion) versions.set(serviceId, Math.max(lastVersion, versions.get(serviceId) ?? 0))
-  return versions
-}
+export const lastHeldVersions = memoized(
+  (services: readonly Service[]): ReadonlyMap<string, number> => {
+    const versions = new Map<string, number>()
+    for (const { serviceId, lastVersion } of services.flatMap(each => each.predecessors))
+      if (lastVersion) versions.set(serviceId, Math.max(lastVersion, versions.get(serviceId) ?? 0))
+    return versions
+  },
+)
 
 function mayHold(tx: ReadTx, task: Task): boolean {
   return (

@@ -25,7 +25,7 @@ import {
   mayBeRunning,
   taskExpectedUntilMs,
 } from './hook.ts'
-import { type RolloutStep, transition } from './machine.ts'
+import { revertTarget, type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 import { migrationJobOf } from '../../../services/model/migrations.ts'
 
@@ -123,9 +123,9 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
     return { kind: 'pass', reason: reasonOf(RolloutCode.DEPENDENCIES_MET, { names, durationMs }) }
   }
   const reason = reasonOf(RolloutCode.DEPENDENCIES_UNMET, { unmet })
-  // A service's first revision has nothing to roll back to, so it waits without a timeout. For
-  // other revisions, the timeout restarts after a pause.
-  if (service.previousSpec === null || rollout.pause) return { kind: 'wait', reason }
+  // A first revision has nothing to roll back to, and neither has a service that gives a holding
+  // away, so they wait without a timeout. For other revisions, it restarts after a pause.
+  if (!revertTarget(service) || input.givesWay?.() || rollout.pause) return { kind: 'wait', reason }
   // Only a limit that the user has set applies while a dependency is blocked.
   const names = unmet.map(each => each.service)
   if (waitLimitMs === 0 && isAnyBlocked(names, find)) return { kind: 'wait', reason }

@@ -14,6 +14,8 @@ export interface RolloutInput extends ServiceTasks {
   readonly find: (name: string) => ServiceTasks | undefined
   /** Whether another service cannot be updated until this one works again. Defaults to false. */
   readonly holdsUp?: (other: ServiceTasks) => boolean
+  /** Whether another service waits for something that its old tasks hold. Defaults to false. */
+  readonly givesWay?: () => boolean
   readonly newId: () => string
   /**
    * Connection counts of the canary tasks and the other tasks. Undefined until the nodes have been

@@ -11,6 +11,7 @@ import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import type { WriteWork, LoopWriter } from '../../loops/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
+import { lastHeldVersions } from '../../gate/predecessors.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import { hasNewState } from '../../state/task-status.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
@@ -120,6 +121,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
           return found && withTasks(tx, found)
         },
         holdsUp: other => waitsForMember(tx, other.service, id),
+        givesWay: () => lastHeldVersions(tx.list('service')).has(id),
         newId: () => newId(random),
         connections: connections.get(id),
         responses: samplers.get(id)?.counts,

@@ -117,11 +117,19 @@ export function isBackAtWorking(service: Service): boolean {
 
 /** Returns the spec that is restored automatically if the newest one fails, if there is one. */
 export function revertTarget(service: Service): ServiceSpec | null {
-  const { spec, previousSpec, workingSpec } = service
-  if (isRolloutHeld(service)) return releasedService(service).spec
+  const { spec, previousSpec, previousSpecVersion, workingSpec, watch, yieldedVersion } = service
+  // A revision that was stopped for another service would now share its volume or address.
+  const unlessYielded = (target: ServiceSpec | null, version = 0): ServiceSpec | null =>
+    version > 0 && version <= (yieldedVersion ?? 0) ? null : target
+  if (isRolloutHeld(service)) {
+    const released = releasedService(service)
+    return unlessYielded(released.spec, released.meta?.specVersion)
+  }
   // Going back further than the user asked for could put old code on migrated data.
   const isSafe = mayReturn(service) || behavesAlike(spec, previousSpec)
-  return (isSafe && workingSpec) || previousSpec
+  return isSafe && workingSpec
+    ? unlessYielded(workingSpec, watch?.workingVersion)
+    : unlessYielded(previousSpec, previousSpecVersion)
 }
 
 function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: number): Next {
@@ -246,7 +254,8 @@ function failed(service: Service, rollout: Rollout, log: readonly string[], nowM
   // transaction.
   if (stage >= Stage.STAGE_IDLE) return { rollout: ended }
   const reverted = { ...ended, ...failure, ...NO_CANARY, ...NO_UPDATE }
-  // A first revision has no spec to roll back to, so the service is left without tasks.
+  // A first revision has no spec to roll back to, and a yielded one must not run again, so the
+  // service is left without tasks.
   if (!target) return { rollout: { ...reverted, stage: Stage.STAGE_STOPPED } }
   return returnedTo(target, message, {
     ...reverted,

@@ -88,8 +88,10 @@ function fail(draft: PlanDraft, failure: RevisionFailure): void {
   const { service, updateConfig, situation } = draft
   const mayRollBack = rollsBackOnFailure(service, updateConfig)
   const target = revertTarget(service)
-  const obstacle = (): string | undefined =>
-    target ? situation.portConflict(target) : 'the service has no previous spec'
+  const missing = service.previousSpec
+    ? 'another service has taken over what its previous spec needs'
+    : 'the service has no previous spec'
+  const obstacle = (): string | undefined => (target ? situation.portConflict(target) : missing)
   const detail = mayRollBack ? obstacle() : ''
   if (detail === undefined) {
     draft.rolledBack = true

@@ -13,11 +13,12 @@ import { equal } from '../../../../runtime/equal.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
+import { PortSet } from '../../../../services/model/port.ts'
 import { retirementFields } from '../../../../services/model/stored-waits.ts'
 import { holdsResources, isRunnable } from '../../../../services/model/task.ts'
 import { waitOf, waitText } from '../../../../services/model/wait.ts'
-import { heldTasks, stopPruned, stopRevision } from '../../../gate/predecessors.ts'
-import { trafficHandoversOf } from '../../../nodes/routes/handovers.ts'
+import { heldTasks, holdsAsWhole, stopPruned, stopRevision } from '../../../gate/predecessors.ts'
+import { type TrafficHandover, trafficHandoversOf } from '../../../nodes/routes/handovers.ts'
 import { routeMoves } from '../../../nodes/routes/moves.ts'
 import { storedOwner } from '../../../state/owner.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
@@ -158,10 +159,18 @@ function awaitedTakeover(
     return waitFor(WaitReason.WAIT_RETIREMENT_START, late)
   }
   const awaited = [
-    ...trafficHandoversOf(tx, old).filter(each => !isSuccessorReady(tx, each, nowMs)),
+    ...trafficHandoversOf(tx, old).filter(
+      each => !hasAllocatedPorts(each) || !isSuccessorReady(tx, each, nowMs),
+    ),
     ...routeMoves(tx, [old]).filter(({ handedOver }) => !handedOver),
   ]
   return waitFor(WaitReason.WAIT_RETIREMENT, [...awaited.map(({ to }) => to), ...joiners])
+}
+
+/** After a rollback, the successor's old tasks are ready before it has its ports again. */
+function hasAllocatedPorts({ to, ports }: TrafficHandover): boolean {
+  const allocated = new PortSet(to.endpoint?.ports ?? [])
+  return ports.every(port => allocated.has(port))
 }
 
 /** Discards the predecessors that are declared again, or have neither tasks nor clients left. */
@@ -171,7 +180,7 @@ function releasePredecessors(tx: Tx, services: readonly Service[], nowMs: number
     const predecessors = service.predecessors.filter(record => {
       const old = tx.get('service', record.serviceId)
       // A rename that is undone halfway must not start the slots that have not passed yet.
-      if (old) return old.retiring || service.retiring || heldTasks(tx, old, record).length > 0
+      if (old) return holdsAsWhole(old, service) || heldTasks(tx, old, record).length > 0
       if (tx.tasksOfService(record.serviceId).some(holdsResources)) return true
       users ??= new NameUsers(tx, services)
       const isOther = ({ id }: Service): boolean => id !== service.id

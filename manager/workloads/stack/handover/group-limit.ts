@@ -7,7 +7,7 @@ import { nameOf } from '../../../../services/model/object-names.ts'
 import { isReady } from '../../../../services/model/node.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../../services/model/service.ts'
-import { groupsOfTasks } from '../../../gate/group.ts'
+import { affectedGroups } from '../../../gate/group.ts'
 import { heldTasks } from '../../../gate/predecessors.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
@@ -25,7 +25,8 @@ export interface GroupExcess {
 /** @param old a service that stays in its stack */
 export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExcess | undefined {
   const running = runningTasks(tx, old)
-  const [group] = groupsOfTasks(tx, running)[0] ?? []
+  // A member that joins the old holder's namespaces is down for as long as the old holder is.
+  const [group] = affectedGroups(tx, running)
   if (!group || old.retiring) return undefined
   const isDependent = isRolloutHeld(old) && needsService(tx, old, next)
   const isSwap = old.predecessors.some(
