@@ -1,6 +1,7 @@
 // Checks what a plan says about the order in which each service's tasks are replaced.
 import { type StackStep, v1 } from '../../proto/index.ts'
-import { overlap } from './containers.ts'
+import { taskName } from '../../services/model/task.ts'
+import { type Container, overlap } from './containers.ts'
 import {
   containersOf,
   type Evidence,
@@ -26,7 +27,8 @@ export function checkOrder(evidence: Evidence): readonly string[] {
   })
 }
 
-function orderFault(evidence: Evidence, { name, effects }: StackStep): string | false {
+function orderFault(evidence: Evidence, step: StackStep): string | false {
+  const { name, effects } = step
   const { startMs, endMs, crashing } = evidence
   const own = containersOf(evidence, name)
   const [before, after] = [readyAt(own, startMs), readyAt(own, endMs)]
@@ -39,6 +41,7 @@ function orderFault(evidence: Evidence, { name, effects }: StackStep): string | 
   if (!effects) return stopped.length > 0 && 'a container stopped'
   const lostCapacity = fewestReady(evidence, own) < Math.min(before.length, after.length)
   const isFinished = !crashing && !evidence.plan.some(({ blocked }) => blocked)
+  const remains = before.some(old => isToBeReplaced(step, old) && !stopped.includes(old))
   switch (effects.order) {
     case Order.NO_RESTART:
     case Order.START:
@@ -46,12 +49,18 @@ function orderFault(evidence: Evidence, { name, effects }: StackStep): string | 
     case Order.STOP:
       return !crashing && after.length > 0 && 'a container still runs'
     case Order.START_FIRST:
-      if (isFinished && stopped.length < before.length) return 'an old container still runs'
+      if (isFinished && remains) return 'an old container still runs'
       // A crashing container without a health check counts as ready until it exits.
       return lostCapacity && name !== crashing && 'a container stopped before another was ready'
     case Order.STOP_FIRST:
     case Order.BY_MEMBER:
-      if (isFinished && stopped.length < before.length) return 'an old container still runs'
+      if (isFinished && remains) return 'an old container still runs'
       return replacements.some(({ old, next }) => overlap(old, next)) && 'two containers overlapped'
   }
+}
+
+/** A step that keeps the service's spec may name the only tasks that it replaces. */
+function isToBeReplaced({ replacesTasks, details }: StackStep, { task }: Container): boolean {
+  const named = details.flatMap(text => /^replaces (\S+), because/.exec(text)?.[1] ?? [])
+  return replacesTasks || named.length === 0 || named.includes(taskName(task))
 }

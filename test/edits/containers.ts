@@ -1,5 +1,5 @@
 // Makes the containers of simulated nodes take time to start and to stop, and records their lives.
-import { type Task, TaskState } from '../../proto/index.ts'
+import { Monitoring, type Task, TaskState } from '../../proto/index.ts'
 import type { SimulatedCluster } from '../histories/cluster.ts'
 import type { SimulatedNode } from '../histories/node.ts'
 import { SECOND } from '../manager/world.ts'
@@ -36,6 +36,13 @@ export class Containers {
           this.#start(node, task)
         }
         return TaskState.STARTING
+      }
+      // An agent monitors a new container for longer than a crashing one runs, and groups wait.
+      const { details } = node
+      node.details = (task, state) => {
+        const container = this.all.get(task.id)
+        const isMonitored = state === TaskState.RUNNING && container && crashes(container)
+        return { ...details(task, state), ...(isMonitored && { monitoring: Monitoring.MONITORED }) }
       }
       node.stopMs = ({ id }) => (this.all.get(id)?.endedMs === Infinity ? SECOND : 0)
       node.onReport = (task, state) => {

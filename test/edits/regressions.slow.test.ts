@@ -1,12 +1,16 @@
 // Goal: the edits in which generated sequences have found a fault deploy as their plans say.
 // Method: deploy each pair of files with all checks. @see docs/contributing/edits.md
 import t from 'tap'
-import { aService, type FileModel, type ServiceModel } from './model.ts'
+import { aService, type FileModel, type NetworkModel, type ServiceModel } from './model.ts'
 import { describeSequence } from './report.ts'
 import { runSequence } from './run.ts'
 import type { Step } from './sequence.ts'
 
 type Services = readonly (Partial<ServiceModel> | undefined)[]
+
+function aNetwork(subnet: number): NetworkModel {
+  return { subnet: { id: subnet, prefix: 24 }, attachable: false, ipv6: false }
+}
 
 /** The services are named s1, s2 and so on. Undefined skips a name. */
 function aStep(services: Services, subnet = 0, crashing?: string): Step {
@@ -16,10 +20,15 @@ function aStep(services: Services, subnet = 0, crashing?: string): Step {
         each ? [[`s${at + 1}`, { ...aService(at + 1, 'n'), ...each }]] : [],
       ),
     ),
-    networks: { n: { subnet: { id: subnet, prefix: 24 }, attachable: false, ipv6: false } },
-    volumes: { v: 0 },
+    networks: { n: aNetwork(subnet) },
+    volumes: { v: 0, w: 0 },
   }
   return { file, edits: [], crashing }
+}
+
+function withNetwork(step: Step, name: string, settings: Partial<NetworkModel>): Step {
+  const networks = { [name]: { ...aNetwork(0), ...settings } }
+  return { ...step, file: { ...step.file, networks } }
 }
 
 const ROUTE = { routes: ['shop.example.com'] }
@@ -27,6 +36,8 @@ const MESH = { ports: { 8080: 'ingress' } } as const
 const HOST = { ports: { 8080: 'host' } } as const
 const DATA = { volumes: { v: 'rw' } } as const
 const MEMBER = { isMember: true }
+const ON_M = { networks: { m: 0 } }
+const CHECKED = { ...MEMBER, replicas: 2, hasHealthCheck: true, dependsOn: ['s1'] }
 
 const SEQUENCES: Record<string, readonly Step[]> = {
   'a service that gives its route away is replaced later': [aStep([ROUTE, {}]), aStep([{}, ROUTE])],
@@ -103,14 +114,84 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([{ ...HOST, replicas: 3, dependsOn: ['s2'] }, {}]),
     aStep([{ replicas: 3, dependsOn: ['s2'] }, HOST]),
   ],
+  'a renamed service stops with the others on a network that is created again': [
+    aStep([ROUTE, {}]),
+    withNetwork(aStep([undefined, {}, { program: 1, ...ROUTE }]), 'n', { ipv6: true }),
+  ],
+  'a network is renamed and becomes attachable': [
+    aStep([{}, {}]),
+    { ...withNetwork(aStep([ON_M, ON_M]), 'm', {}), crashing: 's1' },
+    { ...withNetwork(aStep([ON_M, ON_M], 0, 's1'), 'm', { attachable: true }), isAtomic: true },
+  ],
+  'a member joins a service with data that is renamed': [
+    aStep([
+      { ...MEMBER, ...DATA },
+      { ...MEMBER, joins: 's1', networks: {} },
+    ]),
+    aStep([
+      undefined,
+      { ...MEMBER, joins: 's3', networks: {} },
+      { program: 1, ...MEMBER, ...DATA, hasHealthCheck: true },
+    ]),
+  ],
+  'one of two replicas has an address that becomes static': [
+    aStep([{ replicas: 2, order: 'stop-first' }]),
+    aStep([{ replicas: 2, order: 'stop-first' }, { networks: { n: 2 } }]),
+  ],
+  'a service crashes after it has given its volume away': [
+    aStep([DATA, {}]),
+    aStep([{}, DATA], 0, 's1'),
+  ],
+  'an atomic rollback returns a port to a service that waits for its dependency': [
+    aStep([{}, { ...MESH, ...CHECKED }]),
+    { ...aStep([{ version: 2 }, CHECKED, MESH], 0, 's2'), isAtomic: true },
+  ],
+  'a new service is replaced to leave the network that its deploy replaces': [
+    aStep([{}, MESH]),
+    aStep([{}, {}, { ...MESH, ...DATA }], 1),
+  ],
+  'a volume returns from a service that has never started with it': [
+    aStep([{ volumes: { w: 'rw' } }, { ...DATA, ...HOST }]),
+    aStep([{ volumes: { w: 'rw', v: 'rw' } }, undefined, { program: 2, ...HOST }], 0, 's1'),
+    { ...aStep([{ volumes: { w: 'rw' } }, { ...DATA, ...HOST }]), isRollback: true },
+  ],
+  'a member is not stopped while its peer runs a crashing image': [
+    aStep([MEMBER, MEMBER]),
+    aStep([MEMBER, { ...MEMBER, setting: 1 }], 0, 's1'),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 
+/** The plan of the last step has to say that a service cannot start. */
+const BLOCKED: Record<string, readonly Step[]> = {
+  'a member outwaits the successor that it depends on, and stays the only writer': [
+    aStep([MEMBER, { ...MEMBER, ...DATA, dependsOn: ['s1'] }]),
+    aStep([
+      { ...MEMBER, ...DATA },
+      { ...MEMBER, dependsOn: ['s1'] },
+    ]),
+  ],
+  'a member joins a service that gives its address to a member that it depends on': [
+    aStep([
+      MEMBER,
+      { networks: { n: 5 }, dependsOn: ['s1'] },
+      { ...MEMBER, joins: 's2', networks: {} },
+    ]),
+    aStep([
+      { ...MEMBER, networks: { n: 5 } },
+      { dependsOn: ['s1'] },
+      { ...MEMBER, joins: 's2', networks: {} },
+    ]),
+  ],
+}
+
 t.setTimeout(300_000)
-for (const [name, steps] of Object.entries(SEQUENCES))
+for (const [name, steps] of Object.entries({ ...SEQUENCES, ...BLOCKED }))
   t.test(name, async t => {
     const results = await runSequence(steps)
     const faults = results.flatMap(each => each.faults)
     if (!t.same(faults, [])) t.comment(describeSequence(results))
-    t.notMatch(results.map(({ verdict }) => verdict).join(), /also-fresh|blocked/)
+    const verdicts = results.map(({ verdict }) => verdict).join()
+    if (name in BLOCKED) t.equal(verdicts, 'same,blocked')
+    else t.notMatch(verdicts, /also-fresh|blocked/)
   })

@@ -10,7 +10,7 @@ import { jointStops, oldTasks } from '../joint-stop/find.ts'
 
 export function describeJointStops(
   tx: ReadTx,
-  { before, groups }: StackComparison,
+  { groups }: StackComparison,
   plan: StackPlanBuilder,
 ): void {
   const groupById = new Map(groups.flatMap(group => group.services.map(({ id }) => [id, group])))
@@ -22,12 +22,14 @@ export function describeJointStops(
       orderReason: `${stop.subject} is created again`,
       interrupts: true,
     })
-    for (const service of stopped.filter(({ id }) => before.has(id))) {
+    for (const service of stopped) {
+      const subject = { kind: 'service', name: nameOf(service) }
+      if (!plan.step(subject)) continue
       const group = groupById.get(service.id)
       const extent = group?.services.every(({ id }) => ids.has(id)) ? 'the whole' : 'a part of'
       const suffix = group ? `; ${extent} group ${group.name} stops, whatever its limit` : ''
       const text = `all of its tasks stop at the same time, so that ${stop.subject} can be created again${suffix}`
-      plan.add({ kind: 'service', name: nameOf(service), effects, marks: [interruption(text)] })
+      plan.add({ ...subject, effects, marks: [interruption(text)] })
     }
   }
 }

@@ -1,11 +1,20 @@
 // Stages and describes what the replacement of a network means for the services of its stack.
 import { make } from '../../../proto/codec.ts'
-import { type Service, type ServiceSpec, StackChange, v1 } from '../../../proto/index.ts'
+import {
+  type Service,
+  type ServiceSpec,
+  StackChange,
+  UpdateOrder,
+  v1,
+} from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { desiredReplicas, isJob } from '../../../services/model/service.ts'
 import { interruption } from '../../../services/model/step-marks.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { isAllocated } from '../../allocator/allocated.ts'
+import { isMeshPort } from '../../allocator/ingress.ts'
 import { bridgingAttachments, servicesByNetwork } from '../../allocator/replaced-networks.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isOn } from '../networks/attachments.ts'
@@ -41,8 +50,28 @@ export function describeNetworkMoves(tx: ReadTx, stack: string, plan: StackPlanB
     )
     if (running.length === 0 || !isAllocated(move.old)) continue
     if (move.stopsTogether) describeStop(plan, move, running)
-    else plan.add({ ...step, details: [movingText(tx, move, running)] })
+    else {
+      plan.add({ ...step, details: [movingText(tx, move, running)] })
+      markAddedServices(tx, plan, move)
+    }
   }
+}
+
+/** A new service starts on both networks, so its tasks are replaced once to leave the old one. */
+function markAddedServices(tx: ReadTx, plan: StackPlanBuilder, { successor }: NetworkMove): void {
+  const text = `its tasks are replaced once more, stop-first, to leave the old network ${nameOf(successor)}`
+  for (const service of servicesByNetwork(tx.list('service')).get(successor.id) ?? []) {
+    const step = { kind: 'service', name: nameOf(service) }
+    if (plan.step(step)?.change === StackChange.ADD && isInterruptedByReplacement(service))
+      plan.add({ ...step, marks: [interruption(text)] })
+  }
+}
+
+function isInterruptedByReplacement({ spec, scaling }: Service): boolean {
+  if (!spec || isJob(spec)) return false
+  const stopsFirst = exclusiveReason(spec) !== '' || spec.update?.order !== UpdateOrder.START_FIRST
+  const hasHostPort = spec.endpoint?.ports.some(port => !isMeshPort(port)) ?? false
+  return stopsFirst && (hasHostPort || desiredReplicas(spec, scaling) === 1)
 }
 
 function describeStop(

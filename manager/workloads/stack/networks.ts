@@ -56,9 +56,10 @@ export function deployNetwork(
   const claimed = staticAddresses(stack, name)
   const inPlace = (network: Network): Network | undefined =>
     changedInPlace(tx, network, spec, claimed)
-  // A rollback returns to the network that the remaining old tasks are on.
+  // A rollback returns to the network that the remaining old tasks are on, and a renamed network
+  // is kept if it can take the new settings.
   const returning = partsOf(tx, 'network', stack.name).find(
-    old => successorName(old) === name && hasSettings(old, spec) && inPlace(old),
+    old => successorName(old) === name && (!found || hasSettings(old, spec)) && inPlace(old),
   )
   const reused = found && hasSettings(found, spec) ? found : (returning ?? found)
   const changed = reused && inPlace(reused)

@@ -8,7 +8,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { dataLocations } from './data.ts'
-import { runningTasks } from './order.ts'
+import { losesTasks, runningTasks } from './order.ts'
 
 const { Order } = v1.ServiceEffects
 const REPLACING = new Set([Order.START_FIRST, Order.STOP_FIRST, Order.BY_MEMBER])
@@ -16,15 +16,22 @@ const REPLACING = new Set([Order.START_FIRST, Order.STOP_FIRST, Order.BY_MEMBER]
 /** Call this once the services have the effects of their own changes. */
 export function addJoinedEffects(
   tx: ReadTx,
-  { before }: StackComparison,
+  { before, handovers }: StackComparison,
   plan: StackPlanBuilder,
 ): void {
   const effectsOf = (name: string): ServiceEffects | null | undefined =>
     plan.step({ kind: 'service', name })?.effects
+  const yielding = new Set(
+    handovers.filter(it => it.stopsFirst && losesTasks(tx, it.from)).map(it => nameOf(it.from)),
+  )
   for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? [])) {
-    const joined = joinedService(service.spec?.task?.container)
+    // A service that stops for its successor does not wait for the tasks that are leaving it.
+    const former = joinedService(before.get(service.id)?.spec?.task?.container)
+    const isYielding = former !== undefined && yielding.has(former)
+    const joined = isYielding ? former : joinedService(service.spec?.task?.container)
     const cause = joined === undefined ? undefined : effectsOf(joined)
-    const running = cause && REPLACING.has(cause.order) ? runningTasks(tx, service).length : 0
+    const stops = isYielding || (cause && REPLACING.has(cause.order))
+    const running = stops ? runningTasks(tx, service).length : 0
     const own = effectsOf(nameOf(service))
     if (running === 0 || own?.interrupts || own?.order === Order.STOP) continue
     const interrupts = running === 1 || cause?.interrupts === true

@@ -46,6 +46,17 @@ export function outdatedTasks(tx: ReadTx, service: Service): readonly Task[] {
   )
 }
 
+/**
+ * Whether a handover stops any running task of its old holder. If an update that added the holding
+ * has never started, the tasks may have the staged spec already.
+ */
+export function losesTasks(tx: ReadTx, old: Service): boolean {
+  const staged = tx.get('service', old.id)
+  const stays = staged && !staged.retiring
+  const tasks = stays ? outdatedTasks(tx, { ...staged, movingRoutes: [] }) : runningTasks(tx, old)
+  return tasks.length > 0
+}
+
 /** Returns the task that would replace `old`, prepared on the same node. */
 export function successorOf(old: Task, service: Service): Task {
   const endpoint = service.spec?.endpoint ?? null

@@ -7,7 +7,7 @@ import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
-import { runningTasks } from './order.ts'
+import { losesTasks } from './order.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 
@@ -22,13 +22,14 @@ export function addYieldingEffects(
     const own = before.has(from.id) ? plan.step(subject)?.effects : undefined
     const givesHostPort = holdings.some(([{ port }]) => port && !isMeshPort(port))
     if (!own || !(stopsFirst || givesHostPort)) continue
-    const onFailure = own.onFailure === OnFailure.FALLS_BACK ? OnFailure.HANDED_OVER : own.onFailure
+    const isUndone = [OnFailure.FALLS_BACK, OnFailure.ROLLS_BACK].includes(own.onFailure)
+    const onFailure = isUndone ? OnFailure.HANDED_OVER : own.onFailure
     // The members of a group stop only as the group allows.
     const stopsAll =
       stopsFirst &&
       (!own.interrupts || own.order === Order.START_FIRST) &&
       own.order !== Order.BY_MEMBER &&
-      runningTasks(tx, from).length > 0
+      losesTasks(tx, from)
     const orderReason = `${nameOf(to)} takes over what its tasks hold`
     const order = stopsAll && { order: Order.STOP_FIRST, orderReason, interrupts: true }
     const marks = stopsAll

@@ -8,6 +8,7 @@ import { interruption } from '../../../../services/model/step-marks.ts'
 import { retirementText } from '../../../../services/status/replacement.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { losesTasks } from '../effects/order.ts'
 import type { StackComparison } from '../pipeline/comparison.ts'
 import type { StackPlanBuilder } from '../pipeline/plan.ts'
 import { hasServingTask } from './begin.ts'
@@ -38,7 +39,11 @@ export function adviseHandovers(
       const what = namesText([...new Set(handover.holdings.map(([held]) => held.name))])
       const isBySlot = members.has(handover.from.id) && hasPairedSlots(tx, handover)
       const stopsEarly = interrupts(handover) || stopping.has(handover.from.id)
-      const isInterrupted = stopsEarly && !isBySlot && hasServingTask(tx, handover.from)
+      const isInterrupted =
+        stopsEarly &&
+        !isBySlot &&
+        hasServingTask(tx, handover.from) &&
+        losesTasks(tx, handover.from)
       const text = interrupts(handover)
         ? `${old} stops serving before ${nameOf(to)} starts, because only one of them can have ${what}`
         : `${old} stops for another service, possibly before ${nameOf(to)} serves ${what}`
