@@ -148,7 +148,7 @@ const SEQUENCES: Record<string, readonly Step[]> = {
   ],
   'a new service is replaced to leave the network that its deploy replaces': [
     aStep([{}, MESH]),
-    aStep([{}, {}, { ...MESH, ...DATA }], 1),
+    aStep([{}, undefined, { ...MESH, ...DATA }], 1),
   ],
   'a volume returns from a service that has never started with it': [
     aStep([{ volumes: { w: 'rw' } }, { ...DATA, ...HOST }]),
