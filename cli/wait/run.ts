@@ -128,7 +128,8 @@ export async function waitForService(
           ) === true
         if (last.outcome.kind === 'failed' && !mayRecover) {
           options.companions?.failed(service.id, last.outcome.exit)
-          throw await failed(api, last, names, name, options.action)
+          const canUndo = options.action === 'update' && Boolean(snapshot.service?.previousSpec)
+          throw await failed(api, last, names, name, canUndo)
         }
         const isWaiting = now !== undefined && awaitsOthers(now)
         const exit = options.companions?.waits(service.id, isWaiting)
@@ -220,7 +221,7 @@ async function failed(
   progress: ConvergenceProgress,
   names: NodeNameLookup,
   name: string,
-  action: WaitGoal['action'],
+  canUndo: boolean,
 ): Promise<Failure> {
   if (progress.outcome.kind !== 'failed') throw new Error('expected a failed outcome')
   const { exit, reason, task, logLines = [], verdict } = progress.outcome
@@ -232,7 +233,7 @@ async function failed(
       why: explanation === undefined ? [fallback] : explanationLines(explanation),
       next: [
         `skein why ${name}`,
-        action === 'update'
+        canUndo
           ? `to undo the change: skein service rollback ${name}`
           : `to remove the service: skein service rm ${name}`,
       ],

@@ -12,6 +12,7 @@ import { nameOf, specName } from '../../services/model/object-names.ts'
 import { PortSet, portsConflict } from '../../services/model/port.ts'
 import { hasProcess, isActive } from '../../services/model/task.ts'
 import { equal } from '../../runtime/equal.ts'
+import { labelledStack, storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { skeinPorts, sshPorts } from './node-ports.ts'
 import { hostPort } from '../../services/net/reserved-ports.ts'
@@ -49,7 +50,11 @@ export function findPortConflict(
   const conflict = conflictWithServices(tx, own, serviceId, other =>
     portsOf(other).filter(port => !isReleased?.(other, port)),
   )
-  if (conflict !== undefined) return conflict
+  if (conflict) {
+    const stack = labelledStack(spec.annotations)
+    const isSibling = isReleased !== undefined && storedOwner(conflict.other) === stack
+    return conflict.text + (isSibling ? '; if you renamed that service, deploy with --prune' : '')
+  }
   for (const container of tx.list('container')) {
     const { spec: other, id, taskId } = container
     const port = other?.ports.find(each => own.has(each))
@@ -72,7 +77,7 @@ export function checkUnallocated(tx: ReadTx, ports: readonly Port[], serviceId: 
   const own = new PortSet(ports.filter(port => !moving.has(port)))
   const allocated = ({ endpoint }: Service): readonly Port[] => endpoint?.ports ?? []
   const conflict = conflictWithServices(tx, own, serviceId, allocated)
-  if (conflict !== undefined) throw new StatusError('FailedPrecondition', conflict)
+  if (conflict) throw new StatusError('FailedPrecondition', conflict.text)
 }
 
 function conflictWithServices(
@@ -80,7 +85,7 @@ function conflictWithServices(
   own: PortSet,
   serviceId: string,
   held: (service: Service) => readonly Port[],
-): string | undefined {
+): { readonly other: Service; readonly text: string } | undefined {
   for (const other of tx.list('service')) {
     if (other.id === serviceId || other.retiring) continue
     for (const port of held(other)) {
@@ -92,7 +97,8 @@ function conflictWithServices(
       if (isMoving) continue
       const name = nameOf(other)
       const mode = port.mode === PublishMode.HOST ? 'a host-published' : 'an ingress'
-      return `port '${port.published}' is already in use by service '${name}' (${other.id}) as ${mode} port`
+      const text = `port '${port.published}' is already in use by service '${name}' (${other.id}) as ${mode} port`
+      return { other, text }
     }
   }
   return undefined

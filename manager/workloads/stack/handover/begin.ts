@@ -5,6 +5,8 @@ import {
   MountType,
   type Predecessor,
   type Service,
+  type Task,
+  TaskState,
   UpdateOrder,
   v1,
 } from '../../../../proto/index.ts'
@@ -13,6 +15,7 @@ import { equal } from '../../../../runtime/equal.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
+import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
@@ -72,7 +75,11 @@ export function beginHandovers(
 ): readonly RecordedHandover[] {
   const found = findHandovers([
     ...stored.filter(({ id }) => !declared.has(id)).map(before => ({ before, after: undefined })),
-    ...[...declared].map(([id, before]) => ({ before, after: tx.get('service', id) })),
+    ...[...declared].map(([id, before]) => ({
+      before,
+      after: tx.get('service', id),
+      isWaiting: tx.tasksOfService(id).some(isUnplaced),
+    })),
   ]).toSorted((a, b) => similarity(b) - similarity(a))
   const isPruned = ({ id }: Service): boolean =>
     tx.get('service', id)?.retiring ?? !tx.get('service', id)
@@ -115,6 +122,10 @@ export function beginHandovers(
   passOnVirtualIps(tx, deleted, partsOf(tx, 'service', name))
   advancePruned(tx, partsOf(tx, 'service', name), nowMs)
   return handovers
+}
+
+function isUnplaced(task: Task): boolean {
+  return isDesired(task) && observedState(task) <= TaskState.PENDING
 }
 
 /** Ranks the successors of a service. The first one gets its names. */

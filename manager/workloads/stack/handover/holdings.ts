@@ -47,6 +47,8 @@ export interface RecordedHandover extends ServiceHandover {
 export interface ServiceTransition {
   readonly before: Service | undefined
   readonly after: Service | undefined
+  /** Whether it has a task without a node, which may be waiting for a port or an address. */
+  readonly isWaiting?: boolean
 }
 
 type HeldBy = readonly [Service, Holding]
@@ -67,9 +69,12 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
     turns.set(key, (turn + 1) % holders.length)
     return holders.slice(turn, turn + 1)
   }
-  return services.flatMap(({ before, after: to }) => {
+  return services.flatMap(({ before, after: to, isWaiting }) => {
     if (!to) return []
-    const had = before && !before.retiring ? holdingsOf(before, before.spec) : []
+    // After a rename without --prune, both services declare what only the old one has.
+    const had = (before && !before.retiring ? holdingsOf(before, before.spec) : []).filter(
+      ({ kind }) => !isWaiting || (kind !== 'port' && kind !== 'address'),
+    )
     const found = new Map<Service, (readonly [Holding, Holding])[]>()
     for (const wanted of without(holdingsOf(to, to.spec), had))
       for (const [from, held] of lookupKeys(wanted).flatMap(holdersAt))
