@@ -34,6 +34,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   ports: '10.80.18',
   subnets: '10.80.19',
   renet: '10.80.133',
+  handovers: '10.80.134',
   stores: '10.80.27',
   soak: '10.80.60',
   compose: '10.80.20',
