@@ -3,6 +3,7 @@ import {
   DependencyCondition,
   DependencyObstacle,
   type Node,
+  type Service,
   type Task,
   TaskState,
   type UnmetDependency,
@@ -109,24 +110,30 @@ export function fallenDependencies(
 }
 
 /**
- * Whether one of the services has not had a chance to start, because it has no node or address, or
- * waits for a service that has none. That says nothing about any revision.
+ * Whether one of the services, or one that it waits for, has not had a chance to start. That says
+ * nothing about any revision.
  */
 export function isAnyBlocked(services: readonly string[], find: RolloutInput['find']): boolean {
   const names = new Set(services)
   for (const name of names) {
     const { service, tasks = [] } = find(name) ?? {}
-    if (tasks.some(isUnplaceable)) return true
+    if (service && tasks.some(task => isBlocked(task, service))) return true
     const unmet = service && isRolloutHeld(service) ? service.rollout?.reason?.unmet : undefined
     for (const each of unmet ?? []) names.add(each.service)
   }
   return false
 }
 
-/** The replacement of a crashed task does not count, because that service has had its chance. */
-function isUnplaceable(task: Task): boolean {
-  const isUnassigned = isDesired(task) && observedState(task) < TaskState.ASSIGNED
-  return isUnassigned && task.crashCount === 0 && Boolean(task.status?.error)
+/**
+ * Whether the task has no node or address, or waits for another service to stop. The replacement of
+ * a crashed task does not count, because its service has had its chance.
+ */
+function isBlocked(task: Task, { predecessors }: Service): boolean {
+  if (!isDesired(task) || task.crashCount > 0) return false
+  if (observedState(task) < TaskState.ASSIGNED && task.status?.error) return true
+  const isPrepared =
+    task.desiredState === TaskState.READY && observedState(task) === TaskState.READY
+  return isPrepared && predecessors.length > 0
 }
 
 /** Whether an update is in progress, or the orchestrator is about to begin one. */

@@ -123,6 +123,7 @@ t.test('a member keeps its volume if the member that it depends on would stop to
   const dependsOn = [{ service: 'shop_a', condition: DependencyCondition.DEPENDENCY_STARTED }]
   const blocked = await deploy([member('a', ['b']), { ...member('b', []), rollout: { dependsOn } }])
   t.match(blocked['shop_a'], /2 members of group peers would be down.*service promote shop_b$/)
+  await w.run(660 * SECOND)
   t.equal(running(), before)
   await control.decideRollout(make(v1.DecideRolloutRequest, { id: 'shop_b', promote: true }), LOCAL)
   await w.run(40 * SECOND)
