@@ -38,19 +38,21 @@ export class ExistingData {
     const freshField = (key: string): string | undefined =>
       fresh.get(object)?.get(`.task.container.mounts[${mount?.target ?? path}].${key}`)
     const freshSource = freshField('source')?.replace(/^\/srv(?=\/app)/, this.#root)
+    const label = freshField(`volumeLabels.${PATH_LABEL}`)
+    const source = label ? join(this.#cluster.project, label) : freshSource
+    const isAbsentOnClient = source?.startsWith(this.#root) && isEmpty(source)
     if (mount && isOnNode(mount)) {
       // Data explains where a mount's files come from, but no other setting of the mount.
       const isSameStorage =
         mount.source === freshSource && mount.volumeSubpath === (freshField('volumeSubpath') ?? '')
       if (isSameStorage && mount.target === path) return undefined
-      if (this.#hasData(task.nodeId, mount.source) && this.#isInUse(task.nodeId, mount))
+      const isNeeded = isAbsentOnClient || this.#isInUse(task.nodeId, mount)
+      if (isNeeded && this.#hasData(task.nodeId, mount.source))
         return 'a container could write there'
       if (PATH_LABEL in mount.volumeLabels && freshSource?.startsWith(this.#root))
         return this.#explainNode(task)
     }
-    const label = freshField(`volumeLabels.${PATH_LABEL}`)
-    const source = label ? join(this.#cluster.project, label) : freshSource
-    const isOnlyCopy = hasFilesAt(task, path) && source?.startsWith(this.#root) && isEmpty(source)
+    const isOnlyCopy = hasFilesAt(task, path) && isAbsentOnClient
     return isOnlyCopy ? 'the cluster has the only copy of the files' : undefined
   }
 
