@@ -37,6 +37,7 @@ for (const [title, tag] of Object.entries({ 'stay as they are': 1, 'are updated 
     )
     t.equal(exit, 0, output)
     t.equal(fewest, 4)
+    t.notMatch(output, /Warning: group/)
     t.match(
       cluster.accepted
         .at(-1)

@@ -1,9 +1,11 @@
 // An inferred group depends on its members' images and volumes, so an edit can dissolve it.
 // @see docs/design/groups.md#leaving-a-group
-import type { Service } from '../../../proto/index.ts'
+import type { Node, Service } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { groupOf, groupsOf, type MemberGroup } from '../../../services/model/group.ts'
 import { groupSettings, NO_GROUP } from '../../../services/model/group-settings.ts'
+import { isReady } from '../../../services/model/node.ts'
+import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { type DataMount, dataMounts } from '../../data/mount-changes.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -36,7 +38,8 @@ export function groupWarnings(
     })
     const leaving = members
       .map(({ after }) => after)
-      .filter(({ spec }) => !groupSettings(spec).name)
+      // No setting could keep a global service in the group.
+      .filter(({ spec }) => !groupSettings(spec).name && spec?.mode !== 'global')
       .filter(({ id }) => (groupOf(updated, id, [])?.services.length ?? 0) < 2)
     const text = `group ${group.name}: after this deploy, ${namesText(leaving.map(nameOf))} would leave the group, which needs three services with the same image and data path. Set x-skein.group to ${group.name} on all members to keep the group, or to false if they are independent`
     return [...sharedDataWarnings(group, members), ...(leaving.length > 0 ? [text] : [])]
@@ -48,8 +51,11 @@ export function groupWarnings(
  * @param earlier the services of the groups' owner, as they were before the change
  */
 export function quorumWarnings(tx: ReadTx, earlier: readonly Service[]): readonly string[] {
-  const countOf = (service: Service | undefined): number =>
-    (service?.spec && desiredReplicas(service.spec, service.scaling)) ?? 0
+  const countOf = (service: Service | undefined): number => {
+    if (!service?.spec) return 0
+    const runsTask = (node: Node): boolean => isReady(node) && nodeMatches(service, node)
+    return desiredReplicas(service.spec, service.scaling) ?? tx.list('node').filter(runsTask).length
+  }
   const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b, 0)
   return groupsOf(earlier, tx.list('volume')).flatMap(({ name, services, maxUnavailable }) => {
     const had = services.map(countOf)
