@@ -2,6 +2,7 @@
 // successor's tasks from starting before that.
 // @see docs/design/handover.md#between-services
 import {
+  type Mount,
   type Predecessor,
   type Service,
   type Task,
@@ -34,20 +35,48 @@ import { stopTask, stopTogether } from './stop.ts'
 export function awaitedPredecessors(tx: ReadTx, service: Service): readonly AwaitedPredecessor[] {
   return service.predecessors.flatMap(record => {
     const old = tx.get('service', record.serviceId)
-    const isWhole = old !== undefined && holdsAsWhole(old, service)
+    const isWhole = old !== undefined && holdsAsWhole(old, service, record)
     const tasks = old && !isWhole ? heldTasks(tx, old, record) : tx.tasksOfService(record.serviceId)
     const holders = tasks.filter(task => (isWhole && holdsSlot(task)) || mayHold(tx, task))
-    if (holders.length === 0 && !old?.retiring) return []
+    if (holders.length === 0 && !old?.retiring && !(old && awaitsYield(tx, old, record))) return []
     return { ...record, heldSlots: new Set(holders.map(({ slot }) => slot)) }
   })
 }
 
+/** Whether every task of the old holder counts, and not only the outdated ones. */
+export function holdsAsWhole(old: Service, successor: Service, record: Predecessor): boolean {
+  return Boolean(old.retiring || successor.retiring) || hasTakenBack(old, record)
+}
+
+/** A service that is reverted keeps what it was to give away, until it is deployed again. */
+export function hasTakenBack(old: Service, { mounts }: Predecessor): boolean {
+  const isPassed = ({ source, volumeSubpath, readOnly, volumeExclusive }: Mount): boolean =>
+    (!readOnly || volumeExclusive) &&
+    mounts.some(each => each.source === source && each.volumeSubpath === volumeSubpath)
+  const own = old.spec?.task?.container?.mounts ?? []
+  return (isRollback(old) && !old.previousSpec) || own.some(isPassed)
+}
+
 /**
- * Whether every task of the old holder counts, and not only the outdated ones. A service whose
- * update has been reverted keeps what it was to give away, until it is deployed again.
+ * Whether the old holder's tasks have been stopped, but a fallback could still start their revision
+ * again. The successor waits until `yieldRevision` has ruled that out, whatever has stopped them.
  */
-export function holdsAsWhole(old: Service, successor: Service): boolean {
-  return Boolean(old.retiring || successor.retiring) || (isRollback(old) && !old.previousSpec)
+export function awaitsYield(tx: ReadTx, old: Service, record: Predecessor): boolean {
+  const version = givenVersion(old, record)
+  if (version <= (old.yieldedVersion ?? 0) || hasTakenBack(old, record)) return false
+  return !tx.tasksOfService(old.id).some(task => task.specVersion <= version && isRunnable(task))
+}
+
+export function yieldRevision(tx: Tx, id: string, records: readonly Predecessor[]): void {
+  const old = tx.resolve('service', id)
+  const due = records.filter(each => awaitsYield(tx, old, each))
+  const yieldedVersion = Math.max(...due.map(each => givenVersion(old, each)))
+  if (due.length > 0) tx.update('service', { ...old, yieldedVersion })
+}
+
+/** The record has the newest version if only a revision before it had the holding. */
+function givenVersion({ meta }: Service, { lastVersion = 0 }: Predecessor): number {
+  return Math.min(lastVersion, (meta?.specVersion ?? 0) - 1)
 }
 
 export interface AwaitedPredecessor extends Predecessor {
@@ -112,8 +141,7 @@ function mayHold(tx: ReadTx, task: Task): boolean {
 /** Stops outdated tasks of a service that stays, unless their group cannot spare them. */
 export function stopRevision(tx: Tx, old: Service, tasks: readonly Task[], nowMs: number): void {
   const stop = { cause: 'update', stopFirst: 'another service takes over what it holds' } as const
-  const wait = stopTogether(tx, tasks, () => stop, { nowMs, spec: old.spec })
-  if (!wait) tx.update('service', { ...old, yieldedVersion: old.previousSpecVersion })
+  stopTogether(tx, tasks, () => stop, { nowMs, spec: old.spec })
 }
 
 /** Whether another service has taken over what this revision needs. */

@@ -17,7 +17,13 @@ import { PortSet } from '../../../../services/model/port.ts'
 import { retirementFields } from '../../../../services/model/stored-waits.ts'
 import { holdsResources, isRunnable } from '../../../../services/model/task.ts'
 import { waitOf, waitText } from '../../../../services/model/wait.ts'
-import { heldTasks, holdsAsWhole, stopPruned, stopRevision } from '../../../gate/predecessors.ts'
+import {
+  heldTasks,
+  holdsAsWhole,
+  stopPruned,
+  stopRevision,
+  yieldRevision,
+} from '../../../gate/predecessors.ts'
 import { type TrafficHandover, trafficHandoversOf } from '../../../nodes/routes/handovers.ts'
 import { routeMoves } from '../../../nodes/routes/moves.ts'
 import { storedOwner } from '../../../state/owner.ts'
@@ -70,9 +76,10 @@ function advanceRevisions(tx: Tx, services: readonly Service[], nowMs: number): 
     const records = successors.flatMap(each => each.predecessors.filter(it => it.serviceId === id))
     if (!old || old.retiring) continue
     const tasks = [...new Set(records.flatMap(each => heldTasks(tx, old, each)))].filter(isRunnable)
-    if (tasks.length === 0 || successors.some(next => groupExcess(tx, old, next))) continue
-    if (unpreparedSuccessors(tx, tasks, successors).length === 0)
+    const mayStop = tasks.length > 0 && !successors.some(next => groupExcess(tx, old, next))
+    if (mayStop && unpreparedSuccessors(tx, tasks, successors).length === 0)
       stopRevision(tx, old, tasks, nowMs)
+    yieldRevision(tx, id, records)
   }
 }
 
@@ -180,7 +187,7 @@ function releasePredecessors(tx: Tx, services: readonly Service[], nowMs: number
     const predecessors = service.predecessors.filter(record => {
       const old = tx.get('service', record.serviceId)
       // A rename that is undone halfway must not start the slots that have not passed yet.
-      if (old) return holdsAsWhole(old, service) || heldTasks(tx, old, record).length > 0
+      if (old) return holdsAsWhole(old, service, record) || heldTasks(tx, old, record).length > 0
       if (tx.tasksOfService(record.serviceId).some(holdsResources)) return true
       users ??= new NameUsers(tx, services)
       const isOther = ({ id }: Service): boolean => id !== service.id

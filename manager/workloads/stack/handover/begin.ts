@@ -19,7 +19,7 @@ import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
-import { stopDeletedTasks } from '../../../gate/predecessors.ts'
+import { hasTakenBack, stopDeletedTasks } from '../../../gate/predecessors.ts'
 import { takesRequests } from '../../../nodes/routes/in-force.ts'
 import { pendingMoves } from '../../../nodes/routes/moves.ts'
 import { deleteService } from '../../../state/delete-service.ts'
@@ -73,12 +73,14 @@ export function beginHandovers(
   declared: ServicesBefore,
   groups: readonly MemberGroup[],
 ): readonly RecordedHandover[] {
+  const awaited = new Map([...declared.keys()].map(id => [id, dropTakenBack(tx, id, declared)]))
   const found = findHandovers([
     ...stored.filter(({ id }) => !declared.has(id)).map(before => ({ before, after: undefined })),
     ...[...declared].map(([id, before]) => ({
       before,
       after: tx.get('service', id),
       isWaiting: tx.tasksOfService(id).some(isUnplaced),
+      awaitedIds: awaited.get(id) ?? [],
     })),
   ]).toSorted((a, b) => similarity(b) - similarity(a))
   const isPruned = ({ id }: Service): boolean =>
@@ -115,6 +117,7 @@ export function beginHandovers(
         namesUntilMs: nowMs + NAME_GRACE_MS,
         slots: isPruned(from) && each === own[0] ? pairedSlots(tx, each, pairs.get(from.id)) : [],
         lastVersion: isPruned(from) ? 0 : (from.meta?.specVersion ?? 0),
+        mounts: isPruned(from) ? [] : each.holdings.flatMap(([held]) => held.mount ?? []),
       })
   }
   keepGroups(tx, groups, stored)
@@ -122,6 +125,25 @@ export function beginHandovers(
   passOnVirtualIps(tx, deleted, partsOf(tx, 'service', name))
   advancePruned(tx, partsOf(tx, 'service', name), nowMs)
   return handovers
+}
+
+/**
+ * Discards the records of the holders that have kept a holding, or get it back in this deploy. The
+ * file decides again whether it passes or is shared.
+ * @returns the IDs of those holders
+ */
+function dropTakenBack(tx: Tx, id: string, declared: ServicesBefore): readonly string[] {
+  const next = tx.get('service', id)
+  if (!next) return []
+  const dropped = next.predecessors.filter(record => {
+    const before = record.lastVersion ? declared.get(record.serviceId) : undefined
+    return (
+      before && [before, tx.get('service', before.id)].some(it => it && hasTakenBack(it, record))
+    )
+  })
+  const predecessors = next.predecessors.filter(record => !dropped.includes(record))
+  if (dropped.length > 0) tx.update('service', { ...next, predecessors })
+  return dropped.map(({ serviceId }) => serviceId)
 }
 
 function isUnplaced(task: Task): boolean {
@@ -183,7 +205,10 @@ function link(
 ): void {
   const next = tx.get('service', to.id)
   if (!next) return
-  const unaffectedVersion = before && !before.retiring ? (before.meta?.specVersion ?? 0) : 0
+  // The tasks that were already waiting for this holder keep waiting.
+  const waiting = before?.predecessors.find(it => it.serviceId === from.id && it.lastVersion)
+  const lastVersion = before && !before.retiring ? (before.meta?.specVersion ?? 0) : 0
+  const unaffectedVersion = waiting ? (waiting.unaffectedVersion ?? 0) : lastVersion
   const own = { ...terms, serviceId: from.id, unaffectedVersion }
   // The tasks of an earlier name may still be stopping.
   const earlier = terms.lastVersion ? [] : from.predecessors.map(it => ({ ...it, aliases: [] }))

@@ -13,6 +13,7 @@ import { portKey, portsConflict } from '../../../../services/model/port.ts'
 import { effectiveService } from '../../../../services/model/rollout.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { declaredAddresses } from '../../../allocator/held-addresses.ts'
+import { isMeshPort } from '../../../allocator/ingress.ts'
 import { dataMounts, dataName } from '../../../data/mount-changes.ts'
 
 /** More services than this share what they hold, such as a directory for logs. */
@@ -49,6 +50,8 @@ export interface ServiceTransition {
   readonly after: Service | undefined
   /** Whether it has a task without a node, which may be waiting for a port or an address. */
   readonly isWaiting?: boolean
+  /** The services that still have something which it has declared before. */
+  readonly awaitedIds?: readonly string[]
 }
 
 type HeldBy = readonly [Service, Holding]
@@ -69,18 +72,28 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
     turns.set(key, (turn + 1) % holders.length)
     return holders.slice(turn, turn + 1)
   }
-  return services.flatMap(({ before, after: to, isWaiting }) => {
+  return services.flatMap(({ before, after: to, isWaiting, awaitedIds = [] }) => {
     if (!to) return []
     // After a rename without --prune, both services declare what only the old one has.
     const had = (before && !before.retiring ? holdingsOf(before, before.spec) : []).filter(
       ({ kind }) => !isWaiting || (kind !== 'port' && kind !== 'address'),
     )
     const found = new Map<Service, (readonly [Holding, Holding])[]>()
-    for (const wanted of without(holdingsOf(to, to.spec), had))
+    const isNew = absentFrom(had)
+    for (const wanted of holdingsOf(to, to.spec)) {
+      const passesFrom = ({ id }: Service): boolean =>
+        id !== to.id && (isNew(wanted) || (awaitedIds.includes(id) && isUnshared(wanted)))
+      if (!isNew(wanted) && awaitedIds.length === 0) continue
       for (const [from, held] of lookupKeys(wanted).flatMap(holdersAt))
-        if (from.id !== to.id && overlap(held, wanted)) addTo(found, from, [held, wanted])
+        if (passesFrom(from) && overlap(held, wanted)) addTo(found, from, [held, wanted])
+    }
     return [...found].map(([from, holdings]) => ({ from, to, holdings }))
   })
+}
+
+/** Routes and ports of the mesh pass while both services run, and have records of their own. */
+function isUnshared({ kind, port }: Holding): boolean {
+  return port ? !isMeshPort(port) : kind !== 'route'
 }
 
 /** Returns a function that lists what a service declares, and none of `services` does. */

@@ -283,6 +283,7 @@ t.test('a rename completes after an earlier leader has dropped the pairing of sl
         serviceId,
         aliases,
         slots: [],
+        mounts: [],
       }))
       tx.update('service', { ...each, predecessors, keptGroup: null })
     }
