@@ -2,6 +2,7 @@
 import {
   type Explanation,
   RolloutPhase,
+  PublishMode,
   type Service,
   type Task,
   TaskState,
@@ -23,7 +24,7 @@ import { type ConvergenceProgress, checkConvergence } from './converge.ts'
 import { EARLY_EXIT_ADVICE, hasExitedEarly } from './early-exit.ts'
 import { ServiceFeed } from './feed.ts'
 import { EMPTY_WAIT_HISTORY, type WaitHistory } from './memory.ts'
-import type { WaitGoal } from './outcome.ts'
+import type { WaitGoal, WaitOutcome } from './outcome.ts'
 import { waitLimitMs } from './poll.ts'
 import { RevisionWaitFailure } from './revision-failure.ts'
 import { failureReason, type ServiceSnapshot } from './view.ts'
@@ -120,11 +121,13 @@ export async function waitForService(
         const names = new NodeNameLookup(snapshot.nodes)
         const mayRecover =
           last.outcome.kind === 'failed' &&
-          last.outcome.isRetried === true &&
+          (last.outcome.isRetried === true || needsHostPort(last.outcome)) &&
           options.companions?.mayRecover(
             service.id,
             clock.monotonic(),
-            last.outcome.task && appliedAtMs(last.outcome.task),
+            last.outcome.isRetried && last.outcome.task
+              ? appliedAtMs(last.outcome.task)
+              : undefined,
           ) === true
         if (last.outcome.kind === 'failed' && !mayRecover) {
           options.companions?.failed(service.id, last.outcome.exit)
@@ -320,4 +323,10 @@ function awaitsOthers(service: Service): boolean {
     service.rollout?.phase === RolloutPhase.ROLLOUT_WAITING ||
     updateWait(service)?.reason === WaitReason.WAIT_JOINT_STOP
   )
+}
+
+/** The update of another service may free the port on the task's node only in its last step. */
+function needsHostPort({ exit, task }: Extract<WaitOutcome, { kind: 'failed' }>): boolean {
+  const ports = task?.endpoint?.ports ?? []
+  return exit === Exit.UNPLACEABLE && ports.some(({ mode }) => mode === PublishMode.HOST)
 }
