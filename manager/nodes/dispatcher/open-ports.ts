@@ -2,6 +2,7 @@
 // @see docs/design/handover.md
 import type { Port, Service } from '../../../proto/index.ts'
 import { PortSet, portKey, portsConflict } from '../../../services/model/port.ts'
+import { isRollback } from '../../../services/model/update.ts'
 import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
 import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -27,7 +28,7 @@ function ownPorts(tx: ReadTx, service: Service): readonly Port[] {
   const allocated = service.endpoint?.ports ?? []
   const mesh = allocated.filter(isMeshPort)
   const working = outgoingSpec(service)
-  if (!working) return mesh
+  if (!working) return isRollback(service) ? [...mesh, ...restoredPorts(tx, service, mesh)] : mesh
   const isBack = hasFallenBack(service)
   const isServed = (port: Port): boolean =>
     tx
@@ -48,4 +49,22 @@ function ownPorts(tx: ReadTx, service: Service): readonly Port[] {
     port => !newer.some(each => portsConflict(each, port)),
   )
   return [...mesh.filter(port => !displaces(port)), ...kept]
+}
+
+/**
+ * A rollback ends the watch that has kept the working revision's ports open, and the allocator
+ * restores them only in a later transaction. Until then, those that its tasks serve stay open.
+ */
+function restoredPorts(tx: ReadTx, { id, spec }: Service, mesh: readonly Port[]): readonly Port[] {
+  const open = new PortSet(mesh)
+  return (spec?.endpoint?.ports ?? [])
+    .filter(port => isMeshPort(port) && port.published > 0 && !open.has(port))
+    .flatMap(
+      port =>
+        tx
+          .tasksOfService(id)
+          .filter(takesRequests)
+          .flatMap(task => task.endpoint?.ports ?? [])
+          .find(each => isMeshPort(each) && portsConflict(each, port)) ?? [],
+    )
 }
