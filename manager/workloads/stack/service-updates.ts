@@ -5,8 +5,11 @@ import { hasCompleted, isDesired } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import { restoredImages } from '../../nodes/engines/image-id.ts'
 import { type SpecOrigin, admitServiceUpdate } from '../admission/service.ts'
+import { transition } from '../rollout/machine.ts'
 import { restored } from '../rollout/restore.ts'
 import { updatedWithoutRestart, withCreatedSources } from './paths/compat.ts'
 import type { Tx } from '../../state/store/types.ts'
@@ -91,7 +94,8 @@ export class StackServiceUpdates {
   ): Service | undefined {
     const origin = this.origin(spec)
     const next = update(this.#tx, stored, spec, origin)
-    if (!this.#declared.isRollback || !next?.spec || next.spec === stored.spec) return next
+    if (!next?.spec || next.spec === stored.spec) return next
+    if (!this.#declared.isRollback) return resumedAfterPeer(next, origin.nowMs)
     return restored(this.#tx, stored, next.spec, origin, this.#declared.rollbackCause)
   }
 
@@ -100,4 +104,10 @@ export class StackServiceUpdates {
     const resolved = this.#declared.isRollback ? restoredImages(spec) : images
     return { nowMs, message, images: resolved, mayChangeMode: true, isReleased: this.isReleased }
   }
+}
+
+/** Scaling keeps an update paused, but a deploy continues one that only a peer's failure paused. */
+function resumedAfterPeer(service: Service, nowMs: number): Service {
+  const isPausedForPeer = hasFailedRevision(service) && Boolean(rolloutOf(service).pause?.name)
+  return isPausedForPeer ? transition(service, { kind: 'amend' }, nowMs) : service
 }
