@@ -31,6 +31,10 @@ function withNetwork(step: Step, name: string, settings: Partial<NetworkModel>):
   return { ...step, file: { ...step.file, networks } }
 }
 
+function withVolume(step: Step, device: number): Step {
+  return { ...step, file: { ...step.file, volumes: { v: device } } }
+}
+
 const ROUTE = { routes: ['shop.example.com'] }
 const MESH = { ports: { 8080: 'ingress' } } as const
 const HOST = { ports: { 8080: 'host' } } as const
@@ -158,6 +162,28 @@ const SEQUENCES: Record<string, readonly Step[]> = {
   'a member is not stopped while its peer runs a crashing image': [
     aStep([MEMBER, MEMBER]),
     aStep([MEMBER, { ...MEMBER, setting: 1 }], 0, 's1'),
+  ],
+  'a port of the mesh passes to another service in host mode': [
+    aStep([MESH, {}]),
+    aStep([{}, HOST]),
+  ],
+  'the only peer of a member stops for a volume that is created again': [
+    withVolume(aStep([{ ...MEMBER, ...DATA }, MEMBER]), 1),
+    withVolume(
+      aStep([
+        { ...MEMBER, ...DATA },
+        { ...MEMBER, version: 2 },
+      ]),
+      2,
+    ),
+  ],
+  'a deploy finishes the rename of a member that a failed peer has held up': [
+    aStep([
+      { ...MEMBER, ...HOST },
+      { ...MEMBER, ...DATA },
+    ]),
+    aStep([undefined, { ...MEMBER, ...DATA }, { ...MEMBER, ...HOST, program: 1 }], 0, 's2'),
+    aStep([undefined, { ...MEMBER, ...DATA }, { ...MEMBER, ...HOST, program: 1, version: 2 }]),
   ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }

@@ -14,6 +14,7 @@ import { abandonedData, dataMounts } from '../../../data/mount-changes.ts'
 import { CONFIGURED_ORDER } from '../../../gate/handover.ts'
 import { imageOf } from '../../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { jointStops, oldTasks } from '../../joint-stop/find.ts'
 import { withWorkingRevision } from '../../rollout/working.ts'
 import { leftAnonymousTexts } from '../data-checks.ts'
 import type { DeclaredStack } from '../declared.ts'
@@ -38,11 +39,7 @@ export function addServiceEffects(
   plan: StackPlanBuilder,
 ): void {
   const { declared, before } = comparison
-  const groups = new Map(
-    groupsOf(partsOf(tx, 'service', declared.name), tx.list('volume')).flatMap(group =>
-      group.services.map(({ id }) => [id, group] as const),
-    ),
-  )
+  const groups = servingGroups(tx, declared.name)
   const earlierGroups = new Map(
     comparison.groups.flatMap(group => group.services.map(({ id }) => [id, group] as const)),
   )
@@ -93,6 +90,24 @@ export function addServiceEffects(
   addYieldingEffects(tx, comparison, plan)
   addJoinedEffects(tx, comparison, plan)
   addRemovalEffects(tx, comparison, plan)
+}
+
+/**
+ * Returns each service's group, by its ID. A joint stop ignores the group's limit, so the members
+ * that it stops are left out: they cannot serve in another's place.
+ */
+function servingGroups(tx: ReadTx, stack: string): ReadonlyMap<string, MemberGroup> {
+  const stopped = new Set(
+    jointStops(tx).flatMap(stop =>
+      stop.services.filter(each => oldTasks(tx, stop, each).length > 0).map(({ id }) => id),
+    ),
+  )
+  return new Map(
+    groupsOf(partsOf(tx, 'service', stack), tx.list('volume')).flatMap(group => {
+      const serving = { ...group, services: group.services.filter(({ id }) => !stopped.has(id)) }
+      return group.services.map(({ id }) => [id, stopped.has(id) ? group : serving] as const)
+    }),
+  )
 }
 
 function creationEffects(tx: ReadTx, service: Service): ServiceEffects {

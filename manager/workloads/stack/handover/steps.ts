@@ -43,7 +43,7 @@ export function adviseHandovers(
         stopsEarly &&
         !isBySlot &&
         hasServingTask(tx, handover.from) &&
-        losesTasks(tx, handover.from)
+        (losesTasks(tx, handover.from) || leavesMesh(handover))
       const text = interrupts(handover)
         ? `${old} stops serving before ${nameOf(to)} starts, because only one of them can have ${what}`
         : `${old} stops for another service, possibly before ${nameOf(to)} serves ${what}`
@@ -57,6 +57,7 @@ export function adviseHandovers(
       })
     }
   }
+  markEarlierHandovers(tx, comparison, plan)
   markCachingClients(tx, comparison, plan)
   const kept = stored
     .flatMap(({ id }) => tx.get('service', id) ?? [])
@@ -73,6 +74,23 @@ function blockedBy(tx: ReadTx, handover: RecordedHandover, what: string): Partia
   )
   const isBlocked = handover.stopsFirst || (needsStop && !fitsBeside(tx, old, next))
   return isBlocked ? { blocked: excessText(old, what, excess) } : {}
+}
+
+/** A pruned service that an earlier deploy has left serving stops once its successor is prepared. */
+function markEarlierHandovers(
+  tx: ReadTx,
+  { handovers, before }: StackComparison,
+  plan: StackPlanBuilder,
+): void {
+  const described = new Set(handovers.map(({ from }) => from.id))
+  for (const next of [...before.keys()].flatMap(id => tx.get('service', id) ?? []))
+    for (const { serviceId, slots } of next.predecessors) {
+      const old = tx.get('service', serviceId)
+      if (!old?.retiring || described.has(old.id) || slots.length > 0 || !hasServingTask(tx, old))
+        continue
+      const text = `${nameOf(old)} stops serving before ${nameOf(next)} starts, to finish an earlier deploy`
+      plan.add({ kind: 'service', name: nameOf(next), marks: [interruption(text)] })
+    }
 }
 
 /** A successor cannot take over a virtual IP if it uses `dnsrr`, or is on another network. */
@@ -109,6 +127,14 @@ function timingText(handover: RecordedHandover, isBySlot: boolean): string {
 /** Only the mesh can keep a port open while it passes from one service to another. */
 function interrupts({ stopsFirst, holdings }: RecordedHandover): boolean {
   return stopsFirst || holdings.flat().some(({ port }) => port && !isMeshPort(port))
+}
+
+/** The mesh closes such a port at once, even if the old holder keeps its tasks. */
+function leavesMesh({ holdings }: RecordedHandover): boolean {
+  return holdings.some(
+    ([held, wanted]) =>
+      held.port && wanted.port && isMeshPort(held.port) && !isMeshPort(wanted.port),
+  )
 }
 
 function hasPairedSlots(tx: ReadTx, { from, to }: RecordedHandover): boolean {
