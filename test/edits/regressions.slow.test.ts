@@ -164,8 +164,8 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([MEMBER, { ...MEMBER, setting: 1 }], 0, 's1'),
   ],
   'a port of the mesh passes to another service in host mode': [
-    aStep([MESH, {}]),
-    aStep([{}, HOST]),
+    aStep([{ ...MEMBER, ...MESH }, MEMBER]),
+    aStep([MEMBER, { ...MEMBER, ...HOST }]),
   ],
   'the only peer of a member stops for a volume that is created again': [
     withVolume(aStep([{ ...MEMBER, ...DATA }, MEMBER]), 1),

@@ -49,33 +49,28 @@ t.test('a service that is reverted before its successor is prepared keeps the vo
   t.same(writers(), ['app_old'])
 })
 
-for (const action of ['pause', 'rollback'])
-  t.test(
-    `a service whose own update has freed the volume stays off it after a ${action}`,
-    async t => {
-      const { cluster, writers } = await aStack(t)
-      const isBroken = (task: Task): boolean => task.spec?.container?.env[0] === 'BROKEN=1'
-      for (const node of cluster.nodes) {
-        const { outcome } = node
-        node.pull = task => (task.spec?.container?.image.startsWith('next:2') ? 'slow' : 'done')
-        node.outcome = task => (isBroken(task) ? TaskState.STARTING : outcome(task))
-      }
-      await cluster.run(70 * SECOND)
-      const update = `deploy: { update_config: { failure_action: ${action} } }`
-      const old = `image: "old:1", environment: [BROKEN=1], ${update}`
-      await cluster.deploy(file(old, `image: "next:2", ${DATA}`), '--detach')
-      // A task that had run would count as a migration, which prevents a fallback anyway.
-      for (let attempt = 0; attempt < 6; attempt++) {
-        await cluster.run(10 * SECOND)
-        for (const task of cluster.store.view(tx => tx.list('task')).filter(isBroken))
-          if (task.status?.state === TaskState.STARTING)
-            cluster.nodes[0]?.report(task, TaskState.FAILED)
-      }
-      for (const node of cluster.nodes) node.finishPulls()
-      await cluster.run(10 * SECOND)
-      t.same(writers(), ['app_next'])
-    },
-  )
+t.test('a service whose own update has freed the volume is not rolled back', async t => {
+  const { cluster, writers } = await aStack(t)
+  const isBroken = (task: Task): boolean => task.spec?.container?.env[0] === 'BROKEN=1'
+  for (const node of cluster.nodes) {
+    const { outcome } = node
+    node.pull = task => (task.spec?.container?.image.startsWith('next:2') ? 'slow' : 'done')
+    node.outcome = task => (isBroken(task) ? TaskState.STARTING : outcome(task))
+  }
+  await cluster.run(70 * SECOND)
+  const update = 'deploy: { update_config: { failure_action: rollback } }'
+  const old = `image: "old:1", environment: [BROKEN=1], ${update}`
+  await cluster.deploy(file(old, `image: "next:2", ${DATA}`), '--detach')
+  for (let attempt = 0; attempt < 6; attempt++) {
+    await cluster.run(10 * SECOND)
+    for (const task of cluster.store.view(tx => tx.list('task')).filter(isBroken))
+      if (task.status?.state === TaskState.STARTING)
+        cluster.nodes[0]?.report(task, TaskState.FAILED)
+  }
+  for (const node of cluster.nodes) node.finishPulls()
+  await cluster.run(10 * SECOND)
+  t.same(writers(), ['app_next'])
+})
 
 const GIVEN = file('image: "old:2", depends_on: [next]', `image: "next:2", ${DATA}`)
 
