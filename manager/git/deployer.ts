@@ -13,7 +13,7 @@ import { type LeaderOperation, type OperationPlan, OperationRunner } from '../lo
 import type { LoopWriter } from '../loops/writer.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
-import { repeatedOutcome } from '../workloads/stack/outcome-state.ts'
+import { repeatedOutcome } from '../workloads/stack/outcome/state.ts'
 import { hasFailedRollout, isHalted } from './attempt.ts'
 import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
 import { failureLines } from './failures.ts'

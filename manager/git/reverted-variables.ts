@@ -6,7 +6,7 @@ import { namesText } from '../../services/format/counted.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { contentOf, revisionAt } from '../workloads/stack/history.ts'
+import { contentOf, revisionAt } from '../workloads/stack/history/revisions.ts'
 
 /** Shorter values, such as `true` or a port, also occur in a stack by chance. */
 const DISTINCT_LENGTH = 8

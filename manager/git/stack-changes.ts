@@ -14,7 +14,7 @@ import {
   withoutPreparation,
   withPin,
 } from './attempt.ts'
-import { changedServices } from '../workloads/stack/outcome-state.ts'
+import { changedServices } from '../workloads/stack/outcome/state.ts'
 import { requireNoMigration } from './migration.ts'
 import { isLinkToken } from './tokens.ts'
 import { revisionsOf } from '../workloads/revisions/stacks.ts'

@@ -9,7 +9,7 @@ import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import type { ManagerGroupMember } from '../state/group.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import { recordStackRevision } from '../workloads/stack/history.ts'
+import { recordStackRevision } from '../workloads/stack/history/revisions.ts'
 import { hasUnrecordedArbiters, recordArbiters } from './arbiters.ts'
 
 export interface ConversionDeps {

@@ -3,7 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { transition } from '../../manager/workloads/rollout/machine.ts'
-import { deployOutcomes } from '../../manager/workloads/stack/outcome-loop.ts'
+import { deployOutcomes } from '../../manager/workloads/stack/outcome/loop.ts'
 import { declaredSettings } from '../../manager/api/volume/backup/declared-settings.ts'
 import { loopDeps } from '../../manager/loops/loop.ts'
 import { make } from '../../proto/codec.ts'

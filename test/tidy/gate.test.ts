@@ -116,8 +116,8 @@ t.test(
       // A pruned service without a serving task.
       'manager/workloads/stack/handover/begin.ts',
       // The user removes the stack.
-      'manager/workloads/stack/removal.ts',
-      'manager/workloads/stack/removal.ts',
+      'manager/workloads/stack/lifecycle/removal.ts',
+      'manager/workloads/stack/lifecycle/removal.ts',
     ])
   },
 )

@@ -151,7 +151,7 @@ t.test('a layer of the manager imports only lower layers', async t => {
 })
 
 t.test('the folders within a layer form no cycle', async t => {
-  for (const layer of ['state', 'nodes', 'data', 'workloads']) {
+  for (const layer of ['state', 'nodes', 'data', 'workloads', 'workloads/stack']) {
     const imported = importsBetweenFolders(`manager/${layer}`)
     t.ok(imported.size > 1)
     t.same(inCycles(imported), [], layer)

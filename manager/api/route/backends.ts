@@ -15,7 +15,7 @@ import { onlyExposedPort } from '../../../services/routes/servers.ts'
 import type { RoutedWorkload } from '../../nodes/routes/claims.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { stackOf } from '../../workloads/stack/labels.ts'
+import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { closedPortProblem, doubtfulPortProblem, portOfTask, SET_PORT } from './ports.ts'
 
 const PATHS_MAX = 5

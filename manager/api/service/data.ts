@@ -6,7 +6,7 @@ import { serviceRisks } from '../../data/service-risks.ts'
 import { admitAddedReplicas } from '../../data/volumes/added-replicas.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { twinDatabaseRisks } from '../../workloads/stack/twin-database.ts'
+import { twinDatabaseRisks } from '../../workloads/stack/data/twin-database.ts'
 
 /**
  * Call this after the service has been written.

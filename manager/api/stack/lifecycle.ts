@@ -17,8 +17,12 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { admitServiceUpdate } from '../../workloads/admission/service.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
 import { transition } from '../../workloads/rollout/machine.ts'
-import { partsOf, stackOf } from '../../workloads/stack/labels.ts'
-import { startableServices, startServices, stopServices } from '../../workloads/stack/stop.ts'
+import { partsOf, stackOf } from '../../workloads/stack/model/labels.ts'
+import {
+  startableServices,
+  startServices,
+  stopServices,
+} from '../../workloads/stack/lifecycle/stop.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'

@@ -6,7 +6,7 @@ import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
 import { carriedPaths, locateProjectPaths } from '../../workloads/stack/paths/locate.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
-import { declaredStack, PARTS_MAX } from '../../workloads/stack/declared.ts'
+import { declaredStack, PARTS_MAX } from '../../workloads/stack/model/declared.ts'
 import type { ControlDeps } from '../deps.ts'
 import { withLateFiles } from './late-files.ts'
 

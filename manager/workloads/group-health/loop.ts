@@ -12,7 +12,7 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import { REJOIN_MS, sparedForMs, hasNewPeer } from './decide.ts'
 import { healthConfig } from '../../nodes/dispatcher/node-health.ts'
-import { releasedServices } from '../stack/kept-groups.ts'
+import { releasedServices } from '../stack/groups/kept-groups.ts'
 
 const POLL_MS = 1_000
 /** A node is lost after three periods. The rest allows for late heartbeats. */

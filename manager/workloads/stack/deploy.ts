@@ -2,16 +2,16 @@
 // or not at all. A dry run is the same transaction without its commit.
 // @see docs/design/stacks.md#deploy
 import type { Tx } from '../../state/store/types.ts'
-import type { DeclaredStack } from './declared.ts'
+import type { DeclaredStack } from './model/declared.ts'
 import { advise } from './pipeline/advise.ts'
 import { compare } from './pipeline/compare.ts'
 import { normalize } from './pipeline/normalize.ts'
 import { place } from './pipeline/place.ts'
-import { StackPlanBuilder, type StackPlan } from './pipeline/plan.ts'
+import { StackPlanBuilder, type StackPlan } from './model/plan.ts'
 import { validate } from './pipeline/validate.ts'
 import { write } from './pipeline/write.ts'
-import { recordRemarks, type StandingRemarks } from './remarks.ts'
-import type { ApplyBackupSettings } from './volumes.ts'
+import { recordRemarks, type StandingRemarks } from './pipeline/remarks.ts'
+import type { ApplyBackupSettings } from './data/backup-settings.ts'
 
 export interface StackDeployResult extends StackPlan, StandingRemarks {
   /**

@@ -14,7 +14,7 @@ import { declaredSettings } from '../../../manager/api/volume/backup/declared-se
 import { isHeldForRollback } from '../../../manager/data/volumes/home.ts'
 import { seedReverts } from '../../../manager/data/volumes/seed/revert-loop.ts'
 import { loopDeps } from '../../../manager/loops/loop.ts'
-import { deployOutcomes } from '../../../manager/workloads/stack/outcome-loop.ts'
+import { deployOutcomes } from '../../../manager/workloads/stack/outcome/loop.ts'
 import { make } from '../../../proto/codec.ts'
 import { DeployState, MountType, NodeState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'

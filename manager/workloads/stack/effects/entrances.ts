@@ -1,7 +1,7 @@
 // Finds the routes and published ports that a removed service leaves unserved.
 import type { Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { unheldBy } from '../handover/holdings.ts'
+import { unheldBy } from '../model/holdings.ts'
 
 /** Maps the ID of each removed service to what its interruption's mark says, if it has one. */
 export function closedEntranceTexts(

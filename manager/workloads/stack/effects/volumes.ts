@@ -3,8 +3,8 @@ import { StackChange } from '../../../../proto/index.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { serviceVolumes } from '../../../data/volumes/mounted.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import type { StackComparison } from '../pipeline/comparison.ts'
-import type { StackPlanBuilder } from '../pipeline/plan.ts'
+import type { StackComparison } from '../model/comparison.ts'
+import type { StackPlanBuilder } from '../model/plan.ts'
 
 export function addVolumeSteps(
   tx: ReadTx,

@@ -5,8 +5,8 @@ import { nameOf } from '../../../../services/model/object-names.ts'
 import { interruption } from '../../../../services/model/step-marks.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import type { StackComparison } from '../pipeline/comparison.ts'
-import type { StackPlanBuilder } from '../pipeline/plan.ts'
+import type { StackComparison } from '../model/comparison.ts'
+import type { StackPlanBuilder } from '../model/plan.ts'
 import { losesTasks } from './order.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects

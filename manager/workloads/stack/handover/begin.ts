@@ -24,11 +24,11 @@ import { takesRequests } from '../../../nodes/routes/in-force.ts'
 import { pendingMoves } from '../../../nodes/routes/moves.ts'
 import { deleteService } from '../../../state/delete-service.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { hasSameRepository, isRenamed, isServer } from '../data-checks.ts'
-import { keepGroups } from '../kept-groups.ts'
-import { partsOf } from '../labels.ts'
-import type { DeclaredStack } from '../declared.ts'
-import type { ServicesBefore } from '../pipeline/comparison.ts'
+import { hasSameRepository, isRenamed, isServer } from '../data/checks.ts'
+import { keepGroups } from '../groups/kept-groups.ts'
+import { partsOf } from '../model/labels.ts'
+import type { DeclaredStack } from '../model/declared.ts'
+import type { ServicesBefore } from '../model/comparison.ts'
 import { advancePruned } from './advance.ts'
 import { groupExcess } from './group-limit.ts'
 import {
@@ -36,7 +36,7 @@ import {
   type Holding,
   type RecordedHandover,
   type ServiceHandover,
-} from './holdings.ts'
+} from '../model/holdings.ts'
 import { dnsNamesOf, NAME_GRACE_MS } from './names.ts'
 import { recordMovingPorts } from './ports.ts'
 import { pairedSlots, passOnHostnames, releaseCopies, shareCopies } from './slots.ts'

@@ -16,7 +16,7 @@ import { waitOf } from '../../../../services/model/wait.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { SPEC_CHANGED } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isServer } from '../data-checks.ts'
+import { isServer } from '../data/checks.ts'
 
 /** How long a renamed service's names are kept for clients that do not declare that they use it. */
 export const NAME_GRACE_MS = 600_000

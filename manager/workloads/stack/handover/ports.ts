@@ -14,8 +14,8 @@ import { isRollback } from '../../../../services/model/update.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import type { ServicesBefore } from '../pipeline/comparison.ts'
-import type { ServiceHandover } from './holdings.ts'
+import type { ServicesBefore } from '../model/comparison.ts'
+import type { ServiceHandover } from '../model/holdings.ts'
 import { canServeInstead, servingTasks } from './readiness.ts'
 
 /** Returns a test for the ports that the declared services have now, and no longer declare. */

@@ -9,7 +9,7 @@ import { isOfService } from '../../../data/volumes/home.ts'
 import { serviceVolumes } from '../../../data/volumes/mounted.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import type { ServiceHandover } from './holdings.ts'
+import type { ServiceHandover } from '../model/holdings.ts'
 
 /**
  * Pairs the services one to one, because two services must not share a host name.

@@ -20,7 +20,7 @@ import { nameOf } from '../../../../services/model/object-names.ts'
 import { projectVolume, FILE_LABEL, PATH_LABEL } from '../../../../services/model/project-path.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { partsOf } from '../labels.ts'
+import { partsOf } from '../model/labels.ts'
 import { recordedLocations, volumeName } from './known-locations.ts'
 import {
   directoriesOf,

@@ -25,7 +25,7 @@ import {
   projectKey,
 } from '../../../../services/model/project-path.ts'
 import { isGlobal } from '../../../../services/model/service.ts'
-import { partsOf, stackOf } from '../labels.ts'
+import { partsOf, stackOf } from '../model/labels.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { serviceOfUser } from '../../../data/paths/task-paths.ts'
 import { legacyLocation } from './compat.ts'

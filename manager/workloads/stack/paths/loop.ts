@@ -21,7 +21,7 @@ import type { LoopWriter } from '../../../loops/writer.ts'
 import { queryEngine } from '../../../nodes/engines/engine-query.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
-import { stackOf } from '../labels.ts'
+import { stackOf } from '../model/labels.ts'
 import type { NodeLoopDeps } from '../../../data/volumes/node-orders.ts'
 import { adoptablePaths, adoptDirectory, recordFileType } from './adopt.ts'
 import {

@@ -17,7 +17,7 @@ import { locationOf, pathBelow } from '../../../../services/model/project-path.t
 import { changeCopies } from '../../../data/paths/record.ts'
 import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { partsOf } from '../labels.ts'
+import { partsOf } from '../model/labels.ts'
 import { recordedLocations, volumeName } from './known-locations.ts'
 
 const { MISSING, EMPTY } = v1.PathCopy.State

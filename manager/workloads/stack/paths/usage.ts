@@ -3,7 +3,7 @@ import { MountType, type ProjectPath } from '../../../../proto/index.ts'
 import { normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
 import { pathsOfService } from '../../../data/paths/task-paths.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { stackOf } from '../labels.ts'
+import { stackOf } from '../model/labels.ts'
 
 /** Returns the source of the deployed service's bind mount that corresponds to the project path. */
 export function currentMountSource(

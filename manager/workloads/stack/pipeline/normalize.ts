@@ -2,8 +2,8 @@
 import { withRelocatedPaths } from '../../../data/volumes/directories/relocated.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { withRestoredLogin } from '../../admission/logins.ts'
-import type { DeclaredStack } from '../declared.ts'
-import { finishRemoval } from '../removal.ts'
+import type { DeclaredStack } from '../model/declared.ts'
+import { finishRemoval } from '../lifecycle/removal.ts'
 
 /** A revision stores no registry logins, and its paths may have moved since, so both are updated. */
 export function normalize(tx: Tx, declared: DeclaredStack): DeclaredStack {

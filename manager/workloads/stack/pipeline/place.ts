@@ -4,11 +4,11 @@ import { dataLeftBehind } from '../../../../services/model/step-marks.ts'
 import { awaitDownNodes } from '../../../data/paths/unchecked.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { deployPaths } from '../paths/deploy.ts'
-import { markRisks } from '../risks.ts'
-import { deploySeededFiles } from '../seeded-files.ts'
-import { startServices } from '../stop.ts'
-import type { StackComparison } from './comparison.ts'
-import type { StackPlanBuilder } from './plan.ts'
+import { markRisks } from '../data/risks.ts'
+import { deploySeededFiles } from '../data/seeded-files.ts'
+import { startServices } from '../lifecycle/stop.ts'
+import type { StackComparison } from '../model/comparison.ts'
+import type { StackPlanBuilder } from '../model/plan.ts'
 
 /**
  * A stopped stack is started here too, because that requires the nodes that have its data.

@@ -6,10 +6,10 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { checkJoined } from '../../admission/joined.ts'
 import { checkOrder } from '../../admission/order.ts'
 import { checkServiceRoutes } from '../../admission/route-checks.ts'
-import { checkManagerReleases } from '../manager-releases.ts'
-import { checkRisks } from '../risks.ts'
-import { checkUnattended } from '../unattended.ts'
-import type { StackComparison } from './comparison.ts'
+import { checkManagerReleases } from '../model/manager-releases.ts'
+import { checkRisks } from '../data/risks.ts'
+import { checkUnattended } from './unattended.ts'
+import type { StackComparison } from '../model/comparison.ts'
 
 /** @throws StatusError with one line for each failed check */
 export function validate(tx: ReadTx, comparison: StackComparison): void {

@@ -1,11 +1,11 @@
 // Records a deploy in the history of the stack and its services.
 import type { Tx } from '../../../state/store/types.ts'
 import { recordRevisions } from '../../revisions/history.ts'
-import { recordStackRevision } from '../history.ts'
-import { checkSize, fits } from '../size.ts'
-import { recordSource } from '../source.ts'
-import type { StackComparison } from './comparison.ts'
-import type { StackPlanBuilder } from './plan.ts'
+import { recordStackRevision } from '../history/revisions.ts'
+import { checkSize, fits } from '../history/size.ts'
+import { recordSource } from '../history/source.ts'
+import type { StackComparison } from '../model/comparison.ts'
+import type { StackPlanBuilder } from '../model/plan.ts'
 
 /**
  * The records are written in order of importance, because those that do not fit are left out.

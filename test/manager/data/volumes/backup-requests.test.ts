@@ -8,7 +8,7 @@ import { removePayload } from '../../../../manager/api/payload.ts'
 import { removeStack } from '../../../../manager/api/stack/stack.ts'
 import { backupVolume, cancelVolumeBackup } from '../../../../manager/api/volume/backup/backup.ts'
 import { createBackupTarget } from '../../../../manager/api/volume/backup/targets.ts'
-import { removeUnused } from '../../../../manager/workloads/stack/leaving.ts'
+import { removeUnused } from '../../../../manager/workloads/stack/lifecycle/leaving.ts'
 import { unrecorded } from '../../../../manager/data/volumes/discovery.ts'
 import { make } from '../../../../proto/codec.ts'
 import {

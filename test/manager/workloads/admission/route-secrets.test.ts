@@ -5,7 +5,7 @@ import {
   createSiteAuthority,
   issueSiteCertificate,
 } from '../../../../manager/certificates/site-authority.ts'
-import { inUse } from '../../../../manager/workloads/stack/leaving.ts'
+import { inUse } from '../../../../manager/workloads/stack/lifecycle/leaving.ts'
 import { systemRandom as random } from '../../../../runtime/random.ts'
 import { composeText } from '../../../../services/compose/write/compose-text.ts'
 import { routed, routedCluster } from './routed-cluster.ts'

@@ -15,7 +15,7 @@ import {
 import type { Caller } from '../../../../proto/service.ts'
 import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
 import { recordOf } from '../../../../services/model/rollout-record.ts'
-import { outcomeNow } from '../../../../manager/workloads/stack/outcome-state.ts'
+import { outcomeNow } from '../../../../manager/workloads/stack/outcome/state.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'

@@ -1,7 +1,7 @@
 // Goal: a plan reports a new image in one line, however many fields the managers derive from it.
 // Method: deploy into an in-memory store with images resolved as a registry would resolve them.
 import t from 'tap'
-import { declaredStack } from '../../../../manager/workloads/stack/declared.ts'
+import { declaredStack } from '../../../../manager/workloads/stack/model/declared.ts'
 import { deployInto } from '../../../../manager/workloads/stack/deploy.ts'
 import { declaredSettings } from '../../../../manager/api/volume/backup/declared-settings.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'

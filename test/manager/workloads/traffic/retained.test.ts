@@ -1,7 +1,7 @@
 // Goal: what the working revision needs is kept, and a user who removes it ends the watch.
 // Method: run the leader's loops and the Control API with in-memory agents in virtual time.
 import t, { type Test } from 'tap'
-import { referredBy } from '../../../../manager/workloads/stack/leaving.ts'
+import { referredBy } from '../../../../manager/workloads/stack/lifecycle/leaving.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, v1 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'

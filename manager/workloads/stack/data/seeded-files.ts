@@ -1,0 +1,87 @@
+// Ties the files that deploys copy into volumes to the stack's revisions.
+import { make } from '../../../../proto/codec.ts'
+import {
+  type Service,
+  type ServiceSpec,
+  StackChange,
+  type StackContent,
+  type StackStep,
+  type Volume,
+  v1,
+} from '../../../../proto/index.ts'
+import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
+import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { PATH_LABEL } from '../../../../services/model/project-path.ts'
+import { isReverting } from '../../../../services/model/seed.ts'
+import { beginRevert, versionedVolumes } from '../../../data/volumes/seed/versions.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import type { DeclaredStack } from '../model/declared.ts'
+import { revisionsOf } from '../../revisions/stacks.ts'
+
+export interface SeededFileChanges {
+  /** A step for each path that a rollback restores. The client reports the files that it copies. */
+  readonly steps: readonly StackStep[]
+  /** The names of the services whose files differ from those of the newest revision. */
+  readonly services: readonly string[]
+}
+
+/** Finds the services whose files have changed. For a rollback, also requests the old files. */
+export function deploySeededFiles(
+  tx: Tx,
+  { name, seedVersions }: DeclaredStack,
+  specs: readonly ServiceSpec[],
+): SeededFileChanges {
+  const volumes = versionedVolumes(tx, name, specs)
+  if (volumes.length === 0) return { steps: [], services: [] }
+  const steps: StackStep[] = []
+  for (const volume of volumes) {
+    const { seed, copies } = volume
+    const wanted = seedVersions?.[nameOf(volume)] ?? 0
+    if (seedVersions && wanted !== seed?.version && copies.length > 0) {
+      beginRevert(tx, volume, wanted)
+      steps.push(revertStep(volume))
+    } else if (seed?.problem && !isReverting(seed))
+      // The result of an earlier rollback does not apply to this deploy.
+      tx.update('volume', { ...volume, seed: { ...seed, problem: '', failed: false } })
+  }
+  const newest = newestContent(tx, name)
+  const isChanged = (volume: Volume): boolean =>
+    volume.seed?.version !== newest?.seedVersions[nameOf(volume)]
+  const changed = specs.filter(spec => versionedVolumes(tx, name, [spec]).some(isChanged))
+  return { steps, services: changed.map(specName) }
+}
+
+/**
+ * Returns the targets of the service's individually mounted files that commits have changed since
+ * the newest revision, or since the revision that a rollback restores. Programs typically read such
+ * a file only when they start, so the tasks must be replaced.
+ */
+export function changedFileTargets(
+  tx: ReadTx,
+  { name, commit, seedVersions }: DeclaredStack,
+  { spec }: Service,
+): readonly string[] {
+  if (!spec || (!commit && !seedVersions)) return []
+  return versionedVolumes(tx, name, [spec]).flatMap(volume => {
+    const since = (seedVersions ?? newestContent(tx, name)?.seedVersions)?.[nameOf(volume)] ?? 0
+    return (spec.task?.container?.mounts ?? []).flatMap(mount => {
+      const use = volumeOfMount(mount)
+      if (use?.name !== nameOf(volume)) return []
+      return (volume.seed?.fileVersions[use.subpath] ?? 0) > since ? mount.target : []
+    })
+  })
+}
+
+function newestContent(tx: ReadTx, stack: string): StackContent | null | undefined {
+  return revisionsOf(tx, tx.byName('stack', stack)[0]?.id ?? '').at(-1)?.stack
+}
+
+function revertStep(volume: Volume): StackStep {
+  return make(v1.StackStep, {
+    kind: 'path',
+    change: StackChange.CHANGE,
+    name: volume.spec?.annotations?.labels[PATH_LABEL] ?? nameOf(volume),
+    location: `volume ${nameOf(volume)}`,
+    details: ['restores the files that later deploys changed'],
+  })
+}

@@ -1,0 +1,55 @@
+// The compose file of a stack as it was written. Each version is an immutable object that the stack
+// and its revisions refer to, so that the text is written to the log once and is never watched.
+import type { ComposeSource, Stack } from '../../../../proto/index.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import type { Tx } from '../../../state/store/types.ts'
+import type { DeclaredStack } from '../model/declared.ts'
+import { contentOf } from './revisions.ts'
+import { fits } from './size.ts'
+import { revisionsOf } from '../../revisions/stacks.ts'
+
+/**
+ * Makes the declared file the stack's current file. This is the last write of a deploy, because the
+ * file is dropped if the transaction has no room for it.
+ * @param hasChanges whether the deploy changed the stack, which makes the previous file outdated
+ * @returns warnings
+ */
+export function recordSource(
+  tx: Tx,
+  { name, source, newId, author }: DeclaredStack,
+  hasChanges: boolean,
+): readonly string[] {
+  const current = tx.get('source', tx.byName('stack', name)[0]?.sourceId ?? '')
+  // The current file still describes the stack, so only another file replaces it.
+  if (!hasChanges && (!source || (source.text === '' && current?.content?.text))) return []
+  setSource(tx, name, source ? stored(tx, name, source, newId) : '')
+  if (fits(tx, author)) return []
+  setSource(tx, name, '')
+  return [`stack ${name}: this deploy is too large to store its compose file as well`]
+}
+
+/** Deletes the versions of a stack's file, except those with the given IDs. */
+export function deleteSources(tx: Tx, name: string, kept: readonly string[] = []): void {
+  for (const { id } of tx.byName('source', name)) if (!kept.includes(id)) tx.delete('source', id)
+}
+
+/** Returns the ID of the version with this content, which is created if there is none. */
+function stored(tx: Tx, stack: string, spec: ComposeSource, newId: string): string {
+  const same = tx.byName('source', stack).find(each => equal(each.content, spec))
+  if (same) return same.id
+  tx.create('source', { id: newId, meta: null, stack, content: spec })
+  return newId
+}
+
+/**
+ * The newest revision also gets the file if it still describes the stack, so that a rollback to it
+ * includes later edits that changed nothing else, such as comments.
+ */
+function setSource(tx: Tx, name: string, sourceId: string): void {
+  const stack = tx.byName('stack', name)[0] as Stack
+  if (stack.sourceId !== sourceId) tx.update('stack', { ...stack, sourceId })
+  const newest = revisionsOf(tx, stack.id).at(-1)
+  if (newest && newest.sourceId !== sourceId && equal(newest.stack, contentOf(tx, stack)))
+    tx.update('revision', { ...newest, sourceId })
+  deleteSources(tx, name, [sourceId, ...revisionsOf(tx, stack.id).map(each => each.sourceId)])
+}

@@ -1,0 +1,32 @@
+import type { Service, ServiceSpec, StackStep } from '../../../../proto/index.ts'
+import type { MemberGroup } from '../../../../services/model/group.ts'
+import type { DeclaredStack } from './declared.ts'
+import type { RecordedHandover } from './holdings.ts'
+
+/** The declared services as they were before the deploy, by ID. A new service has no value. */
+export type ServicesBefore = ReadonlyMap<string, Service | undefined>
+
+/** A service whose tasks the deploy replaces. */
+export interface ServiceReplacement {
+  /** The spec as the file declares it, without defaults. */
+  readonly requested: ServiceSpec
+  readonly before: Service
+  readonly after: Service
+}
+
+/** The stack before a deploy. The transaction holds the stack as it is afterwards. */
+export interface StackComparison {
+  readonly declared: DeclaredStack
+  /** All services of the stack, including those that an earlier deploy has pruned. */
+  readonly stored: readonly Service[]
+  /** The services that the stack declared or had left over. */
+  readonly earlier: readonly Service[]
+  readonly groups: readonly MemberGroup[]
+  readonly before: ServicesBefore
+  readonly replaced: readonly ServiceReplacement[]
+  readonly handovers: readonly RecordedHandover[]
+  /** The specs of the declared services, as they are stored. */
+  readonly specs: readonly ServiceSpec[]
+  /** The steps that change a declared object, and therefore need a new revision. */
+  readonly changes: readonly StackStep[]
+}

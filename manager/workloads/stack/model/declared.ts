@@ -1,0 +1,200 @@
+import { make } from '../../../../proto/codec.ts'
+import {
+  type ComposeSource,
+  type ConfigSpec,
+  type DeclaredVolume,
+  type DeployStackRequest,
+  type NetworkSpec,
+  type PathLocation,
+  type SecretSpec,
+  type ServiceSpec,
+  v1,
+} from '../../../../proto/index.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { ErrorCollector } from '../../../../runtime/error-collector.ts'
+import { withinSizeLimit } from '../../../../services/compose/source/size.ts'
+import { checkObjectName } from '../../../../services/model/names.ts'
+import { specName } from '../../../../services/model/object-names.ts'
+import { validateConfig } from '../../../../services/spec/validate.ts'
+import { validateVolume } from '../../../../services/spec/validate-volume.ts'
+import type { DataRisk } from '../../../data/risks.ts'
+import type { ResolvedImages } from '../../../nodes/engines/image-id.ts'
+import { normalizeNetworkSpec } from '../../admission/network.ts'
+import { normalizeSecretSpec } from '../../admission/secret.ts'
+import { normalizeServiceSpec } from '../../admission/service.ts'
+import { requireValidMessage } from '../../admission/revision.ts'
+import { labelled, type PartKind } from './labels.ts'
+
+/** Maximum number of services per stack, and of its networks, secrets and configs together. */
+export const PARTS_MAX = 1_000
+
+/** A declared stack resource and its name in the cluster. An external resource has no spec. */
+export interface DeclaredResource<S> {
+  readonly name: string
+  readonly spec: S | undefined
+  /** The ID to use if the object is created. */
+  readonly newId: string
+}
+
+/**
+ * The declared contents of a stack, with defaults and labels applied, and validated as far as
+ * possible without cluster state.
+ */
+export interface DeclaredStack {
+  readonly name: string
+  /** The ID to use if the stack, or a version of its compose file, is created. */
+  readonly newId: string
+  readonly networks: readonly DeclaredResource<NetworkSpec>[]
+  readonly secrets: readonly DeclaredResource<SecretSpec>[]
+  readonly configs: readonly DeclaredResource<ConfigSpec>[]
+  readonly services: readonly DeclaredService[]
+  /**
+   * The declared volumes, each with the ID to use if it is created. Volumes that are not listed
+   * keep their settings.
+   */
+  readonly volumes: readonly { readonly volume: DeclaredVolume; readonly newId: string }[]
+  /**
+   * The locations of the stack's relative paths. Each comes with the ID to assign if a volume is
+   * created for it. Defaults to the recorded locations.
+   */
+  readonly locations?: readonly { readonly location: PathLocation; readonly newId: string }[]
+  readonly prune: boolean
+  /** The services whose images a dry run has not built. */
+  readonly pendingBuilds?: ReadonlySet<string>
+  /** The IDs of the client's remarks about the compose files. */
+  readonly remarkIds?: readonly string[]
+  /** Whether the user accepts the risks to data that would otherwise reject the deploy. */
+  readonly force?: boolean
+  /** The containers of an earlier Compose project or Swarm stack that can write to the data. */
+  readonly outsideWriters?: readonly DataRisk[]
+  /** Whether tasks with anonymous volumes are replaced by tasks with new ones. */
+  readonly renewsVolumes?: boolean
+  /** The compose file that declares the stack, if the client sent it. */
+  readonly source: ComposeSource | null
+  /** The resolved images. By default, no images are resolved. */
+  readonly images?: ResolvedImages
+  /**
+   * Whether the specs come from an earlier revision. If so, they keep their images and skip the
+   * rollout phases.
+   */
+  readonly isRollback?: boolean
+  /** Why the stack is rolled back, unless a user has requested it. */
+  readonly rollbackCause?: string
+  /** For a rollback, the version of each volume's files to restore. An absent volume has 0. */
+  readonly seedVersions?: Readonly<Record<string, number>>
+  /** The value of `x-skein.atomic` in the Compose file. Defaults to the recorded value. */
+  readonly declaresAtomic?: boolean
+  /**
+   * Set for an atomic deploy. An automatic rollback runs with the permissions of this credential.
+   */
+  readonly atomic?: { readonly credentialId: string }
+  /** The commit that this content comes from, if a Git link deployed it. */
+  readonly commit?: string | undefined
+  /** Whether the deploy is automatic, so that risky changes are errors instead of warnings. */
+  readonly isUnattended?: boolean
+  /** Whether the deploy continues if a migration or hook exits with an error. */
+  readonly ignoresMigrationErrors?: boolean
+  /** Whether the plan is for a user without the `secrets` permission. */
+  readonly hidesValues?: boolean
+  /** The current time in Unix ms, used as the start time of jobs. */
+  readonly nowMs: number
+  /** The change message recorded with the services' new specs. */
+  readonly message: string
+  /** The author of the transaction. */
+  readonly author: string
+}
+
+export interface DeclaredService {
+  readonly spec: ServiceSpec
+  readonly newId: string
+}
+
+/** @throws StatusError InvalidArgument, identifying the invalid resource and the problem */
+export function declaredStack(
+  request: DeployStackRequest,
+  { nowMs, author }: { readonly nowMs: number; readonly author: string },
+  newId: () => string,
+): DeclaredStack {
+  const { name, networks, secrets, configs, services, prune } = request
+  checkObjectName(name, 'stack')
+  if (services.length > PARTS_MAX)
+    throw invalid(name, `too many services (${services.length}; the limit is ${PARTS_MAX})`)
+  const parts = networks.length + secrets.length + configs.length
+  if (parts > PARTS_MAX)
+    throw invalid(
+      name,
+      `too many networks, secrets and configs (${parts}; the limit is ${PARTS_MAX})`,
+    )
+  if (request.locations.length > 2 * PARTS_MAX)
+    throw invalid(name, `too many relative paths (the limit is ${PARTS_MAX})`)
+  if (request.volumes.length > PARTS_MAX)
+    throw invalid(name, `too many volumes (the limit is ${PARTS_MAX})`)
+  checkDistinct(name, 'network', networks)
+  checkDistinct(name, 'secret', secrets)
+  checkDistinct(name, 'config', configs)
+  const specs = services.map(spec => ({ name: specName(spec), spec }))
+  checkDistinct(name, 'service', specs)
+  const errors = new ErrorCollector()
+  const of = <S extends NetworkSpec | SecretSpec | ConfigSpec>(
+    declared: readonly { readonly name: string; readonly spec: S | null }[],
+    complete: (spec: S) => S,
+  ): DeclaredResource<S>[] =>
+    declared.map(part => {
+      const { spec } = part
+      if (spec === null) return { name: part.name, spec: undefined, newId: '' }
+      const annotations = labelled({ labels: {}, ...spec.annotations, name: part.name }, name)
+      const whole = errors.run(() => complete({ ...spec, annotations }))
+      return { name: part.name, spec: whole, newId: newId() }
+    })
+  const stack = {
+    name,
+    newId: newId(),
+    networks: of(networks, normalizeNetworkSpec),
+    secrets: of(secrets, normalizeSecretSpec),
+    configs: of(configs, spec => {
+      validateConfig(spec)
+      return spec
+    }),
+    services: services.flatMap(given => {
+      const annotations = labelled(given.annotations, name)
+      const spec = errors.run(() => normalizeServiceSpec({ ...given, annotations }))
+      return spec === undefined ? [] : [{ spec, newId: newId() }]
+    }),
+    volumes: request.volumes.map(volume => {
+      if (!volume.backup && !volume.failover) return { volume, newId: '' }
+      const given = volume.spec ?? make(v1.VolumeSpec, {})
+      const spec = { ...given, annotations: labelled(given.annotations, name) }
+      errors.run(() => validateVolume(spec))
+      return { volume: { ...volume, spec }, newId: newId() }
+    }),
+    locations: request.locations.map(location => ({ location, newId: newId() })),
+    prune,
+    pendingBuilds: new Set(request.dryRun ? request.pendingBuilds : []),
+    remarkIds: request.remarkIds,
+    renewsVolumes: request.renewAnonymousVolumes === true,
+    source: request.source && withinSizeLimit(request.source),
+    declaresAtomic: request.declaresAtomic === true,
+    nowMs,
+    message: requireValidMessage(request.message),
+    author,
+  }
+  errors.throwAny()
+  return stack
+}
+
+function checkDistinct(
+  stack: string,
+  kind: PartKind,
+  parts: readonly { readonly name: string }[],
+): void {
+  const seen = new Set<string>()
+  for (const { name } of parts) {
+    const folded = name.toLowerCase()
+    if (seen.has(folded)) throw invalid(stack, `${kind} ${name} is declared twice`)
+    seen.add(folded)
+  }
+}
+
+function invalid(stack: string, problem: string): StatusError {
+  return new StatusError('InvalidArgument', `stack ${stack}: ${problem}`)
+}

@@ -1,0 +1,359 @@
+// Decides the outcome of a deploy from the state of its services (docs/design/stacks.md).
+import {
+  type DeployOutcome,
+  DeployState,
+  type Node,
+  RollbackObstacle,
+  RolloutCode,
+  type RolloutReason,
+  RolloutVerdict,
+  type SeedHistory,
+  type Service,
+  type ServiceOutcome,
+  ServiceResult,
+  type ServiceSpec,
+  type Task,
+  TaskState,
+} from '../../../../proto/index.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { hasCrashed } from '../../../../services/model/crash.ts'
+import {
+  isFailure,
+  isProvisional,
+  isUndecided,
+  isUnfinished,
+} from '../../../../services/model/deploy-outcome.ts'
+import { awaitsEligibleNode, eligibleNodes } from '../../../../services/model/global.ts'
+import {
+  type FailureExcuses,
+  permanentFailureReason,
+} from '../../../../services/model/permanent-failure.ts'
+import { isMonitored, RECOVERY_MS } from '../../../../services/model/monitor.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
+import { isDirty } from '../../../../services/model/outdated.ts'
+import { isCompleteAfterRollback } from '../../../../services/model/restart.ts'
+import { isRolloutHeld, rolloutOutcome } from '../../../../services/model/rollout.ts'
+import { rolloutOf } from '../../../../services/model/rollout-record.ts'
+import { reasonOf } from '../../../../services/model/rollout-text.ts'
+import { isJob, desiredReplicas } from '../../../../services/model/service.ts'
+import {
+  hasCompleted,
+  appliedAtMs,
+  byAge,
+  isDesired,
+  observedState,
+} from '../../../../services/model/task.ts'
+import { isPausedManually, isRollback } from '../../../../services/model/update.ts'
+import { isReverting } from '../../../../services/model/seed.ts'
+import { withoutUnplaced } from '../../../../services/model/autoscale.ts'
+import { behavesAlike } from '../../../../services/model/same-tasks.ts'
+import {
+  migrationDeadlineMs,
+  isExecuting,
+  migrationNames,
+} from '../../../../services/model/migrations.ts'
+import { hasFailedRevision, isWatchOpen } from '../../../../services/model/working-revision.ts'
+import { hasWatchedSlot, lateCrashText } from './added-watch.ts'
+import type { Takeover } from '../handover/pending.ts'
+import { followUnchanged, type UnchangedVerdict } from './unchanged-watch.ts'
+
+/**
+ * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
+ * format used for stored revisions.
+ */
+export interface StackService {
+  readonly deployedSpec: ServiceSpec | undefined
+  readonly currentSpec: ServiceSpec | undefined
+  readonly service: Service | undefined
+  readonly tasks: readonly Task[]
+  readonly hookTasks?: readonly Task[]
+  /** The state of the files that deploys copied into the service's volumes. */
+  readonly files?: readonly SeedHistory[]
+  /** True if a route is moving to the service, whose watch may begin only with the handover. */
+  readonly takesOverRoute?: boolean
+  /** Set while another service is serving one of its ports or routes. */
+  readonly takeover?: Takeover | undefined
+  /** True while the stack's tasks are leaving a network that has been replaced. */
+  readonly leavesNetwork?: boolean
+  readonly excuses?: FailureExcuses | undefined
+}
+
+export interface DeployOutcomeInput {
+  readonly outcome: DeployOutcome
+  /** The stack's services, by name. */
+  readonly services: ReadonlyMap<string, StackService>
+  readonly nodes: ReadonlyMap<string, Node>
+  /** The number of the revision that a rollback would restore. */
+  readonly target: number | undefined
+  /** Whether this is the stack's newest revision. */
+  readonly isNewest: boolean
+  readonly nowMs: number
+}
+
+/**
+ * Computes the deploy's current outcome. If the result sets `restoredRevision`, the caller must
+ * perform that rollback in the same transaction.
+ */
+export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
+  const { target } = input
+  const { awaitedMigration: _awaited, unchanged: _unchanged, ...outcome } = input.outcome
+  if (!input.isNewest && !isProvisional(outcome))
+    return isUndecided(outcome) ? { ...outcome, state: DeployState.DEPLOY_SUPERSEDED } : outcome
+  const results = failStuckServices(
+    input,
+    outcome.services.map(each =>
+      isUnfinished(each) ? evaluateService(input, each) : followWatch(input, each),
+    ),
+  )
+  const { failures, watch } = judgeUnchanged(input, stateOf(results))
+  const services = [...results, ...failures]
+  const next = {
+    ...outcome,
+    services,
+    state: stateOf(services),
+    ...(watch && { unchanged: watch }),
+  }
+  const wasOpen = input.isNewest && (isUndecided(outcome) || isProvisional(input.outcome))
+  if (next.state !== DeployState.DEPLOY_FAILED || !outcome.atomic || !wasOpen) return next
+  if (target === undefined) return { ...next, obstacle: RollbackObstacle.OBSTACLE_NO_REVISION }
+  const isReverted = (name: string): boolean =>
+    services.some(each => each.name === name && each.result === ServiceResult.SERVICE_REVERTED)
+  const changed = [...input.services].find(([name, each]) => !isReverted(name) && differs(each))
+  if (changed)
+    return {
+      ...next,
+      obstacle: RollbackObstacle.OBSTACLE_SERVICE_CHANGED,
+      obstacleDetail: changed[0],
+    }
+  const awaitedMigration = runningMigration(input)
+  if (awaitedMigration) return { ...next, state: DeployState.DEPLOY_IN_PROGRESS, awaitedMigration }
+  return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
+}
+
+/** Once a user has changed the stack again, a failure says nothing about this deploy. */
+function judgeUnchanged(input: DeployOutcomeInput, state: DeployState): UnchangedVerdict {
+  const watch = input.outcome.unchanged
+  const isTouched = (each: StackService): boolean => hasChanged(each) || !!each.service?.stopped
+  if (!watch || !input.isNewest || [...input.services.values()].some(isTouched))
+    return { failures: [] }
+  if (state === DeployState.DEPLOY_SUCCEEDED) return followUnchanged(input, watch)
+  return isUndecided({ state }) ? { failures: [], watch } : { failures: [] }
+}
+
+/** Returns a service of the deploy whose run a rollback would cut short or overtake. */
+function runningMigration({ outcome, services, nowMs }: DeployOutcomeInput): string | undefined {
+  const names = migrationNames([...services.values()].flatMap(each => each.deployedSpec ?? []))
+  return outcome.services.find(({ name }) => {
+    const { service, tasks = [], hookTasks = [] } = services.get(name) ?? {}
+    if (!service?.spec || service.spec.schedule) return false
+    // Only an open rollout enforces its hook's time limit.
+    if (rolloutOf(service).open && hookTasks.some(isExecuting)) return true
+    return (
+      (names.has(name) || isJob(service.spec)) &&
+      tasks.some(task => isExecuting(task) && nowMs < migrationDeadlineMs(task))
+    )
+  })?.name
+}
+
+/** Only the managers' verdict fails a deployed service. A user's change ends the deploy's watch. */
+function followWatch(
+  { services, nodes, nowMs }: DeployOutcomeInput,
+  before: ServiceOutcome,
+): ServiceOutcome {
+  const { watched, ...settled } = before
+  const {
+    service,
+    deployedSpec,
+    currentSpec,
+    tasks = [],
+    excuses,
+    takesOverRoute,
+  } = services.get(before.name) ?? {}
+  if (!watched || !service || service.stopped) return settled
+  const failed = (result: ServiceResult): ServiceOutcome => ({
+    ...settled,
+    result,
+    reason: failureOf(service),
+  })
+  if (!behavesAlike(deployedSpec, currentSpec)) {
+    if (isRollback(service) && !service.previousSpec) return failed(ServiceResult.SERVICE_REVERTED)
+    // A revision that was replaced while it was failing is no target for a rollback.
+    return service.rollbackVersion
+      ? { ...settled, result: ServiceResult.SERVICE_SUPERSEDED }
+      : settled
+  }
+  if (isAdded(service)) {
+    const detail = lateCrashText(service, tasks, nodes, nowMs, excuses)
+    if (detail === undefined) return hasWatchedSlot(tasks, nowMs) ? before : settled
+    const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
+    return { ...settled, result: ServiceResult.SERVICE_FAILED, reason }
+  }
+  if (!isWatchOpen(service))
+    return takesOverRoute && hasWatchedSlot(tasks, nowMs) ? before : settled
+  return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
+}
+
+function isAdded({ spec, previousSpec, updateStatus, watch }: Service): boolean {
+  return spec !== null && !isJob(spec) && !previousSpec && !updateStatus && !watch
+}
+
+function stateOf(services: readonly ServiceOutcome[]): DeployState {
+  const has = (result: ServiceResult): boolean => services.some(each => each.result === result)
+  if (services.some(isFailure)) return DeployState.DEPLOY_FAILED
+  if (has(ServiceResult.SERVICE_AWAITING_PROMOTION)) return DeployState.DEPLOY_AWAITING_PROMOTION
+  if (has(ServiceResult.SERVICE_IN_PROGRESS)) return DeployState.DEPLOY_IN_PROGRESS
+  if (has(ServiceResult.SERVICE_SUPERSEDED)) return DeployState.DEPLOY_SUPERSEDED
+  return DeployState.DEPLOY_SUCCEEDED
+}
+
+function evaluateService(
+  { services, nodes, target, outcome: { atomic } }: DeployOutcomeInput,
+  { name }: ServiceOutcome,
+): ServiceOutcome {
+  const as = (result: ServiceResult): ServiceOutcome => ({ name, result, reason: null })
+  const found = services.get(name)
+  if (!found?.service || found.service.stopped) return as(ServiceResult.SERVICE_SUPERSEDED)
+  const { service, tasks } = withoutUnplaced(found.service, found.tasks)
+  const outcome = rolloutOutcome(service)
+  if (differs(found))
+    return isRollback(service) || outcome === 'reverted'
+      ? { name, result: ServiceResult.SERVICE_REVERTED, reason: failureOf(service) }
+      : as(ServiceResult.SERVICE_SUPERSEDED)
+  if (outcome === 'failed' || (outcome === 'paused' && !isPausedManually(service)))
+    return { name, result: ServiceResult.SERVICE_FAILED, reason: failureOf(service) }
+  const detail = found.files?.find(({ failed }) => failed)?.problem || found.takeover?.failure
+  if (detail)
+    return {
+      ...as(ServiceResult.SERVICE_FAILED),
+      reason: reasonOf(RolloutCode.REASON_TEXT, { detail }),
+    }
+  if (found.files?.some(isReverting)) return as(ServiceResult.SERVICE_IN_PROGRESS)
+  if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
+  const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
+  if (!isDone || found.takeover || found.leavesNetwork) return as(ServiceResult.SERVICE_IN_PROGRESS)
+  const isWatched =
+    isWatchOpen(service) ||
+    found.takesOverRoute ||
+    (atomic && target !== undefined && isAdded(service))
+  return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(isWatched && { watched: true }) }
+}
+
+/**
+ * Returns the reason why the rollout failed. If the `after` hook failed, the revision is still
+ * promoted, and the failure is the last thing that the rollout reported.
+ */
+function failureOf(service: Service): RolloutReason | null {
+  const { pause, failed, verdict, reports, reason, updateReason } = rolloutOf(service)
+  if (failed && verdict === RolloutVerdict.ROLLOUT_PROMOTED) return reports.at(-1) ?? reason
+  return pause ?? reason ?? updateReason
+}
+
+/**
+ * Whether the service was added or removed, or its task spec, endpoint or routes changed, since
+ * the deploy. Scaling is not considered a change.
+ */
+export function differs({ deployedSpec, currentSpec }: StackService): boolean {
+  return !equal(
+    [deployedSpec?.task, deployedSpec?.endpoint, deployedSpec?.routes],
+    [currentSpec?.task, currentSpec?.endpoint, currentSpec?.routes],
+  )
+}
+
+/** Like differs(), but scaling counts, and one-off commands do not. */
+export function hasChanged(each: StackService): boolean {
+  const { service, deployedSpec, currentSpec } = each
+  if (service?.oneOff) return false
+  if (!deployedSpec || !currentSpec) return differs(each)
+  return differs(each) || desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
+}
+
+/**
+ * Whether every slot has an up-to-date task that is running or has completed. A scheduled job needs
+ * none, because no run of it decides a deploy's outcome.
+ */
+function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<string, Node>): boolean {
+  const { spec, jobStatus } = service
+  if (!spec || spec.schedule) return true
+  if (awaitsEligibleNode(service, tasks, nodes)) return false
+  const isOneOff = isJob(spec) || Boolean(spec.task?.restart?.condition)
+  const isDone = (task: Task): boolean =>
+    hasCompleted(task)
+      ? isOneOff && task.jobIteration === (jobStatus?.iteration ?? 0)
+      : observedState(task) === TaskState.RUNNING && isDesired(task) && !isJob(spec)
+  const slots = tasks
+    .filter(task => isDone(task) && !isMonitored(task))
+    .filter(task => hasCompleted(task) || !isLostNode(nodes.get(task.nodeId)))
+    .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
+    .map(task => task.slot || task.nodeId)
+  if (isOneOff)
+    for (const [key, slot] of groupBy(tasks, task => task.slot || task.nodeId))
+      if (isCompleteAfterRollback(service, slot, nodes)) slots.push(key)
+  const wanted =
+    desiredReplicas(spec, service.scaling) ?? eligibleNodes(service, [...nodes.values()]).length
+  return new Set(slots).size >= wanted
+}
+
+/**
+ * Marks services as failed if their tasks keep failing or cannot be scheduled, because a new
+ * service has no update status that would report this. Such a service may only be waiting for
+ * another service, so the other services are given time to start first.
+ */
+function failStuckServices(
+  { services, nodes, nowMs }: DeployOutcomeInput,
+  results: readonly ServiceOutcome[],
+): readonly ServiceOutcome[] {
+  const lastStartMs = results
+    .filter(({ result }) => result === ServiceResult.SERVICE_DEPLOYED)
+    .flatMap(({ name }) => services.get(name) ?? [])
+    .flatMap(({ currentSpec, tasks }) => (currentSpec?.schedule ? [] : tasks))
+    .reduce((last, task) => Math.max(last, task.status?.runningAtMs ?? 0), 0)
+  if (nowMs < lastStartMs + RECOVERY_MS) return results
+  const migrations = migrationNames([...services.values()].flatMap(each => each.currentSpec ?? []))
+  const reasons = new Map<string, RolloutReason>()
+  for (const { name, result } of results) {
+    const { service, tasks = [], files, excuses } = services.get(name) ?? {}
+    if (result !== ServiceResult.SERVICE_IN_PROGRESS) continue
+    if (!service || isRolloutHeld(service) || isPausedManually(service)) continue
+    if (files?.some(isReverting)) return results
+    if (service.spec?.schedule) continue
+    const isBackingOff = tasks.some(task => isDesired(task) && task.crashCount > 0)
+    const hasRetried = tasks.some(task => hasCrashed(task) && appliedAtMs(task) > lastStartMs)
+    if (isBackingOff && !hasRetried) return results
+    // Ignore the update state, because an update never finishes while one of its tasks cannot be
+    // scheduled.
+    const idle = { ...service, rollout: null, updateStatus: null }
+    const placed = withoutFinishedSlots(
+      service,
+      withoutUnplaced(service, tasks).tasks,
+      migrations.has(name),
+    )
+    if (permanentFailureReason(idle, placed, nodes, nowMs) === undefined) return results
+    // A service with an excuse keeps waiting, but does not delay the verdict on the others.
+    const detail = permanentFailureReason(idle, placed, nodes, nowMs, excuses)
+    if (detail !== undefined) reasons.set(name, reasonOf(RolloutCode.REASON_TEXT, { detail }))
+  }
+  return results.map(each => {
+    const reason = reasons.get(each.name)
+    return reason ? { ...each, result: ServiceResult.SERVICE_FAILED, reason } : each
+  })
+}
+
+/**
+ * A migration can finish before its update's monitoring period does, and is not stuck. A server
+ * whose replacement has exited is.
+ */
+function withoutFinishedSlots(
+  { spec }: Service,
+  tasks: readonly Task[],
+  isMigration: boolean,
+): readonly Task[] {
+  if (!spec?.task?.restart?.condition || isJob(spec)) return tasks
+  return [...groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
+    const [last, before] = slot.toSorted(byAge).reverse()
+    const previous = before && observedState(before)
+    const wasServer =
+      !isMigration && (previous === TaskState.RUNNING || previous === TaskState.SHUTDOWN)
+    return last && hasCompleted(last) && !wasServer ? [] : slot
+  })
+}

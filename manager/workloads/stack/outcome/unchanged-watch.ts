@@ -1,0 +1,111 @@
+// An atomic deploy connects all services of its stack, so it also fails if it breaks one that it
+// did not change. @see docs/design/stacks.md#deploy-outcome
+import {
+  type Node,
+  RolloutCode,
+  type Service,
+  type ServiceOutcome,
+  ServiceResult,
+  type Task,
+  TaskState,
+  type UnchangedWatch,
+} from '../../../../proto/index.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { crashText, hasCrashed } from '../../../../services/model/crash.ts'
+import { RECOVERY_MS } from '../../../../services/model/monitor.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
+import type { FailureExcuses } from '../../../../services/model/permanent-failure.ts'
+import { abandonedTask } from '../../../../services/model/restart.ts'
+import { reasonOf } from '../../../../services/model/rollout-text.ts'
+import {
+  appliedAtMs,
+  byAge,
+  isDesired,
+  observedState,
+  taskName,
+} from '../../../../services/model/task.ts'
+import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { EXCUSE_MAX_MS } from '../../rollout/watch/dependencies.ts'
+
+interface WatchedService {
+  readonly service: Service | undefined
+  readonly tasks: readonly Task[]
+  readonly excuses?: FailureExcuses | undefined
+}
+
+interface UnchangedInput {
+  /** All services of the stack, by name. */
+  readonly services: ReadonlyMap<string, WatchedService>
+  readonly nodes: ReadonlyMap<string, Node>
+  readonly nowMs: number
+}
+
+export interface UnchangedVerdict {
+  /** The services that the deploy has broken. */
+  readonly failures: readonly ServiceOutcome[]
+  /** Set if the watch continues. */
+  readonly watch?: UnchangedWatch
+}
+
+/**
+ * Call this once the changed services are up. The watch lasts for a minute from then, and longer
+ * for a service whose next attempt has yet to show whether it recovers.
+ */
+export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): UnchangedVerdict {
+  const { services, nowMs } = input
+  const sinceMs = watch.sinceMs || nowMs
+  const blamable = isNodeAwaited(input) ? [] : watch.services
+  const failures = blamable.flatMap(name => {
+    const detail = failureText(input, services.get(name), sinceMs)
+    if (detail === undefined) return []
+    const reason = reasonOf(RolloutCode.REASON_TEXT, {
+      detail: `the deploy did not change this service, but ${detail}`,
+    })
+    return { name, result: ServiceResult.SERVICE_FAILED, reason, unchanged: true }
+  })
+  if (failures.length > 0 || nowMs >= sinceMs + EXCUSE_MAX_MS) return { failures }
+  const open =
+    nowMs < sinceMs + WATCH_MS
+      ? watch.services
+      : blamable.filter(name => services.get(name)?.tasks.some(task => isRecovering(task, nowMs)))
+  return { failures, ...(open.length > 0 && { watch: { services: [...open], sinceMs } }) }
+}
+
+/**
+ * A client often crashes while its server restarts, so a slot must still be crashing some time
+ * after its first crash since the changed services came up.
+ */
+function failureText(
+  { nodes }: UnchangedInput,
+  found: WatchedService | undefined,
+  sinceMs: number,
+): string | undefined {
+  const { service, tasks = [], excuses } = found ?? {}
+  if (!service) return undefined
+  for (const slot of groupBy(tasks.toSorted(byAge), taskName).values()) {
+    const crashed = slot.filter(task => hasCrashed(task) && appliedAtMs(task) >= sinceMs)
+    const [first, last] = [crashed[0], crashed.at(-1)]
+    if (!first || !last || excuses?.isExcused(last)) continue
+    if (abandonedTask(service, slot, nodes))
+      return `${taskName(last)} stopped and will not be restarted: ${crashText(last)}`
+    if (appliedAtMs(last) - appliedAtMs(first) >= RECOVERY_MS)
+      return `${taskName(last)} keeps crashing: ${crashText(last)}`
+  }
+  return undefined
+}
+
+/** Any service may need the one that went down with its node, even if the file does not say so. */
+function isNodeAwaited({ services, nodes }: UnchangedInput): boolean {
+  const isDown = (task: Task): boolean =>
+    isDesired(task) && (task.nodeId === '' || !isEngineUp(nodes.get(task.nodeId)))
+  return [...services.values()].some(
+    ({ tasks, excuses }) => tasks.some(isDown) && excuses?.awaitsNode(),
+  )
+}
+
+function isRecovering(task: Task, nowMs: number): boolean {
+  if (!isDesired(task)) return false
+  if (task.status?.container?.health === 'unhealthy') return true
+  const runningAtMs = observedState(task) === TaskState.RUNNING && task.status?.runningAtMs
+  return task.crashCount > 0 && (!runningAtMs || nowMs < runningAtMs + RECOVERY_MS)
+}

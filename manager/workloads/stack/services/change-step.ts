@@ -1,0 +1,65 @@
+import { make } from '../../../../proto/codec.ts'
+import {
+  type Service,
+  type ServiceSpec,
+  StackChange,
+  type StackStep,
+  v1,
+} from '../../../../proto/index.ts'
+import { portText, taskPortsText } from '../../../../services/format/ports.ts'
+import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { phaseTexts } from '../../../../services/model/rollout.ts'
+import { routeId } from '../../../../services/routes/identity.ts'
+import { diffSpecs, replacesTasks } from '../../../../services/spec/diff.ts'
+import { summarizeSpecs } from '../../../../services/spec/summary.ts'
+import { desiredReplicas } from '../../../../services/model/service.ts'
+import { changeLines } from '../../../../services/spec/change-text.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+
+/** Maximum number of changes listed per service. */
+const DETAILS_MAX = 8
+
+/** Lists the ports that a deploy opens. Unlike other changes, they are never left out of a plan. */
+export function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): readonly string[] {
+  const published = new Set(before?.endpoint?.ports.map(portText))
+  const added = after.endpoint?.ports.filter(port => !published.has(portText(port))) ?? []
+  return added.length > 0 ? [`publishes ${taskPortsText(added)}`] : []
+}
+
+/** Returns the plan step for a service that a deploy changes. */
+export function changeStep(
+  tx: ReadTx,
+  { spec: before, scaling }: Service,
+  { spec: after, scaling: carried }: Service,
+  isRollout: boolean,
+  hidesValues: boolean | undefined,
+): StackStep {
+  const step = { kind: 'service', change: StackChange.CHANGE, name: specName(after) }
+  if (!before || !after) return make(v1.StackStep, step)
+  const kept = new Set(after.routes.map(routeId))
+  const removed = before.routes.map(routeId).filter(id => !kept.has(id))
+  const summary = summarizeSpecs(before, after, hidesValues).filter(
+    ({ path }) => !removed.some(id => path === `routes[${id}]`),
+  )
+  const networkName = (id: string): string => nameOf(tx.get('network', id)) || id
+  const more = summary.length - DETAILS_MAX
+  const [had, has] = [desiredReplicas(before, scaling), desiredReplicas(after, carried)]
+  const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
+  return make(v1.StackStep, {
+    ...step,
+    details: [
+      ...removed.map(id => `stops serving ${id} (route removed)`),
+      ...newPortTexts(before, after),
+      ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
+      ...summary.slice(0, DETAILS_MAX).flatMap(change => changeLines(change, networkName)),
+      ...(more > 0 ? [`and ${more} more`] : []),
+      ...(isRollout ? phaseTexts(after.rollout) : []),
+    ],
+    replacesTasks: replacesTasks(before, after),
+    fields: diffSpecs(before, after, hidesValues).map(change => ({
+      path: change.path,
+      before: JSON.stringify(change.before ?? null),
+      after: JSON.stringify(change.after ?? null),
+    })),
+  })
+}
