@@ -56,6 +56,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'data/volumes/stop-tasks.ts': 'volume,backup',
     // The old holder in a handover. A pruned service is stopped after its own group check.
     'gate/predecessors.ts': 'update,request',
+    'workloads/orchestrator/blocked-run.ts': 'request',
     'workloads/orchestrator/draft.ts': '',
     // Standalone containers.
     'workloads/orchestrator/enforcer.ts': 'unfit',

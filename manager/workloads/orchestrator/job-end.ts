@@ -126,7 +126,7 @@ function completionsOf({ service: { spec } }: PlanDraft): number {
 }
 
 /** Whether the slot has completed, or has failed and the restart policy allows no more attempts. */
-function hasEnded(slot: TaskSlot): boolean {
+export function hasEnded(slot: TaskSlot): boolean {
   if (isComplete(slot)) return true
   const last = newest(slot)
   const isIdle = slot.tasks.every(isStopped) && wanted(slot).length === 0

@@ -2,6 +2,7 @@ import { TaskState } from '../../../proto/index.ts'
 import { migrationDeadlineMs } from '../../../services/model/migrations.ts'
 import { isBetweenRuns } from '../../../services/model/service.ts'
 import { isRunnable, isVacating, observedState } from '../../../services/model/task.ts'
+import { unblockRun } from './blocked-run.ts'
 import type { PlanDraft } from './draft.ts'
 import { onLostNode } from './task-node.ts'
 import { coverNodes } from './global.ts'
@@ -28,6 +29,7 @@ export function runJob(draft: PlanDraft, global: boolean): void {
     return
   }
   if (isOverdue(draft)) return expireRun(draft, slotsOf(draft, global))
+  if (draft.service.spec?.schedule) unblockRun(draft, global)
   if (global) coverNodes(draft)
   const slots = slotsOf(draft, global)
   for (const slot of slots.filter(isComplete)) endDuplicates(draft, slot)
