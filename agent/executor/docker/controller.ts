@@ -29,7 +29,7 @@ import {
   phaseOf,
   runFailure,
 } from './failure.ts'
-import { probedHealth } from './health.ts'
+import { confirmedHealth, probedHealth } from './health.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
 import { chosenMacs } from './macs.ts'
 import { missingObjects, payloadFiles } from './payloads.ts'
@@ -170,7 +170,7 @@ export class DockerController implements Controller {
       error,
       container: {
         ...containerStatus(inspect, this.#lastLines ?? []),
-        health,
+        health: confirmedHealth(inspect, health),
         ...(outdated && { outdated }),
         macs: chosenMacs(this.#task, inspect),
         exposedPorts: routablePorts(this.#task, inspect),

@@ -43,3 +43,16 @@ export function probedHealth(inspect: Inspect, wasHealthy: boolean): Observation
     .some(({ Start }) => Date.parse(Start) < periodEndMs)
   return isInStartPeriod ? 'starting' : 'unhealthy'
 }
+
+/**
+ * Returns the health status to report to the managers, who release dependents by it. It stays
+ * "starting" until one of the engine's own probes has passed. Some checks pass seconds before their
+ * server listens, and work under Compose only because its first probe comes that late.
+ * @param health see probedHealth()
+ */
+export function confirmedHealth(
+  inspect: Inspect,
+  health: Observation['health'],
+): Observation['health'] {
+  return health === 'healthy' && probedHealth(inspect, false) === 'starting' ? 'starting' : health
+}

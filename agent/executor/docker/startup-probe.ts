@@ -1,6 +1,7 @@
 // Runs a starting container's health check ahead of the engine, whose first probe comes only after
 // a full interval. The engine's own start interval needs version 25 and a start period, which would
-// also delay the detection of failures. These probes do not count towards the retries.
+// also delay the detection of failures. These probes do not count towards the retries. They make a
+// task RUNNING, but do not release its dependents (see confirmedHealth()).
 import { abortAfter } from '../../../runtime/deadline.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { messageOf } from '../../../runtime/errors.ts'

@@ -14,7 +14,12 @@ import { hasCompleted, isRunnable, observedState } from '../../../services/model
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
-import { fallenDependencies, isAnyBlocked, unmetCondition } from './dependencies.ts'
+import {
+  fallenDependencies,
+  isAnyBlocked,
+  unmetCondition,
+  unprobedService,
+} from './dependencies.ts'
 import {
   downNodeText,
   hookJob,
@@ -167,6 +172,9 @@ function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked
     const earlier = hookResult(job, hook, nowMs)
     return { ...earlier, kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED, { detail }) }
   }
+  const unprobed = kind === 'after' ? unprobedService(input) : undefined
+  if (unprobed)
+    return { kind: 'wait', reason: reasonOf(RolloutCode.DEPENDENCIES_UNMET, { unmet: [unprobed] }) }
   const dueAtMs = job ? taskExpectedUntilMs(job) : 0
   if (nowMs < dueAtMs) return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED), dueAtMs }
   return {

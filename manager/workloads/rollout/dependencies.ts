@@ -8,6 +8,7 @@ import {
   TaskState,
   type UnmetDependency,
 } from '../../../proto/index.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { lastHolder } from '../../../services/model/restart.ts'
@@ -20,6 +21,8 @@ import {
 } from '../../../services/model/working-revision.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
+
+const NOT_PROBED = "the engine's health check has not passed yet"
 
 /**
  * Returns the reason why a dependency is not met, or undefined if it is met. Only tasks of the
@@ -38,7 +41,7 @@ export function unmetCondition(
     condition,
     obstacle,
     taskState: task ? observedState(task) : TaskState.NEW,
-    taskError: task?.status?.error ?? '',
+    taskError: task && awaitsProbe(task) ? NOT_PROBED : (task?.status?.error ?? ''),
   })
   if (!found?.service.spec)
     return optional ? undefined : unmet(DependencyObstacle.OBSTACLE_NO_SERVICE)
@@ -71,9 +74,7 @@ export function unmetCondition(
       tasks.filter(task => isChanging && isRunnable(task) && isOld(task)).map(slotName),
     )
     if (present.some(task => hasStarted(task) && !held.has(slotName(task)))) return undefined
-  } else if (
-    present.some(task => observedState(task) === TaskState.RUNNING || hasCompleted(task))
-  ) {
+  } else if (present.some(task => isHealthy(task) || hasCompleted(task))) {
     if (!tasks.some(task => isRunnable(task) && isOld(task))) return undefined
     return unmet(DependencyObstacle.OBSTACLE_UPDATE)
   }
@@ -125,11 +126,12 @@ export function isAnyBlocked(services: readonly string[], find: RolloutInput['fi
 }
 
 /**
- * Whether the task has no node or address, or waits for another service to stop. The replacement of
- * a crashed task does not count, because its service has had its chance.
+ * Whether the task has no node or address, or waits for another service to stop or for the engine's
+ * probe. The replacement of a crashed task does not count, because its service has had its chance.
  */
 function isBlocked(task: Task, { predecessors }: Service): boolean {
   if (!isDesired(task) || task.crashCount > 0) return false
+  if (awaitsProbe(task)) return true
   if (observedState(task) < TaskState.ASSIGNED && task.status?.error) return true
   const isPrepared =
     task.desiredState === TaskState.READY && observedState(task) === TaskState.READY
@@ -151,4 +153,26 @@ function isBeingReplaced(
 function hasStarted(task: Task): boolean {
   const state = observedState(task)
   return state >= TaskState.STARTING && state !== TaskState.REJECTED && state < TaskState.REMOVE
+}
+
+/** Whether the task has passed its agent's early probe, but none of the engine's probes yet. */
+function awaitsProbe(task: Task): boolean {
+  return observedState(task) === TaskState.RUNNING && task.status?.container?.health === 'starting'
+}
+
+function isHealthy(task: Task): boolean {
+  return observedState(task) === TaskState.RUNNING && !awaitsProbe(task)
+}
+
+/** Returns what a service's `after` hook is waiting for, if no task has been probed yet. */
+export function unprobedService({ service, tasks }: ServiceTasks): UnmetDependency | undefined {
+  const live = tasks.filter(isRunnable)
+  if (live.length === 0 || !live.every(awaitsProbe)) return undefined
+  return {
+    service: nameOf(service),
+    condition: DependencyCondition.DEPENDENCY_HEALTHY,
+    obstacle: DependencyObstacle.OBSTACLE_TASK,
+    taskState: TaskState.RUNNING,
+    taskError: NOT_PROBED,
+  }
 }

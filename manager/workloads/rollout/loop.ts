@@ -97,6 +97,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
     }
     if (open.size === 0) return false
     if (before?.status?.error !== after?.status?.error) return true
+    if (before?.status?.container?.health !== after?.status?.container?.health) return true
     return hasNewState(before, after) || before?.groupWait !== after?.groupWait
   }
 

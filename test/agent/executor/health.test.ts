@@ -1,5 +1,5 @@
 // Goal: pausing a container does not make its task fail its health check, but a real health check
-// failure after the pause still fails the task.
+// failure after the pause still fails the task. Only the engine's probes make a task healthy.
 // Method: in virtual time, drive the real controller with the states that Docker Engine reports
 // around a pause. test/e2e/backup-set.slow.test.ts covers the same case with a real engine.
 import t, { type Test } from 'tap'
@@ -17,7 +17,7 @@ const none = (): undefined => undefined
 const at = (seconds: number): string => new Date(seconds * 1_000).toISOString()
 
 /** Sets up a paused container whose health check has 2 retries and a one-minute start period. */
-async function paused(t: Test, state: TaskState) {
+async function paused(t: Test, state: TaskState, passesEarly = false) {
   const clock = new SimClock()
   const Health = { Status: 'unhealthy', FailingStreak: 0, Log: null as object[] | null }
   const State = {
@@ -40,7 +40,7 @@ async function paused(t: Test, state: TaskState) {
       NetworkSettings: { Ports: {} },
     }),
     unpause: async () => calls.push('unpause'),
-    succeeds: async () => false,
+    succeeds: async () => passesEarly,
     async stop() {
       calls.push('stop')
       Object.assign(State, { Status: 'exited', Running: false })
@@ -53,6 +53,7 @@ async function paused(t: Test, state: TaskState) {
     {
       clock,
       adapter,
+      changed: () => manager.poke(),
       processes: { hasExited: () => false },
       localNetworks: { leave: none },
       files: { wipe: none },
@@ -74,7 +75,7 @@ async function paused(t: Test, state: TaskState) {
     return observedState(manager.task)
   }
   await event('paused')
-  return { clock, manager, calls, event, failProbe }
+  return { clock, manager, calls, event, failProbe, Health }
 }
 
 t.test('a task serves during and after a pause, until its probes fail', async t => {
@@ -116,3 +117,17 @@ t.test(
     t.same([leaving.calls, fenced.calls], [['unpause', 'stop'], ['stop']])
   },
 )
+
+t.test("an early probe makes a task run, and the engine's first pass makes it healthy", async t => {
+  const { manager, event, Health } = await paused(t, TaskState.STARTING, true)
+  const after = async (Status: string, health: string): Promise<unknown> => {
+    Health.Status = health
+    await event(Status)
+    return [observedState(manager.task), manager.task.status?.container?.health]
+  }
+  t.same(await after('running', 'starting'), [TaskState.RUNNING, 'starting'])
+  t.same(await after('paused', 'unhealthy'), [TaskState.RUNNING, 'starting'])
+  Health.Log = [{ Start: at(30), ExitCode: 0 }]
+  t.same(await after('running', 'healthy'), [TaskState.RUNNING, 'healthy'])
+  t.same(await after('paused', 'unhealthy'), [TaskState.RUNNING, 'healthy'])
+})

@@ -150,7 +150,7 @@ t.test('the health check is probed ahead of the engine until it passes', async t
   const { app, after } = rig(t, {}, CHECKED)
   t.has(await after(6), { state: STARTING })
   app.isWell = true
-  t.has(await after(2), { state: RUNNING, container: { health: 'healthy' } })
+  t.has(await after(2), { state: RUNNING, container: { health: 'starting' } })
   t.strictSame(app.probes.splice(0)[0], ['/bin/sh', '-c', 'check'])
   await after(60)
   t.strictSame(app.probes, [])

@@ -69,7 +69,7 @@ t.test('startup probes neither wait for the interval nor use up the retries', as
   const one = task({ args: ['sleep', '1000'], stopSignal: 'SIGKILL', healthcheck })
   agent.assign(one)
   const { container } = await agent.until(one.id, TaskState.RUNNING)
-  t.equal(container?.health, 'healthy')
+  t.equal(container?.health, 'starting', 'dependents wait for the engine')
 })
 
 t.test('commands run in the container after its start and before its stop', async t => {

@@ -349,3 +349,47 @@ t.test('a deploy shows the phases and restarts the dependents of a replaced serv
   const after = w.running(w.store.view(tx => tx.byName('service', 'shop_web')[0]?.id ?? ''))
   t.not(after[0]?.id, before[0]?.id)
 })
+
+/** Lets tasks of `db` run after an early probe. Returns a function that passes the engine's probe. */
+function probedEarly(w: World): () => void {
+  const isProbed = new Set<string>()
+  const isDb = (task: Task): boolean => task.serviceName === 'db'
+  for (const agent of w.agents.values())
+    agent.details = task =>
+      isDb(task) ? { container: { health: isProbed.has(task.id) ? 'healthy' : 'starting' } } : {}
+  return () => {
+    for (const agent of w.agents.values()) {
+      for (const { id } of agent.tasks.values()) isProbed.add(id)
+      agent.repeatReports()
+    }
+  }
+}
+
+t.test("a dependent waits for the engine's first passing probe, whatever the interval", async t => {
+  const { w, service, deploy, images } = await aCluster(t)
+  const pass = probedEarly(w)
+  for (const version of [1, 2]) {
+    await deploy('db', `db:${version}`, null)
+    await deploy('web', `web:${version}`, { ...needs('db', DEPENDENCY_HEALTHY), waitLimitMs: 0 })
+    await deploy('log', `log:${version}`, needs('db', DEPENDENCY_STARTED))
+    await w.run(11 * MINUTE)
+    t.same([images('web'), images('log')], [version === 1 ? [] : ['web:1'], [`log:${version}`]])
+    t.match(service('web').rollout?.message, /^waiting for db: healthy \(running.*health check/)
+    pass()
+    await w.run(20 * SECOND)
+    t.same(images('web'), [`web:${version}`])
+  }
+})
+
+t.test("an after hook waits for the engine's first passing probe", async t => {
+  const { w, deploy } = await aCluster(t)
+  const pass = probedEarly(w)
+  const hasHook = (): boolean =>
+    w.store.view(tx => tx.list('task')).some(task => task.serviceName === 'db-after')
+  await deploy('db', 'db:1', { after: { command: ['import'] } })
+  await w.run(MINUTE)
+  t.notOk(hasHook())
+  pass()
+  await w.run(SECOND)
+  t.ok(hasHook())
+})
