@@ -40,6 +40,11 @@ export const RECOMMENDS = [
   'bubblewrap',
 ]
 
+const CONFFILES = [
+  '/etc/needrestart/conf.d/skein.conf',
+  '/etc/skein/skein.yml',
+  '/etc/ufw/applications.d/skein',
+]
 const SCRIPTS = ['preinst', 'postinst', 'prerm', 'postrm']
 
 /** Writes `skein_VERSION_ARCHITECTURE.deb` to `out`. */
@@ -52,6 +57,7 @@ export function debianPackage(program: Program, stage: string, out: string): voi
   symlinkSync('../lib/skein/deploy/skein', join(stage, 'usr/bin/skein'))
   copy(join(root, 'deploy/systemd'), join(stage, 'lib/systemd/system'))
   copy(join(root, 'deploy/firewall/ufw'), join(stage, 'etc/ufw/applications.d'))
+  copy(join(root, 'deploy/needrestart'), join(stage, 'etc/needrestart/conf.d'))
   copy(join(here, 'skein.yml'), join(stage, 'etc/skein/skein.yml'))
   copy(join(root, 'LICENSE'), join(stage, 'usr/share/doc/skein/copyright'))
   const kib = Number(run(['du', '-sk', stage]).split('\t')[0])
@@ -72,7 +78,7 @@ export function debianPackage(program: Program, stage: string, out: string): voi
   }
   const lines = Object.entries(control).map(([key, value]) => `${key}: ${value}\n`)
   write(join(stage, 'DEBIAN/control'), lines.join(''))
-  write(join(stage, 'DEBIAN/conffiles'), '/etc/skein/skein.yml\n/etc/ufw/applications.d/skein\n')
+  write(join(stage, 'DEBIAN/conffiles'), CONFFILES.map(path => `${path}\n`).join(''))
   for (const name of SCRIPTS)
     write(join(stage, 'DEBIAN', name), readFileSync(join(here, 'debian', name)), 0o755)
   const packing = isFast ? ['-Znone'] : ['-Zxz', '-z6']

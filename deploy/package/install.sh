@@ -13,6 +13,7 @@ SOCKET=/etc/systemd/system/skein.socket
 PROXY=/etc/systemd/system/skein-proxy.service
 UFW=/etc/ufw/applications.d
 FIREWALLD=/etc/firewalld/services
+NEEDRESTART=/etc/needrestart/conf.d
 LIBRARIES='libatomic.so.1 libstdc++.so.6'
 PROGRAMS='ip bridge nft iptables conntrack ping flock sysctl nsenter modprobe groupadd'
 
@@ -66,6 +67,8 @@ Fedora, RHEL:   dnf install libatomic libstdc++ iproute nftables iptables-nft co
   [ ! -d "$from/share" ] || run cp -a --no-preserve=ownership,context,xattr "$from/share" "$PREFIX/"
   [ -e /etc/skein/skein.yml ] || run cp "$from/skein.yml" /etc/skein/skein.yml
   install_firewall_profiles
+  run mkdir -p "$NEEDRESTART"
+  [ -e "$NEEDRESTART/skein.conf" ] || run cp "$from/lib/skein/deploy/needrestart/skein.conf" "$NEEDRESTART/"
   # Members of this group can use the daemon's sockets.
   getent group skein >/dev/null || run groupadd --system skein
   # The proxy's workers run as this user.
@@ -125,7 +128,7 @@ uninstall() {
   if [ -n "$purge" ] && ! grep -rqs --include='*.xml' 'service name="skein' /etc/firewalld; then
     run rm -f "$FIREWALLD/skein.xml" "$FIREWALLD/skein-api.xml" "$FIREWALLD/skein-proxy.xml"
   fi
-  if [ -n "$purge" ]; then run rm -rf /etc/skein /var/lib/skein /run/skein "$UFW/skein"
+  if [ -n "$purge" ]; then run rm -rf /etc/skein /var/lib/skein /run/skein "$UFW/skein" "$NEEDRESTART/skein.conf"
   else say 'Kept /etc/skein and /var/lib/skein. Use --purge to remove them.'; fi
 }
 

@@ -21,6 +21,7 @@ const SHIPPED = [
   'prometheus',
   'grafana',
   'firewall',
+  'needrestart',
   'systemd/skein.service',
   'systemd/skein.socket',
   'systemd/skein-proxy.service',

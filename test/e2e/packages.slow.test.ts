@@ -25,6 +25,9 @@ const NODE_VERSIONS = ['22.24.0', '24.23.0', '26.15.1']
 const page = new ManualPage('docs/start/install.md', ['As a container', 'More hosts by ssh'])
 const UNIT_STATE = 'systemctl is-active skein && systemctl is-enabled skein'
 const PROXY_PID = 'systemctl show skein-proxy -p MainPID --value'
+/** Prints the setting that needrestart would find for the daemon's unit. */
+const RESTARTED_BY_APT = `perl -e 'do "/etc/needrestart/conf.d/skein.conf";
+  print $nrconf{override_rc}{$_} for grep { "skein.service" =~ $_ } keys %{$nrconf{override_rc}}'`
 // A task is reported as running slightly before its server is listening.
 const CURL = 'curl -sf -m 9 --retry 60 --retry-all-errors --retry-delay 1'
 const USER = 'ada:$2y$05$abcdefghijklmnopqrstuubu/A6pxK.QBYYBGHElREFLjR3eHYgkK'
@@ -55,6 +58,7 @@ const ofDeb = t.test(
     t.equal(await host.run('command -v node ip nft conntrack || true'), '', 'the system is fresh')
     await host.run(page.typed('apt install ./skein_*.deb'))
     const container = await runsService(t, host)
+    t.equal(await host.run(RESTARTED_BY_APT), '0')
     const before = await host.run('skein version | head -4')
     await host.run('echo "log-level: warn" >> /etc/skein/skein.yml')
     await host.outside(`cp ${next} ${host.files}/root`)
@@ -100,6 +104,7 @@ const ofTarball = t.test(
     t.match(await host.run('cd skein-*/; ./install.sh --dry-run'), /^\+ mv -T .*\/bin\/skein$/m)
     t.equal(await host.left(), '', 'a dry run changes nothing')
     t.match(await host.run(install), /skein swarm init/)
+    t.equal(await host.run(RESTARTED_BY_APT), '0')
     // The systemd unit is enabled, so each restart below simulates a boot after a power failure.
     const container = await runsService(t, host)
     await host.run('echo "log-level: warn" >> /etc/skein/skein.yml')

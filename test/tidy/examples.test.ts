@@ -142,3 +142,19 @@ t.test('the npm package contains the program and the deploy files', async t => {
   for (const path of named)
     t.ok(path.startsWith('deploy/') && existsSync(join(root, path)), `${path} is in the package`)
 })
+
+t.test('needrestart leaves the daemon alone, and keeps its other settings', async t => {
+  // Like needrestart, this evaluates the file after its defaults and uses the rule that matches.
+  const script = `use strict; my %nrconf = (override_rc => { qr(^docker) => 0 });
+    eval do { local $/; <STDIN> }; die $@ if $@;
+    for my $unit (@ARGV) {
+      my ($rule) = grep { $unit =~ /$_/ } keys %{$nrconf{override_rc}};
+      print defined $rule ? $nrconf{override_rc}{$rule} : 1 }`
+  const units = ['skein.service', 'docker.service', 'skein-proxy.service']
+  const input = read('needrestart', 'skein.conf')
+  const { stdout, stderr } = spawnSync('perl', ['-e', script, ...units], {
+    input,
+    encoding: 'utf8',
+  })
+  t.equal(stdout, '001', stderr)
+})
