@@ -74,8 +74,8 @@ export class KeptCopies {
       const exists = await kept.tree.root.factsOf(CONTENT)
       if (!exists) await this.#moveHome(copy, await this.#freshIndex(copy))
       else if (!oneOffSource) await this.#merge(copy)
-      if (inspect && !oneOffSource)
-        await files.grant(inspect.Id, [{ source: `${home}/${CONTENT}` }])
+      // The service's task and its one-off commands use the copy at the same time.
+      await files.share(`${home}/${CONTENT}`)
       await fs.remove(copy.source)
       await linkHome(copy)
     })

@@ -208,14 +208,8 @@ export class ContainerController implements Controller {
     const inspect = await this.#find()
     if (!inspect) return
     const graceMs = graceMsOf(inspect)
-    // A negative timeout means no limit.
-    const isGraceShortened = maxGraceMs < (graceMs < 0 ? Infinity : graceMs)
     if (inspect.State.Running)
-      await this.#deps.adapter.stop(
-        inspect.Id,
-        isGraceShortened ? maxGraceMs : graceMs,
-        isGraceShortened,
-      )
+      await this.#deps.adapter.stop(inspect.Id, Math.min(graceMs, maxGraceMs), maxGraceMs < graceMs)
     // As with `docker rm`, anonymous volumes stay until they are pruned.
     await this.#deps.adapter.remove(inspect.Id, !inspect.HostConfig.AutoRemove)
   }

@@ -64,14 +64,16 @@ export function writtenPaths(task: Task): readonly string[] {
  * containers share it for as long as the original has the same content.
  */
 export async function provideWritableCopy(
-  { hostFiles, privateFiles, stateDir }: Pick<TaskDeps, 'hostFiles' | 'privateFiles' | 'stateDir'>,
+  deps: Pick<TaskDeps, 'files' | 'hostFiles' | 'privateFiles' | 'stateDir'>,
   file: TaskFile,
 ): Promise<FileMount> {
+  const { files, hostFiles, privateFiles, stateDir } = deps
   const { target, data } = file
   const source = writableCopyPath(stateDir, file)
   await copying(async () => {
     if ((await hostFiles.kind(source)) === '') await privateFiles.write(source, data, file)
   })
+  await files.share(source)
   return { source, target }
 }
 

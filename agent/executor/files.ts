@@ -38,9 +38,15 @@ export interface FileAccess {
   idOffset(usernsMode: string): Promise<IdOffset | undefined>
   /** Sets the container's SELinux label on the paths, if the engine uses SELinux. */
   label(containerId: string, paths: readonly string[]): Promise<void>
+  /** Sets a label that lets any container that mounts the path use it, as `:z` does. */
+  share(path: string): Promise<void>
 }
 
-const UNRESTRICTED: FileAccess = { idOffset: async () => undefined, label: async () => undefined }
+const UNRESTRICTED: FileAccess = {
+  idOffset: async () => undefined,
+  label: async () => undefined,
+  share: async () => undefined,
+}
 
 /**
  * Manages the files that the agent mounts into containers. Each task has a directory whose entries
@@ -111,6 +117,11 @@ export class TaskFiles {
       containerId,
       mounts.map(({ source }) => source),
     )
+  }
+
+  /** Like grant(), for files that several containers mount. A file can have only one label. */
+  share(path: string): Promise<void> {
+    return this.#access.share(path)
   }
 
   /**

@@ -128,6 +128,74 @@ t.test('a detached command keeps its output and exit code', async t => {
   await skein('service', 'rm', '--detach', name)
 })
 
+t.test("a CPU limit above the node's cores is lowered in every kind of container", async t => {
+  const cores = Number(await h1.docker('info', '--format', '{{.NCPU}}'))
+  const flags = [
+    '--limit-cpu',
+    '999',
+    '--stop-signal',
+    'SIGKILL',
+    '--constraint',
+    'node.hostname==h1',
+  ]
+  const create = (name: string, ...args: string[]): Promise<string> =>
+    skein('service', 'create', '--name', name, ...flags, ...args)
+  await create('wide', '--before', 'true', 'skein/tools:1', 'sleep', '999')
+  await create('wide-job', '--mode', 'replicated-job', 'skein/tools:1', 'true')
+  t.match(await run(['wide', 'true']), { exit: 0 })
+  t.match(await skein('service', 'inspect', 'wide'), /"NanoCPUs": 999000000000/)
+  const limitOf = async (name: string): Promise<number> =>
+    Number(await h1.docker('inspect', '--format', '{{.HostConfig.NanoCpus}}', name.trim())) / 1e9
+  t.equal(await limitOf(await h1.docker('ps', '-q', '--filter', 'name=wide.1')), cores)
+
+  const docker = (line: string) =>
+    h2.exec(['docker', ...line.split(' ')], {
+      env: { DOCKER_HOST: 'unix:///run/skein/skein.sock' },
+    })
+  const created = await docker(
+    'create --name box --cpus 999 -e constraint:node==h1 skein/tools:1 true',
+  )
+  t.match(created, { code: 0, stderr: /limit of 999 CPUs was lowered/ })
+  for (const [given, applied] of [
+    [0.5, 0.5],
+    [998, cores],
+  ]) {
+    t.match(await docker(`update --cpus ${given} box`), { code: 0 })
+    t.equal(await limitOf('box'), applied)
+  }
+  await docker('rm box')
+  await skein('service', 'rm', 'wide', 'wide-job')
+})
+
+t.test("a dependent starts after the engine's first passing probe", async t => {
+  const create = (name: string, ...flags: string[]): Promise<string> =>
+    skein(
+      'service',
+      'create',
+      '--name',
+      name,
+      '--constraint',
+      'node.hostname==h1',
+      '--stop-signal',
+      'SIGKILL',
+      ...flags,
+      'skein/tools:1',
+      'sleep',
+      '999',
+    )
+  const timeOf = async (name: string, field: string): Promise<number> => {
+    const id = (await h1.docker('ps', '-q', '--filter', `name=${name}.1`)).trim()
+    return Date.parse(JSON.parse(await h1.docker('inspect', '--format', `{{json ${field}}}`, id)))
+  }
+  await Promise.all([
+    create('broker', '--health-cmd', 'true', '--health-interval', '8s'),
+    create('consumer', '--depends-on', 'broker=healthy'),
+  ])
+  const probedMs = await timeOf('broker', '(index .State.Health.Log 0).End')
+  t.ok((await timeOf('consumer', '.State.StartedAt')) > probedMs)
+  await skein('service', 'rm', 'consumer', 'broker')
+})
+
 t.test('a command is stopped at its timeout', async t => {
   const result = await run(['--timeout', '1s', 'shop_web', 'sleep', '999'])
   t.match(result, { exit: 125, stderr: 'stopped after 1s' })

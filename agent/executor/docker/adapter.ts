@@ -51,12 +51,16 @@ export type ContainerInspectData = Dockerode.ContainerInspectInfo & {
   readonly Config: { readonly StopTimeout?: number; readonly Hostname?: string }
 }
 
-/** Engine default when `StopTimeout` is unset, in seconds. */
-const STOP_GRACE_S = 10
+/** The longest wait for a container whose grace period is unknown or unlimited. */
+const GRACE_MAX_MS = 3_600_000
 
-/** Returns the container's stop grace period in milliseconds. A negative value means no limit. */
-export const graceMsOf = ({ Config }: ContainerInspectData): number =>
-  (Config.StopTimeout ?? STOP_GRACE_S) * 1_000
+/**
+ * Returns how long the container may take to stop. A negative `StopTimeout` means no limit. Without
+ * one, the engine applies its `default-stop-timeout`, which is not stored with the container.
+ */
+export function graceMsOf({ Config: { StopTimeout = -1 } }: ContainerInspectData): number {
+  return StopTimeout < 0 ? GRACE_MAX_MS : StopTimeout * 1_000
+}
 
 /** The engine's response to a container create request. */
 export interface ContainerCreateResult {

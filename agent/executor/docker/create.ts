@@ -1,5 +1,7 @@
 import type { ContainerSpec } from '../../../proto/index.ts'
 import { hasCode, messageOf, StatusError } from '../../../runtime/errors.ts'
+import { asObject } from '../../../runtime/json.ts'
+import { capCpuLimit } from '../../../services/docker/containers/cpu-limit.ts'
 import type { ContainerCreateResult, EngineAdapter } from './adapter.ts'
 import type { LogRotation } from './log-rotation.ts'
 import { type TimeZoneDeps, withoutMissingTimeZone } from './time-zone.ts'
@@ -8,6 +10,8 @@ export interface ContainerCreateDeps extends TimeZoneDeps {
   readonly adapter: EngineAdapter
   /** If undefined, containers get the engine's log settings. */
   readonly logRotation?: Pick<LogRotation, 'apply' | 'prefetch'> | undefined
+  /** The CPU capacity of the engine's host. */
+  nanoCpus(): Promise<number>
 }
 
 /**
@@ -22,9 +26,14 @@ export async function createContainer(
   { platform }: ContainerSpec,
 ): Promise<ContainerCreateResult> {
   const { adapter, logRotation } = deps
-  const body = await withoutMissingTimeZone(deps, requested)
+  const given = asObject(await withoutMissingTimeZone(deps, requested))
+  const host = asObject(given['HostConfig'])
+  const { resources, warnings } = capCpuLimit(host, host['NanoCpus'] ? await deps.nanoCpus() : 0)
+  const body = { ...given, HostConfig: resources }
   try {
-    return await adapter.create(name, (await logRotation?.apply(body, platform)) ?? body, platform)
+    const rotated = (await logRotation?.apply(body, platform)) ?? body
+    const created = await adapter.create(name, rotated, platform)
+    return { ...created, Warnings: [...warnings, ...(created.Warnings ?? [])] }
   } catch (cause) {
     if (!hasCode(cause, 'NotFound') || !/no such image/i.test(messageOf(cause))) throw cause
     throw new StatusError('Aborted', messageOf(cause), { cause })

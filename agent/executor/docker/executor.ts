@@ -31,7 +31,7 @@ import type { RegistryRateLimits } from '../../../services/docker/images/rate-li
 import { findEmulators } from '../emulators.ts'
 import { findDevices } from '../devices.ts'
 import type { Commands } from '../../tools/commands.ts'
-import { engineFileAccess, shareFiles } from './file-access.ts'
+import { engineFileAccess } from './file-access.ts'
 import { TaskFiles } from '../files.ts'
 import type {
   ChangeListener,
@@ -165,7 +165,7 @@ export class DockerExecutor implements Executor {
         bundles: deps.bundles,
         directory: `${deps.stateDir}/project-files`,
         finish: async path => {
-          await shareFiles({ ...deps, info: () => this.#facts.info() }, path)
+          await access.share(path)
           await runTool(deps.commands, SYNC_TIMEOUT_MS, ['sync', '-f', path])
         },
       })
@@ -210,6 +210,7 @@ export class DockerExecutor implements Executor {
       sharedNetworks: new SharedNetworks(task, shared),
       log,
       apiVersion: async () => (await this.#facts.version()).ApiVersion,
+      nanoCpus: async () => (await this.#facts.info()).NCPU * 1e9,
       changed: () => {
         for (const listener of this.#listeners) listener(task.id)
       },

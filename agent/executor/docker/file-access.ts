@@ -21,6 +21,7 @@ export function engineFileAccess(deps: FileAccessDeps): FileAccess {
   return {
     idOffset: async usernsMode => idOffset(await deps.info(), usernsMode),
     label: (containerId, paths) => labelFiles(deps, containerId, paths),
+    share: path => shareFiles(deps, path),
   }
 }
 
@@ -76,11 +77,7 @@ async function setLabel(
   )
 }
 
-/** Lets every container that mounts the files read them, as the `:z` mount option does. */
-export async function shareFiles(
-  { commands, info }: Omit<FileAccessDeps, 'adapter'>,
-  path: string,
-): Promise<void> {
+async function shareFiles({ commands, info }: FileAccessDeps, path: string): Promise<void> {
   if (hasOption(await info(), 'selinux')) await setLabel(commands, SHARED_LABEL, [path])
 }
 

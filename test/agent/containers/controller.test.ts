@@ -281,3 +281,16 @@ t.test('a container stays in service discovery while a backup pauses it', async 
     )
   t.same(['paused', 'exited'].map(serves), [true, false])
 })
+
+t.test("a CPU limit is capped at the node's cores, with a warning", async t => {
+  for (const [given, applied, warnings] of [
+    [4e9, 2e9, [/limit of 4 CPUs.* 2 /, 'a warning']],
+    [2e9, 2e9, ['a warning']],
+    [5e8, 5e8, ['a warning']],
+  ] as const) {
+    const { controller, held } = rig(aTask({ ...CONFIG, HostConfig: { NanoCpus: given } }))
+    await controller.prepare(new AbortController().signal)
+    t.has([...held.values()][0]?.body.HostConfig, { NanoCpus: applied })
+    t.match((await controller.observe()).container?.warnings, warnings)
+  }
+})

@@ -45,7 +45,7 @@ t.test('a bind-mounted file is never an outdated file of another node', async t 
 })
 
 t.test('writes to a copied file outlive the container', async t => {
-  const { controller, held, onHost } = rig(
+  const { controller, held, onHost, shared } = rig(
     aTask({ ...CONFIG, HostConfig: { Binds: ['/mydata/redis.conf:/b'] } }),
   )
   onHost.clear()
@@ -56,4 +56,5 @@ t.test('writes to a copied file outlive the container', async t => {
   await controller.prepare(new AbortController().signal)
   t.has([...held.values()][0]?.body.HostConfig, { Binds: [`${copy}:/b`] })
   t.equal(onHost.get(copy), 'rewritten')
+  t.same(shared, [copy, copy], 'with SELinux, each container can read the copy')
 })

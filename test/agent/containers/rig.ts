@@ -37,6 +37,8 @@ interface Reboot {
 export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
   const held = new Map<string, Held>()
   const calls: string[] = []
+  /** The paths that every container may read on an engine with SELinux. */
+  const shared: string[] = []
   const onHost = new Map([['/mydata/redis.conf', 'port 6379']])
   const answer = (request: EngineApiRequest): unknown => {
     const { method, path } = request
@@ -100,6 +102,7 @@ export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' })
         target,
       }),
       grant: async () => undefined,
+      share: async (path: string) => void shared.push(path),
       has: () => true,
       isLost: async () => reboot.lost,
       restore: async (path: string) => void files.push(path),
@@ -125,8 +128,9 @@ export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' })
     log,
     outOfMemory,
     apiVersion: async () => '1.41',
+    nanoCpus: async () => 2e9,
   } as unknown as ConstructorParameters<typeof ContainerController>[1])
-  return { controller, held, calls, onHost, files, log, outOfMemory }
+  return { controller, held, calls, onHost, files, shared, log, outOfMemory }
 }
 
 export function aTask(

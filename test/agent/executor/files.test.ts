@@ -164,3 +164,10 @@ t.test("with SELinux, mounted files get the container's label", async t => {
   await plain.files.grant('c1', mounts)
   t.strictSame(plain.ran, [])
 })
+
+t.test('with SELinux, shared files get a label without categories', async t => {
+  const [labelling, plain] = [onEngine(['name=selinux']), onEngine([])]
+  for (const { files } of [labelling, plain]) await files.share('/kept')
+  t.strictSame(labelling.ran, ['chcon -R -P -h -- system_u:object_r:container_file_t:s0 /kept'])
+  t.strictSame(plain.ran, [])
+})

@@ -29,6 +29,8 @@ function rig(t: Test) {
     fs.statSync(source + path).isFile()
       ? { [path]: fs.readFileSync(source + path, 'utf8') }
       : Object.assign({}, ...fs.readdirSync(source + path).map(name => read(`${path}/${name}`)))
+  /** The paths that every container may read on an engine with SELinux. */
+  const shared: string[] = []
   /** Replaces the task, and returns its conflicts. `legacy` is what it wrote under 0.4. */
   const run = async (files: Files, init: Parameters<typeof aTask>[0] = {}, legacy?: Files) => {
     await systemFs.remove(dirname(source))
@@ -48,7 +50,7 @@ function rig(t: Test) {
       fs: systemFs,
       clock: new SimClock(),
       pinDirectory: systemPinDirectory,
-      files: { grant: async () => undefined },
+      files: { share: async (path: string) => shared.push(path) },
       processes: { hasExited: () => false },
       adapter: {
         inspect: async () => inspect,
@@ -62,7 +64,7 @@ function rig(t: Test) {
     await controller.start()
     return (await controller.observe()).container?.outdated
   }
-  return { stateDir, source, write, read, run }
+  return { stateDir, source, write, read, run, shared }
 }
 
 t.test('writes survive an update and a rollback, which change the other files', async t => {
@@ -145,4 +147,12 @@ t.test('a prune removes the files only when their service is gone', async t => {
   write({ '/state': '7' })
   t.same(await afterPrune('web', 'log-agent'), { '/state': '7' })
   t.same(await afterPrune('log'), { '/state': '0' })
+})
+
+t.test('with SELinux, the task and one-off commands can all read the copy', async t => {
+  const { source, run, shared } = rig(t)
+  await run({ '/conf': '1' })
+  const copy = fs.realpathSync(source)
+  await run({ '/conf': '1' }, { oneOffSource: aTask() })
+  t.same([fs.realpathSync(source), shared], [copy, [copy, copy]])
 })

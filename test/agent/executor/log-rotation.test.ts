@@ -32,7 +32,13 @@ function rig(taskLogMaxSize = '10m') {
   const create = async (LogConfig?: object, Image = 'app'): Promise<unknown> => {
     const body = { Image, HostConfig: { LogConfig } }
     await createContainer(
-      { hostPaths: systemHostPaths(), log: silentLog, adapter, logRotation },
+      {
+        hostPaths: systemHostPaths(),
+        log: silentLog,
+        adapter,
+        logRotation,
+        nanoCpus: async () => 2e9,
+      },
       'task',
       body,
       make(v1.ContainerSpec, {}),

@@ -22,7 +22,7 @@ const CHAPTERS: readonly (readonly ComparedCommand[])[] = [
     [`create --name -a ${IMAGE} true`],
     ['create --name box-b --pull never nosuch:1 true'],
     [`create --name box-b -m 1k ${IMAGE} true`],
-    [`create --name box-b --cpus 100000 ${IMAGE} true`],
+    [`create --name box-b --cpus 0.000001 --cpu-quota 1000 ${IMAGE} true`],
     [
       'ps -a --format {{.Names}}-{{.Image}}-{{.Status}}-{{.Labels}} --filter name=box-a --filter label=k',
     ],

@@ -262,7 +262,7 @@ t.test("a new stack does not get the kept files of its name's earlier user", asy
       fs: systemFs,
       clock: new SimClock(),
       pinDirectory: systemPinDirectory,
-      files: { grant: async () => undefined },
+      files: { share: async () => undefined },
       processes: { hasExited: () => false },
       adapter: { inspect: async () => inspect, start: async () => undefined },
     }

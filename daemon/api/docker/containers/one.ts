@@ -1,13 +1,19 @@
 // Handles requests for a single container by forwarding them to its node. Changes that affect the
 // cluster state are also sent to the managers.
 import { ignoreCodes, StatusError } from '../../../../runtime/errors.ts'
+import { asObject } from '../../../../runtime/json.ts'
 import { atLeast } from '../../../../services/docker/api-compat.ts'
 import { clientBody } from '../../../../services/docker/containers/client-body.ts'
+import { capCpuLimit } from '../../../../services/docker/containers/cpu-limit.ts'
 import { inspectedContainer } from '../../../../services/docker/containers/inspect.ts'
 import { isRemovedNode, lostContainer } from '../../../../services/docker/containers/lost.ts'
 import { readRun } from '../../../../services/docker/containers/read-run.ts'
 import { readRestartPolicy } from '../../../../services/docker/containers/restart-policy.ts'
-import { type CreateBodyObject, objectOf } from '../../../../services/docker/containers/run-body.ts'
+import {
+  type CreateBodyObject,
+  objectOf,
+  textsOf,
+} from '../../../../services/docker/containers/run-body.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { done, type HttpResponse, ok } from '../../http/response.ts'
@@ -172,11 +178,16 @@ async function rename(backend: Backend, call: DockerApiCall): Promise<HttpRespon
 async function update(backend: Backend, call: DockerApiCall): Promise<HttpResponse> {
   const body = (await call.json()) as CreateBodyObject | null
   const { node, id, container } = await locateContainer(backend, call, call.id)
-  const request = { method: 'POST', json: body, limitMs: 30_000 }
+  const { resources, warnings } = capCpuLimit(
+    body ?? {},
+    node.description?.resources?.nanoCpus ?? 0,
+  )
+  const request = { method: 'POST', json: body && resources, limitMs: 30_000 }
   const response = await requestNode(backend, call, node, `/containers/${id}/update`, request)
   if (response.status !== 200) throw errorOfResponse(response)
   const restartPolicy = readRestartPolicy(objectOf(body ?? {}, 'RestartPolicy'))
   if (container && restartPolicy !== '')
     await backend.control.updateContainer({ id: container.id, restartPolicy })
-  return ok(response.json)
+  if (warnings.length === 0) return ok(response.json)
+  return ok({ Warnings: [...warnings, ...textsOf(asObject(response.json), 'Warnings')] })
 }

@@ -494,3 +494,30 @@ t.test('a container is restricted to the nodes that can run its image', async t 
   t.equal(await placed(arm('armv7l'), '&platform=linux/arm/v7'), 'w1')
   t.equal(await placed({}, '&platform=linux/arm/v7'), 'm1,w1', 'creating needs no emulator')
 })
+
+t.test("an update's CPU limit is capped at the cores of the container's node", async t => {
+  const sent: unknown[] = []
+  const w1 = (line: string, body: string): FakeEngineResponse | undefined => {
+    if (!line.endsWith('/update')) return image(line)
+    sent.push(JSON.parse(body))
+    return { json: { Warnings: null } }
+  }
+  const api = await rig(t, { m1: () => undefined, w1 })
+  await api.store.update(tx => {
+    const node = tx.resolve('node', 'w1')
+    const resources = { nanoCpus: 2e9 }
+    tx.update('node', {
+      ...node,
+      description: make(v1.NodeDescription, { ...node.description, resources }),
+    })
+  })
+  await api.ask('POST', '/containers/create?name=box', BODY)
+  const update = async (NanoCpus: number): Promise<unknown> =>
+    (await api.ask('POST', '/containers/box/update', { NanoCpus, Memory: 1e8 })).json
+  t.same(await update(1e9), { Warnings: null })
+  t.match(await update(4e9), { Warnings: [/limit of 4 CPUs was lowered to the 2/] })
+  t.same(
+    sent,
+    [1e9, 2e9].map(NanoCpus => ({ NanoCpus, Memory: 1e8 })),
+  )
+})
