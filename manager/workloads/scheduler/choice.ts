@@ -7,6 +7,18 @@ import { Heap } from './heap.ts'
 import { FAILURES_MAX, type SchedulerNodeInfo } from './node-info.ts'
 import type { Ranking } from './ranking.ts'
 
+/**
+ * A task of the service's group weighs this much, and a task of the service itself one more. The
+ * service's own tasks therefore decide only between nodes with the same number of members.
+ */
+const MEMBER_WEIGHT = 1_024
+
+/** Returns the node number of each active task of a service, or of all members of its group. */
+export interface TaskLocations {
+  nodesOf(serviceId: string): readonly number[]
+  spreadOf(serviceId: string): readonly number[]
+}
+
 export interface NodeChooserOptions {
   readonly nowMs: number
   /**
@@ -53,9 +65,8 @@ export class NodeChooser {
   /**
    * Starts placing a group of tasks that are similar to `task`. The ranking must be up to date and
    * must match these tasks. Call end() afterwards.
-   * @param nodes the node number of each active task of the service
    */
-  begin(task: Task, nodes: readonly number[], { nowMs, fits }: NodeChooserOptions): void {
+  begin(task: Task, locations: TaskLocations, { nowMs, fits }: NodeChooserOptions): void {
     this.#group = this.#ranking.newGroup()
     this.#owner = ownerId(task)
     this.#specVersion = task.specVersion
@@ -65,7 +76,8 @@ export class NodeChooser {
     const need = demandOf(task.spec)
     this.#cpus = need.nanoCpus > 0 ? need.nanoCpus : -Infinity
     this.#memory = need.memoryBytes > 0 ? need.memoryBytes : -Infinity
-    for (const number of nodes) this.#count(number)
+    for (const number of locations.spreadOf(task.serviceId)) this.#count(number, MEMBER_WEIGHT)
+    for (const number of locations.nodesOf(task.serviceId)) this.#count(number, 1)
   }
 
   /**
@@ -93,7 +105,7 @@ export class NodeChooser {
    */
   #placed(info: SchedulerNodeInfo): void {
     this.#ranking.follow()
-    this.#count(info.number)
+    this.#count(info.number, MEMBER_WEIGHT + 1)
     if (this.#ranking.isAside(info)) this.#compete(info)
     for (let at = this.#ranking.branchAt(info.number); at; at = at.parent) {
       if (!at.parent?.isLarge) continue
@@ -104,11 +116,11 @@ export class NodeChooser {
     }
   }
 
-  /** Increments the service's task count on the node with the given index. */
-  #count(number: number): void {
-    this.#ranking.tally.add(number)
+  /** Adds a task's weight to the node with the given index, and to its branches. */
+  #count(number: number, weight: number): void {
+    this.#ranking.tally.add(number, weight)
     for (let at = this.#ranking.branchAt(number); at; at = at.parent)
-      this.#stateOf(at).ofService += 1
+      this.#stateOf(at).ofService += weight
   }
 
   #ofService(info: SchedulerNodeInfo): number {

@@ -47,8 +47,7 @@ export function placeGroup(
   for (const [filter, nodes] of ranking.refused) options.refused?.(filter, nodes)
   options.feasible?.(ranking.root.size)
   const fits = (info: SchedulerNodeInfo): boolean => passes(filters, info, options)
-  const nodes = view.spreadOf(model.serviceId)
-  choice.begin(model, nodes, { nowMs: options.nowMs, fits })
+  choice.begin(model, view, { nowMs: options.nowMs, fits })
   const assigned: TaskPlacement[] = []
   try {
     for (const task of tasks) {

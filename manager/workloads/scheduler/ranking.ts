@@ -35,7 +35,7 @@ export class Ranking {
   readonly isPacked: boolean
   /** Number of rejected nodes, by filter name. */
   readonly refused = new Map<string, number>()
-  /** Per-node task counts for the service being placed. */
+  /** Per-node weighted task counts for the service being placed. */
   readonly tally = new CounterArray()
   readonly #log: NodeLog
   /** The position up to which this ranking has read the node log. */

@@ -44,7 +44,7 @@ export function scoresOf(
   const { ranking, choice } = view.rankings.of(task)
   const best = (except?: SchedulerNodeInfo): SchedulerNodeInfo | undefined => {
     const fits = (info: SchedulerNodeInfo): boolean => info !== except && passesAll(filters, info)
-    choice.begin(task, view.spreadOf(task.serviceId), { nowMs, fits })
+    choice.begin(task, view, { nowMs, fits })
     const found = choice.next()
     choice.end()
     return found

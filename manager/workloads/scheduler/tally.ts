@@ -14,9 +14,9 @@ export class CounterArray {
     this.#round = round
   }
 
-  add(number: number): void {
+  add(number: number, amount: number): void {
     if (number >= this.#counts.length) this.#grow(2 * number)
-    this.#counts[number] = this.of(number) + 1
+    this.#counts[number] = this.of(number) + amount
     this.#rounds[number] = this.#round
   }
 

@@ -45,7 +45,7 @@ export function bestNode(
   for (const hasCapacity of tiers) {
     const isFit = (info: SchedulerNodeInfo): boolean =>
       allowed.has(info) && hasCapacity(info) && accepts(info)
-    choice.begin(probe, view.spreadOf(task.serviceId), { nowMs, fits: isFit })
+    choice.begin(probe, view, { nowMs, fits: isFit })
     const found = choice.next()
     choice.end()
     if (found) return found

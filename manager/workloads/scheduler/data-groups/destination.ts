@@ -107,7 +107,7 @@ export class DestinationPlanner {
     const { choice } = this.view.rankings.of(task)
     const options = { nowMs: this.#nowMs, fits: (info: SchedulerNodeInfo) => allowed.has(info) }
     // The task's reservations are omitted, because it may not need capacity.
-    choice.begin({ ...task, spec: ANY_TASK.spec }, this.view.spreadOf(task.serviceId), options)
+    choice.begin({ ...task, spec: ANY_TASK.spec }, this.view, options)
     const best = choice.next()
     choice.end()
     return best
