@@ -2,7 +2,6 @@
 import {
   type Explanation,
   RolloutPhase,
-  PublishMode,
   type Service,
   type Task,
   TaskState,
@@ -119,9 +118,10 @@ export async function waitForService(
           return undefined
         }
         const names = new NodeNameLookup(snapshot.nodes)
+        // The update of another service may free a port, an address or room only in its last step.
         const mayRecover =
           last.outcome.kind === 'failed' &&
-          (last.outcome.isRetried === true || needsHostPort(last.outcome)) &&
+          (last.outcome.isRetried === true || last.outcome.exit === Exit.UNPLACEABLE) &&
           options.companions?.mayRecover(
             service.id,
             clock.monotonic(),
@@ -323,10 +323,4 @@ function awaitsOthers(service: Service): boolean {
     service.rollout?.phase === RolloutPhase.ROLLOUT_WAITING ||
     updateWait(service)?.reason === WaitReason.WAIT_JOINT_STOP
   )
-}
-
-/** The update of another service may free the port on the task's node only in its last step. */
-function needsHostPort({ exit, task }: Extract<WaitOutcome, { kind: 'failed' }>): boolean {
-  const ports = task?.endpoint?.ports ?? []
-  return exit === Exit.UNPLACEABLE && ports.some(({ mode }) => mode === PublishMode.HOST)
 }
