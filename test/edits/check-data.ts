@@ -31,7 +31,9 @@ function locationFaults(evidence: Evidence, { name, effects }: StackStep): reado
     const inUse = readyAt(evidence.containers, startMs)
       .filter(({ task }) => mountsOf(task).some(it => it.source === volume && !it.readOnly))
       .map(({ task }) => task.nodeId)
-    const isTrue = said?.every(id => holders.includes(id)) && inUse.every(id => said.includes(id))
+    // A volume gets its home when a task is placed, which may be a deploy before the first write.
+    const homes = holders.length > 0 ? holders : running.map(({ task }) => task.nodeId)
+    const isTrue = said?.every(id => homes.includes(id)) && inUse.every(id => said.includes(id))
     if (!effects || !isWriter || isTrue) return []
     return `data: the plan says that ${volume} of ${name} is on [${said?.join()}], but it was on [${holders.join()}]`
   })

@@ -7,19 +7,18 @@ import {
   type Evidence,
   fewestReady,
   inSameSlot,
+  isRolledBack,
   pendingSteps,
   readyAt,
   serviceSteps,
 } from './evidence.ts'
 
-const { Order, OnFailure } = v1.ServiceEffects
+const { Order } = v1.ServiceEffects
 
 export function checkOrder(evidence: Evidence): readonly string[] {
-  const steps = serviceSteps(evidence)
-  // The rollback of an atomic deploy is a deploy of its own, with another order.
-  const isAtomic = steps.some(({ effects }) => effects?.onFailure === OnFailure.STACK_ROLLS_BACK)
-  return steps.flatMap(step => {
-    if (evidence.crashing && isAtomic && step.effects) return []
+  return serviceSteps(evidence).flatMap(step => {
+    // The rollback of an atomic deploy is a deploy of its own, with another order.
+    if (isRolledBack(evidence) && step.effects) return []
     if (pendingSteps(evidence, step).length > 0) return []
     const fault = orderFault(evidence, step)
     const said = step.effects ? Order[step.effects.order] : 'unchanged'

@@ -8,6 +8,7 @@ import {
   inFile,
   inStack,
   isMarked,
+  isRolledBack,
   pendingSteps,
   readyAt,
   serviceSteps,
@@ -35,7 +36,7 @@ export function checkRequests(evidence: Evidence): readonly string[] {
       ),
     ]
     const [first, last] = [servicesAt(0), servicesAt(-1)]
-    const gapMs = firstGap(evidence, key)
+    const gapMs = isWithdrawn(evidence, key) ? undefined : firstGap(evidence, key)
     if (gapMs !== undefined && ![...first, inStack(owner)].some(isExcused))
       faults.push(`requests: ${key} failed after ${gapMs} ms without a mark`)
     if (hasConverged && last.join() !== inStack(owner))
@@ -59,6 +60,12 @@ export function checkRequests(evidence: Evidence): readonly string[] {
 function firstGap({ samples, startMs }: Evidence, key: string): number | undefined {
   const gap = samples.find(({ served }) => !served.has(key))
   return gap && gap !== samples[0] ? gap.atMs - startMs : undefined
+}
+
+/** An atomic deploy returns to the last file that converged, without what failed deploys added. */
+function isWithdrawn(evidence: Evidence, key: string): boolean {
+  const { earlier } = evidence
+  return isRolledBack(evidence) && earlier !== undefined && !entryPoints(earlier).has(key)
 }
 
 /** The promise excepts the first seconds after a bad release. */

@@ -29,6 +29,10 @@ export const serviceSteps = ({ plan }: Evidence): readonly StackStep[] =>
 export const pendingSteps = ({ unfinished }: Evidence, step: StackStep): readonly StackStep[] =>
   step.replacesTasks ? [] : unfinished.filter(it => it.name === step.name && it.effects?.order)
 
+export const isRolledBack = ({ plan, crashing }: Evidence): boolean =>
+  crashing !== undefined &&
+  plan.some(({ effects }) => effects?.onFailure === v1.ServiceEffects.OnFailure.STACK_ROLLS_BACK)
+
 export const isMarked = ({ marks }: StackStep): boolean =>
   marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
 

@@ -185,6 +185,35 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([undefined, { ...MEMBER, ...DATA }, { ...MEMBER, ...HOST, program: 1 }], 0, 's2'),
     aStep([undefined, { ...MEMBER, ...DATA }, { ...MEMBER, ...HOST, program: 1, version: 2 }]),
   ],
+  'an atomic rollback closes a port that a failed deploy has added': [
+    aStep([ROUTE, {}]),
+    aStep([{ ...ROUTE, ...HOST }, {}], 0, 's2'),
+    { ...aStep([{ ...ROUTE, ...HOST, hasHealthCheck: true }, {}], 0, 's1'), isAtomic: true },
+  ],
+  'a volume has a home before its first write': [
+    aStep([MEMBER, MEMBER]),
+    aStep([{ ...MEMBER, ...DATA, dependsOn: ['s2'] }, MEMBER], 0, 's2'),
+    aStep([{ ...MEMBER, ...DATA, dependsOn: ['s2'] }, MEMBER]),
+  ],
+  'the replicas of a member stay apart when the group has more members than nodes': [
+    aStep([MEMBER, { ...MEMBER, replicas: 3 }, { joins: 's1', networks: {} }]),
+    aStep([MEMBER, { ...MEMBER, replicas: 3, ...DATA }, { joins: 's1', networks: {} }]),
+  ],
+  'a rollback creates a service with the update order that it had kept': [
+    aStep([{}]),
+    aStep([{}, MESH]),
+    aStep([{}, { ...MESH, ...ROUTE }]),
+    aStep([{}]),
+    { ...aStep([{}, { ...MESH, ...ROUTE }]), isRollback: true },
+  ],
+  'an address passes between members after a long update of their peers': [
+    aStep([MEMBER, { ...MEMBER, networks: { n: 6 } }, { ...CHECKED, dependsOn: [], replicas: 3 }]),
+    aStep([
+      { ...MEMBER, networks: { n: 6 } },
+      MEMBER,
+      { ...CHECKED, dependsOn: [], replicas: 3, version: 2 },
+    ]),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 

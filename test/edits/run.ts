@@ -49,12 +49,18 @@ export async function runSequence(steps: readonly Step[]): Promise<readonly Step
   return results
 }
 
+interface SucceededRevision {
+  readonly number: number
+  /** How its specs differed from those of a fresh deploy. A rollback restores that too. */
+  readonly differences: readonly Difference[]
+}
+
 class EditedStack {
   readonly cluster: SimulatedCluster
   differences: readonly Difference[] = []
   readonly #observer: Observer
   /** The latest revision that each text of the file has had. */
-  readonly #revisions = new Map<string, number>()
+  readonly #revisions = new Map<string, SucceededRevision>()
   #file: FileModel | undefined
   #attempted: readonly FileModel[] = []
   #unfinished: readonly StackStep[] = []
@@ -67,7 +73,8 @@ class EditedStack {
   async apply(step: Step): Promise<StepResult> {
     const { cluster } = this
     const text = composeText(step.file, step.crashing)
-    const argv = this.#command(step, text)
+    const restored = step.isRollback ? this.#revisions.get(text) : undefined
+    const argv = this.#command(step, text, restored)
     // No image crashes on the reference cluster, and it saves time by skipping the watch.
     const other = await SimulatedCluster.start()
     const fresh = await deployOutcome(other, [...writeFile(other, text), '--detach'])
@@ -77,7 +84,8 @@ class EditedStack {
       await cluster.skein(...argv, ...flags, '--dry-run')
       return commandOutcome(cluster, [...argv, ...flags])
     }
-    const { verdict, why, result, all } = await judge(this, deploy, { cluster: other, fresh })
+    const running = { cluster, differences: this.differences.concat(restored?.differences ?? []) }
+    const { verdict, why, result, all } = await judge(running, deploy, { cluster: other, fresh })
     await other.close()
     const { exit, output } = result
     const response = cluster.accepted[earlier]
@@ -103,7 +111,8 @@ class EditedStack {
     if (result.state === 'converged') {
       this.differences = all
       this.#file = step.file
-      if (response.revision) this.#revisions.set(text, response.revision)
+      const differences = all.filter(({ object }) => object.startsWith('service '))
+      if (response.revision) this.#revisions.set(text, { number: response.revision, differences })
       faults.push(...(await this.#checkRepetition(text)))
     }
     const state = faults.length > 0 ? (await cluster.skein('status')).output : ''
@@ -117,9 +126,8 @@ class EditedStack {
     }
   }
 
-  #command({ isRollback, isAtomic }: Step, text: string): readonly string[] {
-    const revision = isRollback && this.#revisions.get(text)
-    if (revision) return ['stack', 'rollback', '--to', String(revision), STACK]
+  #command({ isAtomic }: Step, text: string, restored?: SucceededRevision): readonly string[] {
+    if (restored) return ['stack', 'rollback', '--to', String(restored.number), STACK]
     const flags = isAtomic ? ['--atomic'] : []
     return ['deploy', '--prune', '--name', STACK, ...writeFile(this.cluster, text), ...flags]
   }

@@ -41,8 +41,8 @@ export interface RankedBranch {
 export class BranchState {
   group = 0
   /**
-   * The number of the service's tasks on all nodes of the branch, including nodes that cannot
-   * accept more.
+   * The weighted number of the service's tasks on all nodes of the branch, including nodes that
+   * cannot accept more.
    */
   ofService = 0
   /** True if no node in the branch can accept another task from the group being placed. */
