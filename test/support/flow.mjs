@@ -17,7 +17,7 @@ const ANSWER_MS = 40_000
 const PROXY_HEADER = Buffer.from('0d0a0d0a000d0a515549540a', 'hex')
 const HEADER_BYTES = 28
 const [what, place = '', ...numbers] = process.argv.slice(2)
-const [host, port] = place.split(':')
+const [, host, port] = /^(.*):(\d+)$/.exec(place) ?? []
 const say = value => console.log(JSON.stringify(value))
 
 /**
@@ -168,7 +168,7 @@ async function datagrams(sourcePort) {
  * lost after the first response.
  */
 async function follow(count) {
-  const socket = createSocket('udp4').on('error', () => undefined)
+  const socket = createSocket(host.includes(':') ? 'udp6' : 'udp4').on('error', () => undefined)
   const tasks = new Set()
   let lost = 0
   socket.on('message', name => {

@@ -16,7 +16,7 @@ function aNode(t: Test) {
     await w.pass(70_000)
     return w.kernel.ran.slice(before).filter(line => line.startsWith('conntrack -D'))
   }
-  return { kernel: w.kernel, deletions }
+  return { w, deletions }
 }
 
 t.test('flows leave a stopping task once another task can take them', async t => {
@@ -35,15 +35,25 @@ t.test('flows leave a stopping task once another task can take them', async t =>
 })
 
 t.test('flows that began while their port had no rule are deleted', async t => {
-  const { kernel, deletions } = aNode(t)
+  const { w, deletions } = aNode(t)
   const flow = (to: string, port: number): string =>
     `udp      17 28 src=192.0.2.9 dst=${to} sport=5 dport=${port} [UNREPLIED] src=${to} dst=192.0.2.9 sport=${port} dport=5 mark=0 use=1\n`
-  kernel.flows = flow('192.0.2.1', 514) + flow('192.0.2.1', 123) + flow('192.0.2.77', 514)
+  w.kernel.flows = flow('192.0.2.1', 514) + flow('192.0.2.1', 123) + flow('192.0.2.77', 514)
   const ports = [{ target: 514, published: 514, protocol: PortProtocol.UDP }]
-  const published = ingress({ services: [{ serviceId: 'web', name: 'web', ports }] })
+  const published = (state: EndpointState) =>
+    ingress({
+      services: [{ serviceId: 'web', name: 'web', ports }],
+      endpoints: [aTask('t', '10.7.0.2', 'h2', { serviceId: 'web', state })],
+    })
   const expected = ['conntrack -D -p udp --dport 514 --reply-src 192.0.2.1']
-  t.same(await deletions(ingress()), [])
-  t.same(await deletions(published), expected)
-  kernel.table = undefined
-  t.same(await deletions(published), expected, 'after the rules were flushed')
+  t.same(await deletions(ingress({ endpoints: [] })), [])
+  t.same(await deletions(published(ENDPOINT_STARTING)), [], 'a sender would recreate its entry')
+  t.same(await deletions(published(ENDPOINT_READY)), expected, 'when the first task is ready')
+  t.same(await deletions(published(ENDPOINT_READY)), [], 'only once')
+  w.kernel.table = undefined
+  t.same(await deletions(published(ENDPOINT_READY)), expected, 'after the rules were flushed')
+
+  w.networks.update(aState([published(ENDPOINT_STARTING)], 1_000))
+  await w.pass(30)
+  t.same(await deletions(published(ENDPOINT_READY)), expected, 'after a short gap')
 })
