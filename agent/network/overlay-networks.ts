@@ -8,6 +8,7 @@ import type { Random } from '../../runtime/random.ts'
 import { SharedCalls } from '../../runtime/shared-calls.ts'
 import { macOf } from '../../services/net/ip.ts'
 import { relayedPorts } from './plan/balance.ts'
+import { AliasKeeper } from './containers/alias-keeper.ts'
 import { type ResolvConf, taskResolvConf } from './dns/resolv-conf.ts'
 import { handleNetworkRequest } from './doctor/doctor.ts'
 import { type EngineNetwork, NETWORK_ID_LABEL } from './engine-network.ts'
@@ -24,6 +25,7 @@ import { subnetOf, type SubnetPlan } from './plan/subnets.ts'
 import {
   type NetworkState,
   type NodeNetworks,
+  type RunningContainer,
   type TaskNetworking,
   NO_NETWORKING,
 } from './types.ts'
@@ -67,6 +69,7 @@ export class OverlayNetworks implements NodeNetworks {
   readonly #linkLoop: Loop
   readonly #stranded: StrandedConnections
   readonly #udpFlows: UdpFlows
+  readonly #aliases: AliasKeeper
   /** Separate from the reconciliation loop, so that a slow firewall never delays an update. */
   readonly #firewallLoop: Loop
   #state: NetworkState | undefined
@@ -106,6 +109,7 @@ export class OverlayNetworks implements NodeNetworks {
     })
     this.#stranded = new StrandedConnections(deps)
     this.#udpFlows = new UdpFlows(deps)
+    this.#aliases = new AliasKeeper(deps)
     this.#links = new LinkWatch(deps)
     this.#linkLoop = new Loop({
       ...deps,
@@ -135,6 +139,7 @@ export class OverlayNetworks implements NodeNetworks {
     if (this.#state) dns.cached.tablesChanged(this.#state, state)
     this.#state = state
     this.#stranded.add(stranded, this.#generation)
+    this.#aliases.update(state)
     // Update DNS immediately, so that a draining task is removed from DNS answers without waiting
     // for the kernel update.
     dns.setTables(
@@ -173,6 +178,10 @@ export class OverlayNetworks implements NodeNetworks {
     await this.#nextPass(STARTED_TIMEOUT_MS)
   }
 
+  observed(taskId: string, container: RunningContainer | undefined): void {
+    this.#aliases.observed(taskId, container)
+  }
+
   async settled(timeoutMs: number): Promise<void> {
     const isDone = (): boolean =>
       this.#state === undefined || this.#done?.generation === this.#generation
@@ -183,6 +192,7 @@ export class OverlayNetworks implements NodeNetworks {
     const problems = [
       ...(this.#done?.result.problems ?? []),
       ...this.#conntrackErrors,
+      ...this.#aliases.problems(),
       ...this.#links.problems(),
       ...this.#deps.hostFirewall.problems(),
     ]
@@ -215,7 +225,7 @@ export class OverlayNetworks implements NodeNetworks {
   async stop(): Promise<void> {
     this.#stopped = true
     await Promise.all([this.#loop.stop(), this.#linkLoop.stop(), this.#firewallLoop.stop()])
-    await Promise.all([this.#stranded.stop(), this.#udpFlows.stop()])
+    await Promise.all([this.#stranded.stop(), this.#udpFlows.stop(), this.#aliases.stop()])
     await this.#deps.dns.stop()
     await this.#deps.holder.stop()
     this.#passes.notify()

@@ -69,6 +69,17 @@ export interface TaskNetworking {
 
 export const NO_NETWORKING: TaskNetworking = { attachments: [], dns: [], resolvConf: undefined }
 
+/** The network namespace of a task's container, as the engine reports it. */
+export interface RunningContainer {
+  readonly pid: number
+  /** Its IPv4 addresses on ingress networks. */
+  readonly ingress: readonly string[]
+  /** Its other IPv4 addresses, by the name of the engine's network. */
+  readonly addresses: ReadonlyMap<string, string>
+  /** False if it has no default route, because all of its networks are internal. */
+  readonly hasGateway: boolean
+}
+
 /** The interface through which the executor and the worker use the node's networks. */
 export interface NodeNetworks {
   /** Accepts a new state and programs the kernel in the background. Never throws. */
@@ -80,6 +91,8 @@ export interface NodeNetworks {
   prepare(task: Task, timeoutMs: number): Promise<TaskNetworking>
   /** Sets up bridge ports and routes after the task's container started. */
   started(task: Task): Promise<void>
+  /** Reports a task's container, or undefined if it is not running. Never throws. */
+  observed(taskId: string, container: RunningContainer | undefined): void
   /**
    * Resolves when the latest network state has been applied and DNS is being served, when applying
    * it fails, or after `timeoutMs`.

@@ -43,6 +43,8 @@ export class FakeNetworks implements NodeNetworks {
 
   async started(): Promise<void> {}
 
+  observed(): void {}
+
   async settled(): Promise<void> {}
 
   applied(): { readonly revision: number; readonly problems: readonly string[] } {

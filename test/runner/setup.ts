@@ -71,6 +71,11 @@ const DEPENDENCIES: readonly TestDependency[] = [
     fetch: log => condaPackage('ntfy', log),
   },
   {
+    files: /^test\/e2e\/network\/advertised\./,
+    conda: 'SeaweedFS',
+    fetch: log => condaPackage('seaweedfs', log),
+  },
+  {
     files: /^test\/e2e\/(git\/|how-to\/(git|staging)\.|commands\.)/,
     conda: 'Gitea',
     fetch: giteaProgram,

@@ -68,6 +68,8 @@ export class SimNetworks implements NodeNetworks {
 
   async started(): Promise<void> {}
 
+  observed(): void {}
+
   async settled(): Promise<void> {}
 
   applied(): { readonly revision: number; readonly problems: readonly string[] } {

@@ -70,6 +70,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'total-loss': '10.80.165',
   disk: '10.80.105',
   sets: '10.80.135',
+  advertised: '10.80.136',
   seed: '10.80.91',
   'kept-data': '10.80.92',
   'drain-data': '10.80.94',

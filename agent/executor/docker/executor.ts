@@ -193,7 +193,8 @@ export class DockerExecutor implements Executor {
 
   controller(task: Task, objects: TaskObjects, writersOf: WriterFinder = () => []): Controller {
     const log = this.#deps.log.child({ task_id: task.id })
-    const shared = { log, commands: this.#networkCommands, bridge: this.defaultBridge }
+    const { networks } = this.#deps
+    const shared = { log, networks, commands: this.#networkCommands, bridge: this.defaultBridge }
     const deps = {
       ...this.#deps,
       outOfMemory: this.#outOfMemory,

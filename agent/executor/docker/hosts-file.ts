@@ -1,5 +1,5 @@
-// The engine maps a container's host name to all of its addresses, in random order. Other tasks
-// cannot reach the address on the ingress network, so an application must not advertise it.
+// The engine maps a container's host name to all of its addresses, in random order. The address on
+// the ingress network is only an alias (network/containers/aliases.ts), so it is left out.
 import type { Task } from '../../../proto/index.ts'
 import { extraHostParts } from '../../../services/container/hosts.ts'
 import { plainFile } from '../files.ts'

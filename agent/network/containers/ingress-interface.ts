@@ -4,7 +4,7 @@ import { canonicalIp, macOf } from '../../../services/net/ip.ts'
 import type { Commands } from '../../tools/commands.ts'
 import { runOrThrow } from '../nft/own-table.ts'
 import { TABLE } from '../nft/tables.ts'
-import { chain, type NftTable, tableText } from '../nft/text.ts'
+import { chain, type NftChain, type NftTable, tableText } from '../nft/text.ts'
 import { inNamespace, interfaceWith } from './namespace.ts'
 
 export interface IngressInterface {
@@ -31,7 +31,9 @@ export async function configureIngressInterface(
   const pin = `fdb replace ${mac} dev ${found.port} master static sticky
 link set dev ${found.port} learning off flood off
 `
-  const table = listenerTable(canonicalIp(address), others.map(canonicalIp))
+  const ingress = canonicalIp(address)
+  const parts = [listenerChain(ingress, others.map(canonicalIp)), clientChain(ingress, found.name)]
+  const table: NftTable = { family: 'ip', name: TABLE, parts }
   const noIpv6 = `net/ipv6/conf/${found.name}/disable_ipv6=1`
   await Promise.all([
     mac === macOf(address) && run(['bridge', '-batch', '-'], pin),
@@ -45,14 +47,23 @@ link set dev ${found.port} learning off flood off
  * nothing listens on a connection's destination, these rules try the address on the other side.
  * They never connect two of the container's own networks.
  */
-function listenerTable(ingress: string, others: readonly string[]): NftTable {
+function listenerChain(ingress: string, others: readonly string[]): NftChain {
   const attempt = (from: string, to: string): readonly string[] => [
     `ct original ip daddr ${from} ip daddr set ${to} ${HAS_LISTENER} dnat to ${to}`,
     `ct original ip daddr ${from} ip daddr set ${from}`,
   ]
-  const listeners = chain('listeners', 'type nat hook prerouting priority dstnat + 10;', [
+  return chain('listeners', 'type nat hook prerouting priority dstnat + 10;', [
     `${HAS_LISTENER} accept`,
     ...others.flatMap(other => [...attempt(ingress, other), ...attempt(other, ingress)]),
   ])
-  return { family: 'ip', name: TABLE, parts: [listeners] }
+}
+
+/**
+ * A program may send from the address that it advertises. Peers could not reply to the ingress
+ * address, so they see the container's address on their own network.
+ */
+function clientChain(ingress: string, device: string): NftChain {
+  return chain('clients', 'type nat hook postrouting priority srcnat + 10;', [
+    `ip saddr ${ingress} oifname != { "lo", "${device}" } masquerade`,
+  ])
 }

@@ -21,6 +21,11 @@ export function inNamespace(pid: number, ...argv: readonly string[]): string[] {
   return ['nsenter', '-t', String(pid), '-n', ...argv]
 }
 
+/** Whether a command's error output says that the container's process no longer exists. */
+export function hasExited(stderr: string): boolean {
+  return /nsenter: .*No such (file|process)/.test(stderr)
+}
+
 /** Finds the interface that has an address. Returns undefined if the container has exited. */
 export async function interfaceWith(
   commands: Commands,
@@ -31,7 +36,7 @@ export async function interfaceWith(
     commands.run(inNamespace(pid, 'ip', '-j', 'addr', 'show'), undefined, TIMEOUT_MS),
     runOrThrow(commands, ['ip', '-j', 'link', 'show', 'type', 'veth']),
   ])
-  if (/No such (file|process)/.test(inside.stderr)) return undefined
+  if (hasExited(inside.stderr)) return undefined
   if (inside.code !== 0) throw new Error(inside.stderr.trim().slice(0, 200))
   const link = parse(inside.stdout).find(it => it.addr_info?.some(({ local }) => local === address))
   const port = link && parse(outside).find(({ ifindex }) => ifindex === link.link_index)

@@ -1,14 +1,17 @@
+import type Dockerode from 'dockerode'
 import type { Task } from '../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { projectOfTask } from '../../../services/model/compose-project.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ContainerInspectData } from '../../executor/docker/adapter.ts'
 import { INGRESS_PREFIX } from '../engine-network.ts'
+import type { NodeNetworks, RunningContainer } from '../types.ts'
 import { DEFAULT_BRIDGE, type DefaultBridge, type DefaultBridgeDeps } from './default-bridge.ts'
 import { configureIngressInterface, type IngressInterface } from './ingress-interface.ts'
 
 export interface SharedNetworksDeps extends Pick<DefaultBridgeDeps, 'commands' | 'log'> {
   readonly bridge: DefaultBridge
+  readonly networks: Pick<NodeNetworks, 'observed'>
 }
 
 /**
@@ -39,6 +42,7 @@ export class SharedNetworks {
   /** Call before reporting the container's state. Never throws; the next call tries again. */
   async observed(task: Task, inspect: ContainerInspectData): Promise<void> {
     const { bridge, commands, log } = this.#deps
+    this.#deps.networks.observed(task.id, runningContainer(task, inspect))
     const networks = inspect.NetworkSettings.Networks ?? {}
     const { Pid: pid, Status: status } = inspect.State
     const key = [pid, ...Object.values(networks).map(each => each.EndpointID)].join()
@@ -58,6 +62,7 @@ export class SharedNetworks {
 
   release(): void {
     this.#deps.bridge.remove(this.#taskId)
+    this.#deps.networks.observed(this.#taskId, undefined)
   }
 }
 
@@ -67,17 +72,38 @@ function usesDefaultBridge({ spec, networks, engine }: Task): boolean {
   return isDefault && spec?.networks.length === 0 && (Boolean(engine) || networks.length === 0)
 }
 
-function ingressInterface(
+type NamedEndpoint = readonly [network: string, endpoint: Dockerode.NetworkInfo]
+
+/** Returns the container's endpoints that have an IPv4 address. */
+function endpointsOf(
   { spec, networks }: Task,
-  { State, NetworkSettings }: ContainerInspectData,
-): IngressInterface | undefined {
-  const endpoints = Object.entries(NetworkSettings.Networks ?? {}).filter(([, it]) => it.IPAddress)
+  { NetworkSettings }: ContainerInspectData,
+): Readonly<Record<'ingress' | 'others', readonly NamedEndpoint[]>> {
+  const all = Object.entries(NetworkSettings.Networks ?? {}).filter(([, it]) => it.IPAddress)
   const implicit = networks.filter(it => !spec?.networks.some(n => n.target === it.networkId))
-  const ingress = endpoints.find(
+  const ingress = all.filter(
     ([name, { IPAddress }]) =>
       name.startsWith(INGRESS_PREFIX) && implicit.some(({ address }) => address === IPAddress),
-  )?.[1]
-  if (ingress === undefined || !State.Pid) return undefined
-  const others = endpoints.flatMap(([, each]) => (each === ingress ? [] : each.IPAddress))
-  return { pid: State.Pid, address: ingress.IPAddress, mac: ingress.MacAddress, others }
+  )
+  return { ingress, others: all.filter(entry => !ingress.includes(entry)) }
+}
+
+function ingressInterface(task: Task, inspect: ContainerInspectData): IngressInterface | undefined {
+  const { ingress, others } = endpointsOf(task, inspect)
+  const [endpoint, pid] = [ingress[0]?.[1], inspect.State.Pid]
+  if (endpoint === undefined || !pid) return undefined
+  const addresses = others.map(([, { IPAddress }]) => IPAddress)
+  return { pid, address: endpoint.IPAddress, mac: endpoint.MacAddress, others: addresses }
+}
+
+/** Returns undefined also if it has no peers, for example because it uses the host's network. */
+function runningContainer(task: Task, inspect: ContainerInspectData): RunningContainer | undefined {
+  const { ingress, others } = endpointsOf(task, inspect)
+  if (!inspect.State.Pid || others.length === 0) return undefined
+  return {
+    pid: inspect.State.Pid,
+    ingress: ingress.map(([, { IPAddress }]) => IPAddress),
+    addresses: new Map(others.map(([name, { IPAddress }]) => [name, IPAddress])),
+    hasGateway: [...ingress, ...others].some(([, { Gateway }]) => Boolean(Gateway)),
+  }
 }

@@ -120,6 +120,8 @@ export class InstantNetworks implements NodeNetworks {
 
   async started(): Promise<void> {}
 
+  observed(): void {}
+
   async settled(): Promise<void> {}
 
   applied(): { readonly revision: number; readonly problems: readonly string[] } {
