@@ -2,11 +2,13 @@ import type { FetchVolume, OfferVolume, VolumeOffer } from '../../proto/index.ts
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
+import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import { atLowPriority } from '../tools/priority.ts'
 import type { LocalEngineVolume, EngineVolumes } from './engine-volumes.ts'
 import { isSpaceShort, removeOutdatedLinks } from './in-place.ts'
 import type { VolumeLinks } from './links.ts'
 import { fetchByRsync, listChanged, moduleConfig, serveRsync } from './rsync.ts'
+import { listMovedFiles } from './seed/moved-files.ts'
 import { hasRecord, recordPath } from './seed/record.ts'
 import {
   requireUnused,
@@ -27,6 +29,7 @@ export interface TransferDeps extends WorkspaceDeps {
   readonly clock: Clock
   readonly fs: Fs
   readonly links: VolumeLinks
+  readonly pinDirectory: PinDirectory
   /** Directory for files needed during a transfer. */
   readonly runDir: string
 }
@@ -91,7 +94,7 @@ export async function fetchVolume(
   signal: AbortSignal,
   onProgress: (bytes: number) => void,
 ): Promise<void> {
-  const { offer, fromNodeId, changedSinceMs, last } = order.fetch
+  const { offer, fromNodeId, changedSinceMs, last, fromDirectory } = order.fetch
   if (!offer)
     throw new StatusError(
       'InvalidArgument',
@@ -120,7 +123,8 @@ export async function fetchVolume(
     await runTool(deps.commands, LONG_MS, ['sync', '-f', path])
     await workspace.reserve(offer)
   } else {
-    for (const each of offer.seeded ? [path, recordPath(path)] : [path])
+    const isListed = fromDirectory && (await listMovedFiles(deps.pinDirectory, path))
+    for (const each of offer.seeded || isListed ? [path, recordPath(path)] : [path])
       await runTool(deps.commands, LONG_MS, ['sh', '-c', SYNC_NEW, 'sh', each, seconds(beganMs)])
     await workspace.putInPlace(offer)
   }

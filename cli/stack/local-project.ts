@@ -76,7 +76,8 @@ export function localProject(
             ...seedWarnings(seeds, seeded),
             ...(context.attempt ? directoryWarnings(located, changed) : []),
           ]
-          return { steps: withSeeded(paths, seeded), warnings }
+          const changedMounts = [...seeded.values()].flatMap(each => each.changedMounts ?? [])
+          return { steps: withSeeded(paths, seeded), warnings, changedMounts }
         },
       }
     },

@@ -1,14 +1,18 @@
 // A relative path that is deployed on a node is a bind mount of the user's directory, and also a
 // volume. The volume is "bound" while its data is in that directory. After a move or a restore, the
 // spec still has the bind mount, but the node mounts an engine volume in its place.
+import type { CallsOf } from '../../proto/handlers.ts'
 import {
   type Mount,
   MountType,
+  type Service,
   type ServiceSpec,
   type Task,
   type TaskSpec,
   type Volume,
 } from '../../proto/index.ts'
+
+const EDITS_NOTE = 'if you edit or delete files there, the next deploy does the same in the volume'
 
 /** Returns the named volume that a volume mount or a bind mount refers to. */
 export function volumeOfMount(
@@ -33,7 +37,12 @@ export function boundDirectory(volume: Volume | undefined): string | undefined {
 
 /** Returns the note for a move or restore that takes the data out of the user's directory. */
 export function leftDirectoryNote(path: string, host: string): string {
-  return `${path} remains on ${host} and is no longer used`
+  return `${path} remains on ${host} and is no longer used by containers; ${EDITS_NOTE}`
+}
+
+/** Describes a planned move of a directory. */
+export function becomesVolumeNote(path: string): string {
+  return `directory ${path} becomes this volume; ${EDITS_NOTE}`
 }
 
 /** Sets Mount.bindVolume on each mount. Returns the same object if nothing changes. */
@@ -58,10 +67,44 @@ export function withPlainBinds(spec: ServiceSpec): ServiceSpec {
 /** Replaces the bind mounts whose data is now in an engine volume with mounts of that volume. */
 export function withUnboundMounts(task: Task): Task {
   const { spec, storage } = task
-  if (!spec?.container || !storage?.unboundVolumes.length) return task
+  if (!spec || !storage?.unboundVolumes.length) return task
+  return { ...task, spec: withVolumeMounts(spec, storage.unboundVolumes) }
+}
+
+/** Returns the names of the volumes whose data has left the user's directory. */
+export function unboundVolumeNames(volumes: readonly Volume[]): readonly string[] {
+  return volumes.flatMap(volume =>
+    volume.directory && !boundDirectory(volume) ? (volume.spec?.annotations?.name ?? []) : [],
+  )
+}
+
+/** Like withUnboundMounts(), for showing a service. The result must not be stored. */
+export function withTrueMounts<S extends Pick<Service, 'spec'>>(
+  service: S,
+  unbound: readonly string[],
+): S {
+  const { spec } = service
+  if (!spec?.task || unbound.length === 0) return service
+  return { ...service, spec: { ...spec, task: withVolumeMounts(spec.task, unbound) } }
+}
+
+/** Returns a function that applies withTrueMounts(). Lists the volumes only if that can matter. */
+export async function trueMountsOf(
+  control: Pick<CallsOf<'Control'>, 'listVolumes'>,
+  services: readonly Service[],
+): Promise<(service: Service) => Service> {
+  const isAffected = services.some(({ spec }) =>
+    spec?.task?.container?.mounts.some(({ bindVolume }) => bindVolume),
+  )
+  const unbound = isAffected ? unboundVolumeNames((await control.listVolumes({})).volumes) : []
+  return service => withTrueMounts(service, unbound)
+}
+
+function withVolumeMounts(spec: TaskSpec, unbound: readonly string[]): TaskSpec {
+  if (!spec.container) return spec
   const mounts = spec.container.mounts.map((mount): Mount => {
     const volume = mount.type === MountType.BIND ? volumeOfMount(mount) : undefined
-    if (!volume || !storage.unboundVolumes.includes(volume.name)) return mount
+    if (!volume || !unbound.includes(volume.name)) return mount
     return {
       ...mount,
       type: MountType.VOLUME,
@@ -73,5 +116,5 @@ export function withUnboundMounts(task: Task): Task {
       volumeCreateSubpath: volume.subpath !== '' && !mount.bindMustExist,
     }
   })
-  return { ...task, spec: { ...spec, container: { ...spec.container, mounts } } }
+  return { ...spec, container: { ...spec.container, mounts } }
 }

@@ -53,12 +53,19 @@ export async function applyBatch(
       needsStop: isOffline && !entry.tracked,
     })
   }
-  return applyDecisions(
+  const actions = await applyDecisions(
     target,
     decisions,
     (decision, name) => stageUpload(target, decision, name),
     rule === 'first-copy',
   )
+  // Otherwise, it would look as if a container had deleted these files.
+  const removed = decisions.flatMap(({ key }, at): RecordUpdate[] => {
+    const moved = actions[at] === SEED_REMOVE && target.moved.paths.get(key)
+    return moved ? [[key, { ...moved, isRemoved: true }]] : []
+  })
+  await target.moved.append(target.recordDirectory, removed)
+  return actions
 }
 
 /** @param isFirstCopy if true, added files are not logged, so that no rollback removes them */

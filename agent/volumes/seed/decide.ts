@@ -12,6 +12,7 @@ import {
   lookUpPath,
   namesIn,
 } from './lookup.ts'
+import { isAsListed } from './moved-files.ts'
 import { type RecordedPath, type SeededVersion, versionOf } from './record.ts'
 
 const { SEED_NONE, SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
@@ -46,6 +47,8 @@ interface Comparison {
   readonly recorded: RecordedPath
   readonly file: SeedLookup
   readonly base: SeededVersion | undefined
+  /** For a change from the directory that a move left behind, the file that the move brought. */
+  readonly moved: RecordedPath | undefined
 }
 
 const SKIPPED: Verdict = { action: SEED_KEEP }
@@ -67,18 +70,27 @@ export async function decide(
   const file = await lookUpPath(view, key)
   const mixed = isMixed && file.facts?.kind === 'file' ? (seeded ?? pending) : undefined
   const base = (await file.firstMatch([seeded, pending])) ?? mixed
-  const comparison = { view, rule, key, entry, recorded, file, base }
+  const moved = entry.unchangedUntilMs && !seeded ? view.moved.paths.get(key) : undefined
+  const comparison = { view, rule, key, entry, recorded, file, base, moved }
   const verdict = await (entry.kind === SeedKind.REMOVED ? removal : update)(comparison)
   return { key, entry, found: file.facts, base, ...verdict }
 }
 
 async function removal(comparison: Comparison): Promise<Verdict> {
-  const { rule, recorded, file, base } = comparison
+  const { rule, entry, recorded, file, base } = comparison
+  if (entry.unchangedUntilMs && !recorded.seeded) return movedRemoval(comparison)
   if (!mayRemove(rule, recorded)) return SKIPPED
   if (!file.facts) return { action: SEED_NONE, next: {} }
   const isForced = rule === 'force' && KINDS[file.facts.kind] === recorded.seeded?.kind
   if (file.facts.kind === 'other' || (!base && !isForced)) return SKIPPED
   return { action: (await hasOnlyRemovable(comparison)) ? SEED_REMOVE : SEED_NONE, next: {} }
+}
+
+function movedRemoval({ rule, file: { facts }, moved = {} }: Comparison): Verdict {
+  if (!facts || facts.kind === 'directory') return { action: SEED_NONE }
+  if (rule === 'force' || isAsListed(moved, facts)) return { action: SEED_REMOVE, next: {} }
+  // A container has created the file again, which conflicts with nothing.
+  return moved.isRemoved ? { action: SEED_NONE } : SKIPPED
 }
 
 async function update(comparison: Comparison): Promise<Verdict> {
@@ -105,8 +117,9 @@ function alreadyPresent({ rule, entry, recorded, base }: Comparison): Verdict {
   return { action: SEED_NONE, next: { seeded: versionOf(entry), tracked, mtimeUs } }
 }
 
-async function mayAdd({ view, rule, recorded, file }: Comparison): Promise<boolean> {
+async function mayAdd({ view, rule, recorded, file, moved }: Comparison): Promise<boolean> {
   if (rule === 'force') return true
+  if (moved && !moved.isRemoved) return false
   // A container deleted the file, unless a removal or a change of type was interrupted.
   const { seeded, pending } = recorded
   if (seeded && (pending ?? seeded).kind === seeded.kind) return false
@@ -120,9 +133,17 @@ async function mayAdd({ view, rule, recorded, file }: Comparison): Promise<boole
 async function mayReplace(comparison: Comparison, found: FileFacts): Promise<boolean> {
   const { rule, entry, recorded, base } = comparison
   if (found.kind === 'other') return false
-  if (!base && rule !== 'force' && !(await isCommittedVersion(comparison))) return false
+  const isUnchanged = base !== undefined || isUnchangedSinceMove(comparison, found)
+  if (!isUnchanged && rule !== 'force' && !(await isCommittedVersion(comparison))) return false
   if (KINDS[found.kind] === entry.kind) return true
   return (rule === 'force' || mayRemove(rule, recorded)) && hasOnlyRemovable(comparison)
+}
+
+function isUnchangedSinceMove(comparison: Comparison, found: FileFacts): boolean {
+  const { view, entry, recorded, moved } = comparison
+  if (!entry.unchangedUntilMs || recorded.seeded) return false
+  if (view.moved.paths.size === 0) return found.modifiedUs <= entry.unchangedUntilMs * 1_000
+  return moved !== undefined && isAsListed(moved, found)
 }
 
 /** A moved directory has no record, so Git's history shows which of its files are unmodified. */
@@ -144,13 +165,13 @@ async function hasOnlyRemovable({ view, rule, key }: Comparison): Promise<boolea
 
 /** After the first copy, an existing file keeps its owner, and a new one gets its directory's. */
 async function attributesFor(comparison: Comparison): Promise<FileAttributes> {
-  const { view, rule, key, entry, recorded, file } = comparison
+  const { view, rule, key, entry, recorded, file, moved } = comparison
   if (rule === 'first-copy') return entry
   const found = file.facts
   const { uid, gid } = found ?? (await closestDirectory(view, key)) ?? entry
   const wanted = (uid === entry.uid && gid === entry.gid ? entry : withoutSetId(entry)).mode
   if (!found || KINDS[found.kind] !== entry.kind) return { mode: wanted, uid, gid }
-  const before = recorded.seeded?.mode ?? entry.mode
+  const before = recorded.seeded?.mode ?? moved?.seeded?.mode ?? entry.mode
   if (isSync(rule) && before !== entry.mode) return { mode: wanted, uid, gid }
   const isToggled = withExecutableBit(before, wanted) !== before
   const mode = isToggled ? withExecutableBit(found.mode, wanted) : found.mode

@@ -16,6 +16,8 @@ export interface SeedView {
   /** Undefined if the volume does not exist in the engine yet. */
   readonly tree: VolumeTree | undefined
   readonly record: SeedRecord
+  /** The files that a move brought from a directory. Loaded only for the steps that use them. */
+  readonly moved: SeedRecord
   readonly signal: AbortSignal
 }
 

@@ -17,7 +17,6 @@ export const RECORD_DIRECTORY = '.skein-seed'
 /** Name of the directory for unfinished uploads, next to the data directory. */
 export const STAGING_DIRECTORY = '.skein-staging'
 const JOURNAL = 'record'
-const REWRITTEN = 'record.new'
 const LINES_PER_WRITE = 2_000
 
 export type SeededVersion = Pick<
@@ -46,6 +45,8 @@ export interface RecordedPath {
   readonly tracked?: boolean | undefined
   /** The modification time that the file was written with. */
   readonly mtimeUs?: number | undefined
+  /** In the list of moved files, true once a deploy has removed the file. */
+  readonly isRemoved?: boolean | undefined
 }
 
 export type RecordUpdate = readonly [key: string, recorded: RecordedPath]
@@ -83,6 +84,11 @@ export class SeedRecord {
    * unknown.
    */
   #loaded: string | undefined = ''
+  readonly #journal: string
+
+  constructor(journal: string = JOURNAL) {
+    this.#journal = journal
+  }
 
   get paths(): ReadonlyMap<string, RecordedPath> {
     return this.#paths
@@ -95,13 +101,13 @@ export class SeedRecord {
 
   /** Reads the journal if it has changed since it was last loaded. Corrupt lines are skipped. */
   async load(directory: PinnedFile | undefined): Promise<void> {
-    const facts = await directory?.factsOf(JOURNAL)
+    const facts = await directory?.factsOf(this.#journal)
     const version = facts?.kind === 'file' ? facts.version : ''
     if (version === this.#loaded) return
     this.#loaded = undefined
     this.#paths.clear()
     this.#pathBytes = this.#lines = 0
-    if (version !== '') await directory?.withChild(JOURNAL, file => this.#read(file))
+    if (version !== '') await directory?.withChild(this.#journal, file => this.#read(file))
     this.#loaded = version
   }
 
@@ -119,23 +125,24 @@ export class SeedRecord {
     if (updates.length === 0) return
     // Delete any existing entry first, because a restored backup may contain a link or a device
     // file with the journal's name.
-    if (this.#loaded === '') await directory.unlink(JOURNAL)
+    if (this.#loaded === '') await directory.unlink(this.#journal)
     this.#loaded = undefined
-    await directory.append(JOURNAL, journalLines(updates))
+    await directory.append(this.#journal, journalLines(updates))
     for (const update of updates) this.#set(update)
-    this.#loaded = (await directory.factsOf(JOURNAL))?.version
+    this.#loaded = (await directory.factsOf(this.#journal))?.version
   }
 
   /** Rewrites the journal with one line for each path. */
   async compact(directory: PinnedFile, sync: () => Promise<void>): Promise<void> {
-    await directory.unlink(REWRITTEN)
+    const rewritten = `${this.#journal}.new`
+    await directory.unlink(rewritten)
     const all = [...this.#paths]
     for (let at = 0; at === 0 || at < all.length; at += LINES_PER_WRITE)
-      await directory.append(REWRITTEN, journalLines(all.slice(at, at + LINES_PER_WRITE)))
+      await directory.append(rewritten, journalLines(all.slice(at, at + LINES_PER_WRITE)))
     await sync()
-    await directory.rename(REWRITTEN, directory, JOURNAL)
+    await directory.rename(rewritten, directory, this.#journal)
     this.#lines = all.length
-    this.#loaded = (await directory.factsOf(JOURNAL))?.version
+    this.#loaded = (await directory.factsOf(this.#journal))?.version
   }
 
   async #read(file: PinnedFile): Promise<void> {
@@ -165,11 +172,12 @@ export class SeedRecord {
 export function parseRecorded(stored: RecordedPath): RecordedPath | undefined {
   const [seeded, pending] = [stored.seeded, stored.pending].map(each => each && versionOf(each))
   if (![seeded, pending].every(each => each === undefined || isVersion(each))) return undefined
-  const { isMixed, tracked, mtimeUs } = stored
+  const { isMixed, isRemoved, tracked, mtimeUs } = stored
   return {
     seeded,
     pending,
     ...(isMixed && { isMixed: true }),
+    ...(isRemoved && { isRemoved: true }),
     ...(typeof tracked === 'boolean' && { tracked }),
     ...(Number.isSafeInteger(mtimeUs) && { mtimeUs }),
   }

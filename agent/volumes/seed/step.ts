@@ -29,8 +29,10 @@ import { type DataMarkDeps, requireData } from '../marks.ts'
 import { requireLocalVolume } from '../transfer.ts'
 import { VolumeTree, openChild } from '../volume-tree.ts'
 import { runTool } from '../workspace.ts'
+import { findDatabases } from '../find-databases.ts'
 import { type SeedTarget, applyBatch, diskError } from './apply.ts'
 import { decide } from './decide.ts'
+import { loadMovedFiles, oldFiles } from './moved-files.ts'
 import { RECORD_DIRECTORY, STAGING_DIRECTORY, type SeedRecord } from './record.ts'
 import { revertTo } from './revert.ts'
 import {
@@ -91,9 +93,20 @@ export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Parti
       (await deps.volumes.running(step.volume)).length > 0
     const mayRecord = isSeedWrite(order) || (order.kind === 'plan' && !!order.plan.recordsWrites)
     const isMarked = !!order.dataMark
-    const view = { tree, record, recordDirectory, signal, isMounted, isMarked, mayRecord }
+    const moved = await loadMovedFiles(usesMovedFiles(order) ? recordDirectory : undefined)
+    const view = { tree, record, moved, recordDirectory, signal, isMounted, isMarked, mayRecord }
+    if (order.kind === 'list' && order.list.unchangedUntilMs) {
+      const exact = moved.paths.size > 0
+      const files =
+        exact || !tree ? moved.paths : await oldFiles(tree.root, order.list.unchangedUntilMs)
+      const databases = tree ? await findDatabases(tree.root) : []
+      return { ...listPage(files, order.list.offset), exact, databases }
+    }
     if (order.kind === 'list') {
-      const page = { ...listPage(record, order.list.offset), unfinished: staging !== undefined }
+      const page = {
+        ...listPage(record.paths, order.list.offset),
+        unfinished: staging !== undefined,
+      }
       if (order.list.offset > 0) return page
       return { ...page, state: await stateOf(state, view), mounted: await isMounted() }
     }
@@ -108,6 +121,11 @@ export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Parti
   } finally {
     await Promise.all(opened.map(file => file.close()))
   }
+}
+
+function usesMovedFiles({ list, plan, apply }: SeedOrder): boolean {
+  const entries = (plan ?? apply)?.entries ?? []
+  return !!list?.unchangedUntilMs || entries.some(({ unchangedUntilMs }) => unchangedUntilMs)
 }
 
 /** Returns the engine volume, and creates it first if the step brings files. */
@@ -144,14 +162,21 @@ function toolsFor(
   }
 }
 
-function listPage(record: SeedRecord, offset: number): Pick<SeedReport, 'entries' | 'more'> {
+function listPage(
+  paths: SeedRecord['paths'],
+  offset: number,
+): Pick<SeedReport, 'entries' | 'more'> {
   const entries: SeedEntry[] = []
   let [index, bytes] = [0, 0]
-  for (const [key, { seeded, pending, tracked, mtimeUs = 0 }] of record.paths) {
+  for (const [key, { seeded, pending, isRemoved, tracked, mtimeUs = 0 }] of paths) {
     if (index++ < offset) continue
     if (entries.length === PAGE_ENTRIES || bytes > SEED_LIMITS.batchBytes)
       return { entries, more: true }
-    const listed = { ...(seeded ?? pending), path: keyBytes(key), pending: pending !== undefined }
+    const listed = {
+      ...(seeded ?? pending),
+      path: keyBytes(key),
+      pending: !!(pending ?? isRemoved),
+    }
     entries.push(
       make(v1.SeedEntry, { ...listed, mtimeUs, ...(tracked !== undefined && { tracked }) }),
     )

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander'
 import { NodeAvailability, type PlanDrainResponse } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { becomesVolumeNote } from '../../../services/model/bound-volume.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { waitForVolumes } from '../../drain/move-data.ts'
@@ -80,6 +81,8 @@ export function command(context: CommandContext): Command {
       await withDisplay(context, flags, async display => {
         const left = countdown(context, flags)
         const { plan } = await api.control.drainNode(request)
+        for (const { name: volume, directory } of plan?.volumes ?? [])
+          if (directory) display.print(`volume ${volume}  ${becomesVolumeNote(directory)}`)
         if (plan && moveData) await waitForVolumes(context, api, display, node, plan, left)
         for (const step of plan?.steps.filter(
           ({ followsVolume }) => !(moveData && followsVolume),
@@ -101,9 +104,10 @@ function planLines(
   const { name, reference, moveData } = request
   const lines = steps.map(step => `${step.name}  ${step.text}`)
   if (lines.length === 0) lines.push(`${name} has no tasks`)
-  for (const { name: volume, toNodeId, obstacle } of volumes) {
+  for (const { name: volume, toNodeId, obstacle, directory } of volumes) {
     const stays = obstacle ? `cannot be moved: ${obstacle}` : `stays on ${name}`
     lines.push(`volume ${volume}  ${toNodeId === '' ? stays : `moves to ${names.of(toNodeId)}`}`)
+    if (directory) lines.push(`volume ${volume}  ${becomesVolumeNote(directory)}`)
   }
   if (moveData && volumes.some(({ obstacle }) => obstacle !== ''))
     lines.push(`${name} would not be drained, because not all of its volumes can be moved`)
@@ -123,10 +127,11 @@ function planReport({ steps, volumes }: PlanDrainResponse, names: NodeNameLookup
       To: to(toNodeId),
       Blocked: blocked,
     })),
-    Volumes: volumes.map(({ name, toNodeId, obstacle }) => ({
+    Volumes: volumes.map(({ name, toNodeId, obstacle, directory }) => ({
       Volume: name,
       To: to(toNodeId),
       Obstacle: obstacle,
+      ...(directory && { Directory: directory }),
     })),
   }
 }

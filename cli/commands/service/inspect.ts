@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { trueMountsOf } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { serviceObject } from '../../../services/docker/swarm/write-service.ts'
@@ -10,7 +11,10 @@ import { inspectCommand } from '../inspect.ts'
 export function command(context: CommandContext): Command {
   return inspectCommand(context, {
     kind: 'service',
-    get: getService,
+    async get(api, reference) {
+      const service = await getService(api, reference)
+      return (await trueMountsOf(api.control, [service]))(service)
+    },
     json: serviceObject,
     pretty: async (services, api) => {
       const { networks } = await api.control.listNetworks({})

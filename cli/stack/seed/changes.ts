@@ -10,14 +10,17 @@ import {
 import { Failure } from '../../failure.ts'
 import type { SourceFiles, WalkOptions } from './walk.ts'
 import {
+  SKIP_REASONS,
   type SeedPolicy,
   isSynced,
   modeFor,
   proposesRemoval,
   reasonToKeep,
+  reasonToKeepDeleted,
   reasonToWithhold,
 } from './policy.ts'
 import { isBlob } from './git.ts'
+import type { UserEdits } from './left-directory.ts'
 
 export interface SeedChange {
   readonly entry: SeedEntry
@@ -26,6 +29,8 @@ export interface SeedChange {
   readonly isDirectory: boolean
   /** Whether the node must update its record even if the volume needs no change. */
   readonly updatesRecord: boolean
+  /** Set if the user has not touched the file, so that skipping it is no conflict. */
+  readonly isOptional?: boolean
 }
 
 export interface SeedChanges {
@@ -73,7 +78,8 @@ class ChangeFinder {
   }
 
   async run(options: CompareOptions): Promise<SeedChanges> {
-    const missing = new Map(this.#recorded)
+    const { edits } = this.#policy
+    const missing = new Map([...(edits?.movedFiles ?? []), ...this.#recorded])
     const seen = { entries: 0, pathBytes: 0, hashedBytes: 0 }
     const onChunk = (bytes: number): void =>
       options.onProgress(seen.entries, (seen.hashedBytes += bytes))
@@ -93,12 +99,11 @@ class ChangeFinder {
         if (!isDirectory && !looksUnchanged(found, before)) this.#withheld.set(key, reason)
         continue
       }
+      const isUntouched = edits?.isEdited(found, !!before) === false && !isSynced(this.#policy, key)
+      if (isUntouched && !this.#mayBeStale(key)) continue
       requireWithinLimits(++seen.entries, (seen.pathBytes += key.length))
-      if (isDirectory) this.#propose(key, found)
-      else if (before && !before.pending && hasSameStamp(found, before))
-        this.#propose(key, { ...found, hash: before.hash })
-      else
-        this.#propose(key, await this.#withCommitted(key, await this.#files.hashed(found, onChunk)))
+      const entry = await this.#read(key, found, onChunk)
+      if (entry) this.#propose(key, entry, isUntouched)
     }
     const removals = [...missing]
       .filter(([key]) => key !== '' && !this.#files.isExcluded(key))
@@ -108,6 +113,35 @@ class ChangeFinder {
       ? this.#changes.filter(each => each.isDirectory)
       : []
     return { changes: [...removals, ...this.#changes], directories, withheld: this.#withheld }
+  }
+
+  /**
+   * Whether the volume may lack the version of a tracked file that looks untouched. Another
+   * checkout may have deployed it, or the time of the move may be an estimate.
+   */
+  #mayBeStale(key: string): boolean {
+    const { git, edits } = this.#policy
+    return !!git?.tracked.has(key) && (this.#recorded.has(key) || edits?.isExact === false)
+  }
+
+  async #read(
+    key: string,
+    found: SeedEntry,
+    onChunk: (bytes: number) => void,
+  ): Promise<SeedEntry | undefined> {
+    const before = this.#recorded.get(key)
+    if (found.kind === SeedKind.DIRECTORY) return found
+    if (before && !before.pending && hasSameStamp(found, before))
+      return { ...found, hash: before.hash }
+    try {
+      return await this.#withCommitted(key, await this.#files.hashed(found, onChunk))
+    } catch (error) {
+      // Containers may own the files in the directory that they used.
+      const isUnreadable = error instanceof Failure && error.cause !== undefined
+      if (!isUnreadable || !this.#policy.edits || isSynced(this.#policy, key)) throw error
+      this.#withheld.set(key, SKIP_REASONS.unreadable)
+      return undefined
+    }
   }
 
   /**
@@ -130,14 +164,14 @@ class ChangeFinder {
   /** A local database's directory is often unreadable, which matters only if it is to be copied. */
   #tolerates(key: string): boolean {
     const reason = reasonToWithhold(this.#policy, key)
-    if (reason === undefined) return false
+    if (reason !== undefined) this.#withheld.set(key, reason)
+    else if (!this.#policy.edits || isSynced(this.#policy, key)) return false
     this.#opaque.add(key)
-    this.#withheld.set(key, reason)
     return true
   }
 
-  #propose(key: string, found: SeedEntry): void {
-    const { isFirstCopy = false, git } = this.#policy
+  #propose(key: string, found: SeedEntry, isOptional: boolean): void {
+    const { isFirstCopy = false, git, edits } = this.#policy
     const before = this.#recorded.get(key)
     const mode = modeFor(this.#policy, key)
     const isDirectory = found.kind === SeedKind.DIRECTORY
@@ -145,20 +179,50 @@ class ChangeFinder {
     const isChanged = !before || differs(found, before)
     // Only the node can tell whether a container has changed a synced file.
     if (!isFirstCopy && (key === '' || (!isChanged && !syncs))) return
-    const entry = { ...found, tracked: git?.tracked.has(key) ?? false }
+    if (!syncs && edits?.isDatabase(key)) {
+      if (!isDirectory && !isOptional) this.#withheld.set(key, SKIP_REASONS.database)
+      return
+    }
+    const base = edits && !isOptional && { unchangedUntilMs: edits.unchangedUntilMs }
+    const entry = { ...found, ...base, tracked: git?.tracked.has(key) ?? false }
     const updatesRecord =
       isFirstCopy || entry.committed === true || before?.pending === true || (syncs && isChanged)
-    this.#changes.push({ entry, mode, isDirectory, updatesRecord })
+    this.#changes.push({ entry, mode, isDirectory, updatesRecord, isOptional })
+  }
+
+  /** Handles a file that is missing from the directory that a move left behind. */
+  #deletion(key: string, before: SeedEntry, edits: UserEdits): SeedChange | undefined {
+    const isUnknown = lineage(key).some(at => this.#opaque.has(at))
+    if (before.kind === SeedKind.DIRECTORY || isUnknown) return undefined
+    const isRecorded = this.#recorded.has(key)
+    if (!isRecorded && !edits.mayHaveDeleted(key)) return undefined
+    const reason = reasonToKeepDeleted(edits, key, isRecorded)
+    if (reason !== undefined && !isSynced(this.#policy, key)) {
+      if (!edits.isCleared && (isRecorded || !before.pending)) this.#withheld.set(key, reason)
+      return undefined
+    }
+    const { unchangedUntilMs } = edits
+    const entry = make(v1.SeedEntry, {
+      path: before.path,
+      kind: SeedKind.REMOVED,
+      unchangedUntilMs,
+    })
+    const mode = modeFor(this.#policy, key)
+    return { entry, mode, isDirectory: false, updatesRecord: isRecorded }
   }
 
   #removal(key: string, before: SeedEntry): SeedChange | undefined {
+    const { edits } = this.#policy
+    const isDeployed = this.#recorded.has(key) && proposesRemoval(this.#policy, key, before)
+    if (edits && (!isDeployed || edits.isDatabase(key))) return this.#deletion(key, before, edits)
     const isDirectory = before.kind === SeedKind.DIRECTORY
     const mode = modeFor(this.#policy, key)
     if (
       proposesRemoval(this.#policy, key, before) &&
       !lineage(key).some(at => this.#opaque.has(at))
     ) {
-      const entry = make(v1.SeedEntry, { path: before.path, kind: SeedKind.REMOVED })
+      const base = edits && { unchangedUntilMs: edits.unchangedUntilMs }
+      const entry = make(v1.SeedEntry, { ...base, path: before.path, kind: SeedKind.REMOVED })
       return { entry, mode, isDirectory, updatesRecord: true }
     }
     const reason = reasonToKeep(this.#policy, key, before)

@@ -41,5 +41,7 @@ export function withoutPartialUpdate(
 
 /** Without a record, every file is proposed, even if it has had only one version. */
 function mayDiffer({ entry, isDirectory }: SeedChange): boolean {
-  return !isDirectory && !(entry.committed && entry.blobIds.length === 1)
+  return (
+    !isDirectory && (!!entry.unchangedUntilMs || !(entry.committed && entry.blobIds.length === 1))
+  )
 }

@@ -3,6 +3,7 @@
 import { type SeedEntry, SeedMode } from '../../../proto/index.ts'
 import { isKeyWithin, pathKey } from '../../../services/model/seed.ts'
 import type { GitWorkTree } from './git.ts'
+import type { UserEdits } from './left-directory.ts'
 
 const { SEED_UNTIL_WRITTEN, SEED_TRACKED, SEED_SYNC, SEED_FORCE } = SeedMode
 
@@ -16,6 +17,9 @@ export const SKIP_REASONS = {
   missing: 'files that are missing on this machine are not removed',
   oldRecord: 'a deploy never removes files that Skein 0.3 copied; remove them in a container',
   outdated: 'this directory has been outdated since its data was moved or restored',
+  database: "they are a database's",
+  cleared: 'a whole directory was deleted or emptied, which may have been a cleanup',
+  unreadable: 'they cannot be read',
 } as const
 
 export interface SeedPolicy {
@@ -29,6 +33,8 @@ export interface SeedPolicy {
   /** Whether a running container mounts the volume. */
   readonly isMounted?: boolean
   readonly git?: GitWorkTree | undefined
+  /** Set if the source is the directory that a move or restore left behind. */
+  readonly edits?: UserEdits
 }
 
 const keyOf = (path: string): string => pathKey(Buffer.from(path))
@@ -43,7 +49,8 @@ export function isSynced({ synced = [] }: SeedPolicy, key: string): boolean {
  * user names, or on request if the file is tracked or no container is running.
  */
 export function modeFor(policy: SeedPolicy, key: string): SeedMode {
-  const { synced = [], requested = [], isMounted, git } = policy
+  const { synced = [], requested = [], isMounted, git, edits } = policy
+  if (edits && !isSynced(policy, key)) return git?.tracked.has(key) ? SEED_TRACKED : SEED_SYNC
   if (!isSynced(policy, key)) return git ? SEED_TRACKED : SEED_UNTIL_WRITTEN
   if (synced.some(path => keyOf(path) === key)) return SEED_FORCE
   const isRequested = requested.some(path => isKeyWithin(key, keyOf(path)))
@@ -52,8 +59,8 @@ export function modeFor(policy: SeedPolicy, key: string): SeedMode {
 
 /** Returns the reason why a local file is neither read nor sent, if there is one. */
 export function reasonToWithhold(policy: SeedPolicy, key: string): string | undefined {
-  const { isFirstCopy, git } = policy
-  if (isFirstCopy || isSynced(policy, key)) return undefined
+  const { isFirstCopy, git, edits } = policy
+  if (isFirstCopy || edits || isSynced(policy, key)) return undefined
   if (git?.error !== undefined) return `the tracked files could not be listed (${git.error})`
   if (git) return git.tracked.has(key) ? undefined : SKIP_REASONS.untracked
   return policy.requiresGit
@@ -70,6 +77,17 @@ export function reasonToKeep(
     return isSynced(policy, key) ? SKIP_REASONS.oldRecord : undefined
   // A checkout is not expected to have the untracked files that another one copied.
   return !tracked && modeFor(policy, key) === SEED_TRACKED ? undefined : SKIP_REASONS.missing
+}
+
+/** Returns why a file that the user deleted from the directory that a move left behind stays. */
+export function reasonToKeepDeleted(
+  edits: UserEdits,
+  key: string,
+  isRecorded: boolean,
+): string | undefined {
+  if (edits.isDatabase(key)) return SKIP_REASONS.database
+  if (!edits.isExact && !isRecorded) return SKIP_REASONS.missing
+  return edits.hasSiblings(key) ? undefined : SKIP_REASONS.cleared
 }
 
 /** Whether to request the removal of a recorded file that the client does not have. */

@@ -32,6 +32,15 @@ export interface RecordedFiles {
   readonly isMounted: boolean
 }
 
+export interface MovedFiles {
+  /** The files that a move brought from a directory, indexed by path key. */
+  readonly entries: ReadonlyMap<string, SeedEntry>
+  /** If false, the entries are only the files that are old enough to have been moved. */
+  readonly isExact: boolean
+  /** The volume's directories that have a database's files. */
+  readonly databases: readonly string[]
+}
+
 type StepCall = (step: {
   readonly id: string
   readonly stepId: string
@@ -65,6 +74,18 @@ export class RemoteVolume {
       isMounted ||= page.mounted === true
       offset += page.entries.length
       if (!page.more) return { entries, isUnfinished: page.unfinished, state, isMounted }
+    }
+  }
+
+  /** Returns undefined if the node or a manager is too old. */
+  async listMoved(unchangedUntilMs: number): Promise<MovedFiles | undefined> {
+    const entries = new Map<string, SeedEntry>()
+    for (;;) {
+      const list = { offset: entries.size, unchangedUntilMs }
+      const page = await this.#step(step => this.#control.readSeed({ ...step, list }))
+      if (typeof page.exact !== 'boolean') return undefined
+      for (const entry of page.entries) entries.set(pathKey(entry.path), entry)
+      if (!page.more) return { entries, isExact: page.exact, databases: page.databases }
     }
   }
 

@@ -1,12 +1,13 @@
 import { StackChange, type StackStep } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
+import { sanitizeLine, shellQuote } from '../../../runtime/text.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { locationOf } from '../../../services/model/project-path.ts'
 import { Exit, Failure } from '../../failure.ts'
 import { SKIP_REASONS } from './policy.ts'
 import type { Seed, SeedResult } from './seed-volumes.ts'
-import { describeFiles } from '../../../services/model/seed.ts'
+import { LISTED_FILES, describeFiles } from '../../../services/model/seed.ts'
 
 /** Adds the number of copied and removed files to the plan's steps. */
 export function withSeeded(
@@ -39,10 +40,7 @@ export function seedWarnings(
     const canSync = Object.keys(skipped).some(
       reason => reason !== SKIP_REASONS.oldRecord && reason !== SKIP_REASONS.untracked,
     )
-    if (canSync && seed?.isOutdated)
-      warnings.push(
-        "to overwrite a file in the cluster's data (never do this to a database), deploy with --sync FILE",
-      )
+    if (canSync && (seed?.isOutdated || seed?.left)) warnings.push(syncFileAdvice(seed, skipped))
     else if (canSync && !seed?.synced?.includes(seed.fileName))
       warnings.push(
         `to overwrite and remove files in the cluster's data (never do this to a database), deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
@@ -53,6 +51,16 @@ export function seedWarnings(
       )
     return warnings.map(warning => `${name}: ${warning}`)
   })
+}
+
+/** The rest of the directory that a move left behind is outdated, so each file must be named. */
+function syncFileAdvice({ name, fileName }: Seed, skipped: SeedResult['skipped']): string {
+  const files = Object.values(skipped).flat()
+  const flags = files
+    .slice(0, LISTED_FILES)
+    .map(file => `--sync ${shellQuote(fileName === '' ? sanitizeLine(`${name}/${file}`) : name)}`)
+  const more = files.length > flags.length ? ', and likewise for the other files' : ''
+  return `to overwrite or remove a file in the cluster's data (never do this to a database's data files), run: skein deploy ${flags.join(' ')}${more}`
 }
 
 /** Lists the files that a commit changed without a rollout: those not mounted individually. */

@@ -1,11 +1,12 @@
 // Copies local files into the volumes of a stack ("seeding").
 // @see docs/workloads/host-paths.md#files-from-the-client
 import { statSync } from 'node:fs'
+import { posix } from 'node:path'
 import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { SeedState, describeFiles } from '../../../services/model/seed.ts'
+import { SeedState, describeFiles, isKeyWithin } from '../../../services/model/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
@@ -13,6 +14,7 @@ import { findChanges } from './changes.ts'
 import { forOldRelease, isOldRelease, oldReleasePolicy } from './compat.ts'
 import { withoutPartialUpdate } from './conflicts.ts'
 import { readCheckout } from './git.ts'
+import { type LeftSource, UserEdits } from './left-directory.ts'
 import { SKIP_REASONS, type SeedPolicy } from './policy.ts'
 import { SeedProgress } from './progress.ts'
 import { type RecordedFiles, RemoteVolume } from './remote-volume.ts'
@@ -44,6 +46,8 @@ export interface Seed extends SeedSource, Pick<SeedPolicy, 'synced' | 'requested
   readonly isReadOnly?: boolean
   /** Whether the source is the directory that a move or restore left behind. */
   readonly isOutdated?: boolean
+  /** Set if the client is also on the node where that happened, even for a read-only path. */
+  readonly left?: LeftSource
   /** The files that services mount individually, relative to the source. */
   readonly mountedFiles?: readonly string[]
 }
@@ -102,7 +106,7 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
     if (dryRun && hasCode(error, 'NotFound')) return undefined
     throw error
   })
-  const policy = await policyFor(run, seed, recorded)
+  const policy = await policyFor(run, seed, volume, recorded)
   const special: string[] = []
   const local = await findChanges(files, recorded?.entries ?? new Map(), policy, {
     nowMs: context.clock.now(),
@@ -112,15 +116,19 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   const isOld = recorded !== undefined && isOldRelease(recorded)
   const proposed = isOld ? forOldRelease(local, recorded, policy) : local
   const planned = await planChanges(recorded && volume, proposed, dryRun)
-  rejectConflicts(seed, syncConflicts(planned))
+  rejectConflicts(seed, syncConflicts(planned, policy))
   const [found, safe] = policy.isFirstCopy
     ? [proposed, planned]
     : withoutPartialUpdate(proposed, planned, seed.mountedFiles)
   let plan = safe
   const isChange = !dryRun && !policy.isFirstCopy && changesFiles(plan)
+  const changed = changedFiles(plan)
+  const edited = (policy.edits ? (seed.left?.subpaths ?? []) : []).filter(subpath =>
+    changed.some(path => isKeyWithin(path, subpath)),
+  )
   const mountedFiles = context.attempt
-    ? changedFiles(plan).filter(path => seed.mountedFiles?.includes(path))
-    : []
+    ? changed.filter(path => seed.mountedFiles?.includes(path))
+    : edited
   const begun =
     isChange && !isOld
       ? await api.control.prepareSeed({ ...home, beginsChange: true, mountedFiles })
@@ -131,8 +139,12 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
     run.onChanged?.(seed.fileName === '' ? `${seed.name}/${path}` : seed.name)
   progress.done(found.changes.length)
   progress.end()
-  warnSkipped(context, special)
-  return { ...resultOf(found, plan), ...(isChange && !begun?.version && { isIrreversible: true }) }
+  if (!policy.edits) warnSkipped(context, special)
+  return {
+    ...resultOf(found, plan),
+    ...(edited.length > 0 && { changedMounts: edited.map(path => posix.join(name, path)) }),
+    ...(isChange && !begun?.version && { isIrreversible: true }),
+  }
 }
 
 /** The managers replace a deployed directory with a file only if the directory is empty. */
@@ -161,10 +173,13 @@ function rejectConflicts({ name }: Seed, paths: readonly string[]): void {
 async function policyFor(
   { context, api }: SeedRun,
   seed: Seed,
+  volume: RemoteVolume,
   recorded: RecordedFiles | undefined,
 ): Promise<SeedPolicy> {
   const git = await readCheckout(context, seed)
   const policy = { ...seed, git, isMounted: recorded?.isMounted ?? false }
+  const edits = recorded && (await UserEdits.open(seed, volume))
+  if (edits) return { ...policy, edits }
   if (seed.isOutdated) return { ...policy, requiresGit: SKIP_REASONS.outdated }
   if (recorded && isOldRelease(recorded)) return oldReleasePolicy(api, policy, recorded)
   return { ...policy, isFirstCopy: !recorded || recorded.state === SeedState.FIRST_COPY }

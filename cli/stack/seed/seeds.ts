@@ -1,13 +1,16 @@
 import { statSync } from 'node:fs'
 import { posix } from 'node:path'
-import type { PathLocation } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type PathLocation, v1 } from '../../../proto/index.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
+import { holdsDatabase, NO_RECORDS } from '../../../services/model/databases.ts'
 import {
   locationOf,
   pathBelow,
   projectPathName,
   projectVolume,
 } from '../../../services/model/project-path.ts'
+import type { LeftSource } from './left-directory.ts'
 import type { Seed } from './seed-volumes.ts'
 import { usage } from '../../failure.ts'
 
@@ -47,7 +50,27 @@ export function seedsOf(
       mountedFiles: within(location, files),
       isReadOnly: isReadOnly(located, location),
       isOutdated: isOutdated(located, location),
+      ...leftSource(located, location, posix.resolve(directory, location.name)),
     }))
+}
+
+function leftSource(
+  located: LocatedStack,
+  location: PathLocation,
+  source: string,
+): { readonly left?: LeftSource } {
+  if (!location.left || !bindsClientPath(located, location)) return {}
+  const uses = [...located.stack.services.values()].flatMap(spec => {
+    const task = make(v1.TaskSpec, spec.task ?? {})
+    return (task.container?.mounts ?? []).flatMap(mount => {
+      const below = pathBelow(mount.source, source)
+      const isDatabase = holdsDatabase(task, mount, NO_RECORDS)
+      return below === undefined ? [] : { subpath: below || location.fileName, isDatabase }
+    })
+  })
+  const subpaths = [...new Set(uses.map(({ subpath }) => subpath))]
+  const databases = uses.flatMap(({ subpath, isDatabase }) => (isDatabase ? subpath : []))
+  return { left: { ...location.left, subpaths, databases } }
 }
 
 function isReadOnly({ paths }: LocatedStack, location: PathLocation): boolean {
@@ -64,8 +87,14 @@ function isReadOnly({ paths }: LocatedStack, location: PathLocation): boolean {
  * do the specs bind the client's path although the data is in a volume.
  */
 function isOutdated(located: LocatedStack, location: PathLocation): boolean {
-  const { stack, paths, locations } = located
   if (location.volume === '' || isReadOnly(located, location)) return false
+  return bindsClientPath(located, location)
+}
+
+function bindsClientPath(
+  { stack, paths, locations }: LocatedStack,
+  location: PathLocation,
+): boolean {
   const mounts = [...stack.services.values()].flatMap(({ task }) => task?.container?.mounts ?? [])
   return paths
     .filter(({ name }) => locationOf(name, locations)?.location === location)
@@ -101,7 +130,12 @@ export function syncedPaths(
       )
     if (!location || !isOutdated(located, location)) continue
     const source = posix.resolve(directory, name)
-    if (!given.includes(name) || !statSync(source, { throwIfNoEntry: false })?.isFile())
+    // Naming what the user has deleted there removes it from the volume.
+    const isDeleted = location.left !== null && name !== location.name
+    if (
+      !given.includes(name) ||
+      !(statSync(source, { throwIfNoEntry: false })?.isFile() ?? isDeleted)
+    )
       throw usage(
         `cannot sync ${name}: ${source} has been outdated since its data was moved to volume ${location.volume}; sync single files with --sync FILE, or deploy from a checkout in another directory`,
       )

@@ -5,7 +5,7 @@ import type { SeedChange, SeedChanges } from './changes.ts'
 import type { SeedProgress } from './progress.ts'
 import type { RemoteVolume } from './remote-volume.ts'
 import type { SourceFiles } from './walk.ts'
-import { SKIP_REASONS } from './policy.ts'
+import { SKIP_REASONS, type SeedPolicy, isSynced } from './policy.ts'
 
 const { SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
 /**
@@ -23,6 +23,8 @@ export interface SeedResult {
   readonly skipped: Readonly<Record<string, readonly string[]>>
   /** Set if files were changed that a rollback will not restore. */
   readonly isIrreversible?: true
+  /** The mounts, as in Mount.bindVolume, whose services restart because their files change. */
+  readonly changedMounts?: readonly string[]
 }
 
 export interface SeedTransfer {
@@ -50,7 +52,10 @@ export async function planChanges(
   let isWritten = false
   for (const batch of batches(changes, () => false)) {
     const report = await volume?.plan({ ...requestFor(batch), recordsWrites: !dryRun })
-    batch.forEach((change, at) => actions.set(change, report ? report.actions[at] : SEED_COPY))
+    for (const [at, change] of batch.entries()) {
+      const action = report ? report.actions[at] : SEED_COPY
+      if (action !== SEED_KEEP || !change.isOptional) actions.set(change, action)
+    }
     isWritten ||= report?.state === SeedState.WRITTEN
   }
   return { actions, isWritten }
@@ -70,10 +75,12 @@ export function changedFiles({ actions }: SeedPlan): readonly string[] {
 }
 
 /** Returns the synced paths at which containers made changes that may not be overwritten. */
-export function syncConflicts({ actions }: SeedPlan): readonly string[] {
-  return [...actions].flatMap(([{ entry, mode }, action]) =>
-    mode === SeedMode.SEED_SYNC && action === SEED_KEEP ? keyText(pathKey(entry.path)) : [],
-  )
+export function syncConflicts({ actions }: SeedPlan, policy: SeedPolicy): readonly string[] {
+  return [...actions].flatMap(([{ entry, mode }, action]) => {
+    const key = pathKey(entry.path)
+    const isConflict = mode === SeedMode.SEED_SYNC && action === SEED_KEEP
+    return isConflict && isSynced(policy, key) ? keyText(key) : []
+  })
 }
 
 /** Returns the changes that affect the volume or its record of copied files. */
@@ -126,7 +133,10 @@ export function resultOf({ withheld }: SeedChanges, { actions, isWritten }: Seed
     )
   const kept = having(SEED_KEEP).map(({ entry, mode }) => {
     const isFrozen = isWritten && mode === SeedMode.SEED_UNTIL_WRITTEN
-    const reason = entry.blobIds.length > 0 ? SKIP_REASONS.unknown : SKIP_REASONS.changed
+    const reason =
+      entry.blobIds.length > 0 && !entry.unchangedUntilMs
+        ? SKIP_REASONS.unknown
+        : SKIP_REASONS.changed
     return [pathKey(entry.path), isFrozen ? SKIP_REASONS.written : reason] as const
   })
   const skipped: Record<string, string[]> = {}

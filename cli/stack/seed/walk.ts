@@ -191,6 +191,11 @@ function entryOf(key: string, stat: fs.BigIntStats, nowMs: number): SeedEntry | 
   })
 }
 
+/** Returns when a local entry last changed in any way, or Infinity if that was a moment ago. */
+export function changedAtMs({ stamp }: SeedEntry): number {
+  return stamp === '' ? Infinity : Number.parseInt(stamp.split(':')[1] ?? '', 36) / 1e6
+}
+
 function unreadable(path: string, cause: unknown): Failure {
   const reason = /^\w+: ([^,]+),/.exec((cause as Error).message)?.[1] ?? (cause as Error).message
   return new Failure(`cannot read ${path}: ${reason}`, { cause })

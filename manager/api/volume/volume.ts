@@ -136,7 +136,7 @@ export async function settleVolume(
     ]
     const marks = leavesDirectory ? [] : volume.marks
     tx.update('volume', { ...withCopies(deps, tx, volume, copies), marks })
-    if (leavesDirectory) releaseDirectory(tx, volume.id)
+    if (leavesDirectory) releaseDirectory(tx, volume.id, usedAtMs)
     settleKeptSlot(tx, volume, node.id)
     return volume.id
   })

@@ -40,7 +40,7 @@ export function newHomeObstacle(tx: ReadTx, { volumes, paths }: LostSlotData, no
 export function abandonData(tx: Tx, lost: LostSlotData, home: NewHome): void {
   for (const volume of lost.volumes) {
     tx.update('volume', withNewHome(tx, volume, lost, home))
-    releaseDirectory(tx, volume.id)
+    releaseDirectory(tx, volume.id, home.nowMs)
   }
   for (const volume of pathBackups(tx, lost)) {
     const directory = volume.directory && { ...volume.directory, nodeId: home.nodeId }

@@ -9,6 +9,7 @@ import {
   type PlanDrainRequest,
 } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { withAvailability, withDispensable } from '../../data/slot-data.ts'
@@ -43,7 +44,14 @@ export function planNodeDrain(
   )
   const volumes = volumesOn(run).map((volume): DrainVolume => {
     const { toNodeId = '', obstacle = '' } = groupOf.get(volume.id) ?? {}
-    return { volumeId: volume.id, name: displayName(volume), toNodeId, obstacle }
+    const directory = toNodeId && directoryOn(volume, run.node.id)
+    return {
+      volumeId: volume.id,
+      name: displayName(volume),
+      toNodeId,
+      obstacle,
+      ...(directory && { directory }),
+    }
   })
   const response = {
     steps: withGroupWaits(run, stepsOf(run).toSorted(byName)),

@@ -30,8 +30,11 @@ export async function applyPlan(
   const remarkIds = plan.remarks.map(({ id }) => id)
   const pendingBuilds = dryRun ? unbuiltServices(plan, builtImages) : []
   const request = withinRequestLimit({ ...resolved, builtImages, remarkIds, pendingBuilds })
-  const send = (isDryRun: boolean): Promise<DeployStackResponse> =>
-    control.deployStack({ ...request, dryRun: isDryRun }).catch((error: unknown) => {
+  const send = (
+    isDryRun: boolean,
+    pendingMounts: readonly string[] = [],
+  ): Promise<DeployStackResponse> =>
+    control.deployStack({ ...request, dryRun: isDryRun, pendingMounts }).catch((error: unknown) => {
       throw withSourcePositions(error, plan.places)
     })
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
@@ -40,7 +43,10 @@ export async function applyPlan(
   // The steps for paths come from the dry run. Copying the files creates their volumes, which
   // should still be reported as new.
   const seeded = preview && (await work?.seed(preview.steps.filter(isPath), dryRun))
-  const response = preview && dryRun ? withSkippedBuilds(preview, plan) : await send(false)
+  // Only the comparison of the files shows which services their changes would restart.
+  const planned =
+    dryRun && seeded?.changedMounts.length ? await send(true, seeded.changedMounts) : preview
+  const response = planned && dryRun ? withSkippedBuilds(planned, plan) : await send(false)
   const paths = withProjectFiles(seeded?.steps ?? response.steps.filter(isPath), plan)
   const standingIds = new Set(response.standingRemarkIds)
   const standing = plan.remarks.filter(({ id }) => standingIds.has(id)).map(({ text }) => text)

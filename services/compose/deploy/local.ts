@@ -32,4 +32,6 @@ export interface LocalWork {
 export interface SeededPaths {
   readonly steps: readonly StackStep[]
   readonly warnings: readonly string[]
+  /** See DeployStackRequest.pendingMounts. */
+  readonly changedMounts: readonly string[]
 }

@@ -6,6 +6,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
+import { volumeOfMount } from '../../model/bound-volume.ts'
 import { MOUNT_TYPES } from '../../model/enum-names.ts'
 import type { JsonFieldReader } from '../fields.ts'
 import { LOCALITIES } from './enum-names.ts'
@@ -32,7 +33,7 @@ export function readMount(fields: JsonFieldReader, before: readonly Mount[]): Mo
     'ClusterOptions',
     'cluster volumes (CSI) are not supported; use a regular volume',
   )
-  return {
+  const read = {
     ...mount,
     ...fields.section('BindOptions', given => ({
       bindPropagation: given.text('Propagation'),
@@ -54,6 +55,17 @@ export function readMount(fields: JsonFieldReader, before: readonly Mount[]): Mo
     })),
     imageSubpath: fields.section('ImageOptions', given => given.text('Subpath')),
   }
+  return found && isShownFor(read, found) ? { ...found, readOnly: read.readOnly } : read
+}
+
+/**
+ * Whether the client has sent back the volume mount that it was shown for a moved directory. Old
+ * clients drop the subpath.
+ */
+function isShownFor({ type, source, volumeSubpath }: Mount, stored: Mount): boolean {
+  const volume = stored.type === MountType.BIND ? volumeOfMount(stored) : undefined
+  if (type !== MountType.VOLUME || source !== volume?.name) return false
+  return volumeSubpath === '' || volumeSubpath === volume.subpath
 }
 
 function readVolumeOptions(given: JsonFieldReader, kept: Mount): Partial<Mount> {

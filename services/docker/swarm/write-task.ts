@@ -14,6 +14,7 @@ import { attachedNetworkObject, withPrefix } from './write-network.ts'
 import { resourcesObject } from './write-node.ts'
 import { portObject } from './write-port.ts'
 import { CONDITIONS } from './enum-names.ts'
+import { withUnboundMounts } from '../../model/bound-volume.ts'
 
 /** Related objects that are included in a task's JSON, if available. */
 export interface TaskContext {
@@ -29,7 +30,7 @@ export function taskObject(task: Task, context: TaskContext = {}): Json {
     ID: task.id,
     ...metaOf(task.meta),
     Labels: {},
-    Spec: taskSpecObject(task.spec, spec?.explicitZeroWindow),
+    Spec: taskSpecObject(withUnboundMounts(task).spec, spec?.explicitZeroWindow),
     ServiceID: task.serviceId,
     ...omitEmpty({ Slot: slotOf(task, context), NodeID: task.nodeId }),
     Status: statusObject(task),

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { autoscale, evict } from './capacity-actions.ts'
 import { forceHook, scaleUnshared } from './database-actions.ts'
-import { changeDevice, changeMode } from './edit-actions.ts'
+import { changeDevice, changeMode, editAfterDrain } from './edit-actions.ts'
 import { deployGroup } from './group-actions.ts'
 import { deployDuringMigration } from './migration-actions.ts'
 import { changeNetworks, renameNetworks } from './network-actions.ts'
@@ -260,6 +260,9 @@ const HANDLERS: {
       .some(({ id }) => containers.running(id).some(each => each.node === node))
     return drain(context, node, hasOtherData ? '--move-data' : '')
   },
+
+  'edit-after-drain': context =>
+    editAfterDrain(context, () => drain(context, context.site.manager.name, '--move-data')),
 
   'update-group': deployGroup,
 

@@ -91,6 +91,7 @@ const PARAMETERS: {
   renumber: () => ({}),
   drain: () => ({}),
   'drain-member': () => ({}),
+  'edit-after-drain': () => ({}),
   'update-group': () => ({}),
   move: app => hasVolume(app) && {},
   'back-up': app => hasVolume(app) && {},

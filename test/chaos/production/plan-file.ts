@@ -84,6 +84,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   renumber: {},
   drain: {},
   'drain-member': {},
+  'edit-after-drain': {},
   'update-group': {},
   move: {},
   'back-up': {},

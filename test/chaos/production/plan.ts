@@ -103,6 +103,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'renumber' }
   | { readonly do: 'drain' }
   | { readonly do: 'drain-member' }
+  | { readonly do: 'edit-after-drain' }
   | { readonly do: 'update-group' }
   | { readonly do: 'move' }
   | { readonly do: 'back-up' }

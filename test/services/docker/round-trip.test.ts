@@ -10,6 +10,7 @@ import { MountType, type ServiceSpec, type ServiceSpecInit, v1 } from '../../../
 import { readServiceSpec } from '../../../services/docker/swarm/read-service.ts'
 import { serviceSpecObject } from '../../../services/docker/swarm/write-service.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
+import { withTrueMounts } from '../../../services/model/bound-volume.ts'
 
 const word = fc.stringMatching(/^[a-z][a-z0-9]{0,7}$/)
 const words = fc.array(word, { maxLength: 3 })
@@ -344,3 +345,17 @@ t.test('a spec from another cluster is created from its JSON', async t => {
   )
   t.pass('60 random services')
 })
+
+t.test(
+  'a moved directory is shown as its volume, and sending that back changes nothing',
+  async t => {
+    const bind = { type: MountType.BIND, source: '/srv/a/b', target: '/b', bindVolume: 'a/b' }
+    const task = { container: { image: 'web', mounts: [bind] } }
+    const spec = withDefaults(make(v1.ServiceSpec, { annotations: { name: 'web' }, task }))
+    const json = JSON.stringify(serviceSpecObject(withTrueMounts({ spec }, ['a']).spec))
+    t.match(json, '"Type":"volume","Source":"a","Target":"/b"')
+    // Clients before API 1.45 drop the subpath.
+    for (const text of [json, json.replace('"Subpath":"b",', '')])
+      t.same(readServiceSpec(JSON.parse(text), spec, []).task, spec.task)
+  },
+)

@@ -19,6 +19,7 @@ import { Action } from '../../parts/action.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Shape } from '../../parts/shape.tsx'
 import { drainWarnings } from './drain-model.ts'
+import { becomesVolumeNote } from '../../../services/model/bound-volume.ts'
 
 export const drainCommand = (node: Node, flag: string): string =>
   `skein node drain ${flag && `${flag} `}${shellQuote(nodeReference(node, nodes.value))}`
@@ -109,7 +110,7 @@ function Plan({
       {steps.length + volumes.length > 0 && (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users must be able to scroll it
         <ul class="plan drain-plan" aria-label="Drain preview" tabIndex={0}>
-          {volumes.map(({ volumeId, name, toNodeId, obstacle }) => (
+          {volumes.map(({ volumeId, name, toNodeId, obstacle, directory }) => (
             <li key={volumeId}>
               <Shape look={toNodeId !== '' ? 'running' : obstacle ? 'failed' : 'waiting'} />
               <p>
@@ -119,6 +120,7 @@ function Plan({
                   : obstacle
                     ? `cannot be moved: ${obstacle}`
                     : 'stays on this node'}
+                {directory && `: ${becomesVolumeNote(directory)}`}
               </p>
             </li>
           ))}

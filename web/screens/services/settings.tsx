@@ -2,6 +2,7 @@
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import type { Mount, Resources } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { unboundVolumeNames, withTrueMounts } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { formatNanoCpus } from '../../../services/resource/parse.ts'
 import { tables } from '../../live/store.ts'
@@ -25,7 +26,8 @@ export function ServiceSettings({ service }: { readonly service: ConsoleServiceR
 }
 
 function Settings({ service }: { readonly service: ConsoleServiceRow }) {
-  const { spec, endpoint } = service
+  const unbound = unboundVolumeNames([...tables.volume.value.values()])
+  const { spec, endpoint } = withTrueMounts(service, unbound)
   const task = spec?.task
   const container = task?.container
   if (!task || !container) return null

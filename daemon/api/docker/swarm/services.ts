@@ -22,6 +22,7 @@ import { type DockerApiCall, outOfSequence } from '../call.ts'
 import type { RemovedTaskCache } from './leaving-tasks.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { isCurrentVersion, withRequestedCount } from '../../../../services/docker/swarm/scaling.ts'
+import { trueMountsOf } from '../../../../services/model/bound-volume.ts'
 
 const FILTERS = ['id', 'label', 'mode', 'name', 'runtime'] as const
 const NAME_LETTERS = 'abcdefghijklmnopqrstuvwxyz'
@@ -37,11 +38,13 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       const isCounted = call.strictFlag('status')
       const { services } = await control.listServices({})
       const wanted = services.filter(service => isWanted(service, filters))
-      return okList(wanted, isCounted ? await counted(backend) : serviceObject)
+      const shown = wanted.map(await trueMountsOf(control, wanted))
+      return okList(shown, isCounted ? await counted(backend) : serviceObject)
     }),
     route('GET', '/services/{id}', async call => {
       const isWhole = call.strictFlag('insertDefaults')
-      const service = await getService(call.id)
+      const stored = await getService(call.id)
+      const service = (await trueMountsOf(control, [stored]))(stored)
       const object = serviceObject(service)
       return ok(isWhole ? withEmptyBlocks(object) : withoutDefaults(object, service.spec))
     }),

@@ -1,5 +1,11 @@
 // Ends the use of a directory, once a move or restore has put its data in an engine volume.
-import { type PathCopy, type ServiceSpec, v1 } from '../../../../proto/index.ts'
+import {
+  type LeftDirectory,
+  type PathCopy,
+  type ServiceSpec,
+  v1,
+  type Volume,
+} from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { boundPaths, isWithin } from '../../../../services/model/host-path.ts'
 import { projectKey } from '../../../../services/model/project-path.ts'
@@ -9,12 +15,15 @@ import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { volumeWritability, withDirectoryVolumes } from './mounts.ts'
 import { make } from '../../../../proto/codec.ts'
 
+/** The clock of the volume's new node may be behind the leader's. */
+const CLOCK_MARGIN_MS = 60_000
+
 /**
  * Unbinds the volume, in the transaction that commits its move or restore. The host path records
  * flag the files as outdated, so that no deploy uses them even after the volume has been removed.
  * Unless they are read-only, the node records it too, in case older cluster state is restored.
  */
-export function releaseDirectory(tx: Tx, volumeId: string): void {
+export function releaseDirectory(tx: Tx, volumeId: string, nowMs: number): void {
   const volume = tx.get('volume', volumeId)
   const directory = volume?.directory
   if (!volume || !directory?.nodeId) return
@@ -22,7 +31,11 @@ export function releaseDirectory(tx: Tx, volumeId: string): void {
   const notice = make(v1.VolumeLeftover, { nodeId: directory.nodeId, moveId: volumeId, kind })
   const isReadOnly = volumeWritability(tx).get(nameOf(volume)) === false
   const leftovers = isReadOnly ? volume.leftovers : [...volume.leftovers, notice]
-  tx.update('volume', { ...volume, leftovers, directory: { ...directory, nodeId: '' } })
+  tx.update('volume', {
+    ...volume,
+    leftovers,
+    directory: { ...directory, nodeId: '', leftAtMs: nowMs },
+  })
   const stack = volume.spec?.annotations?.labels[STACK_LABEL] ?? ''
   const prefix = projectKey(stack, '')
   const released = (copy: PathCopy): PathCopy => ({
@@ -33,6 +46,17 @@ export function releaseDirectory(tx: Tx, volumeId: string): void {
   for (const record of tx.list('path'))
     if (isWithin(record.id, directory.path))
       tx.update('path', { ...record, copies: record.copies.map(released) })
+}
+
+/** Returns when the directory was released, or null unless the node has its outdated files. */
+export function leftDirectoryOn(tx: ReadTx, volume: Volume, nodeId: string): LeftDirectory | null {
+  const { directory, lastMove, meta, spec } = volume
+  const copy = tx.get('path', directory?.path ?? '')?.copies.find(each => each.nodeId === nodeId)
+  if (!copy?.outdatedFor || copy.outdatedFor !== spec?.annotations?.labels[STACK_LABEL]) return null
+  const atMs = directory?.leftAtMs
+  if (atMs) return { atMs, unchangedUntilMs: atMs - CLOCK_MARGIN_MS }
+  // 0.5 recorded only the latest move, and containers may have changed files since an earlier one.
+  return lastMove && meta && { atMs: lastMove.endedAtMs, unchangedUntilMs: meta.createdAtMs }
 }
 
 /**

@@ -108,7 +108,13 @@ async function copyData(
   try {
     const changedSinceMs =
       deps.store.view(tx => tx.get('volume', volume.id)?.move?.checkedAtMs) ?? 0
-    const fetch = { fromNodeId, offer, changedSinceMs, last }
+    const fetch = {
+      fromNodeId,
+      offer,
+      changedSinceMs,
+      last,
+      ...(directory && { fromDirectory: true }),
+    }
     await orderNode(deps, toNodeId, { ...order, kind: 'fetch', fetch }, signal, report => {
       isReserved ||= report.reserved
       const copiedBytes = Math.min(report.copiedBytes, totalBytes)

@@ -212,7 +212,7 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
         if (other.move) startSuccessors(tx, other.move)
         rehomeKeptSlot(tx, other)
         tx.update('volume', withMoveCommitted(other, nowMs))
-        releaseDirectory(tx, other.id)
+        releaseDirectory(tx, other.id, nowMs)
       }
     } else endSuccessors(tx, volume, step.error, nowMs)
     const after =
@@ -220,7 +220,7 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
         ? withMoveCommitted(volume, nowMs)
         : withMoveAborted(volume, step.error, nowMs)
     tx.update('volume', after)
-    if (step.do === 'commit') releaseDirectory(tx, id)
+    if (step.do === 'commit') releaseDirectory(tx, id, nowMs)
     return after.move ? undefined : after.lastMove
   }
 

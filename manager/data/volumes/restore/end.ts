@@ -56,7 +56,7 @@ export function commitRestore(
     leftovers: boundedLeftovers(tx, leftovers),
     copies: isElsewhere ? movedCopies(volume, move, nowMs) : volume.copies,
   })
-  releaseDirectory(tx, volume.id)
+  releaseDirectory(tx, volume.id, nowMs)
   if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, id)
 }
 

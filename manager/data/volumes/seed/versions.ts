@@ -25,7 +25,7 @@ export function versionedVolumes(
 
 /**
  * Starts a new version, unless the cluster upgrade is unfinished.
- * @param mountedFiles the changed files whose services the commit's deploy must restart
+ * @param mountedFiles the changed subpaths whose services the deploy must restart
  * @throws StatusError FailedPrecondition during a rollback
  */
 export function beginChange(

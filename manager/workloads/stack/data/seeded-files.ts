@@ -52,24 +52,30 @@ export function deploySeededFiles(
 }
 
 /**
- * Returns the targets of the service's individually mounted files that commits have changed since
- * the newest revision, or since the revision that a rollback restores. Programs typically read such
- * a file only when they start, so the tasks must be replaced.
+ * Returns the targets of the service's mounts whose files have changed since the newest revision,
+ * or since the revision that a rollback restores. Programs typically read such files only when they
+ * start, so the tasks must be replaced. This applies to the individually mounted files that commits
+ * change, and to edits in the directory that a move left behind.
  */
 export function changedFileTargets(
   tx: ReadTx,
-  { name, commit, seedVersions }: DeclaredStack,
+  { name, commit, seedVersions, pendingMounts }: DeclaredStack,
   { spec }: Service,
 ): readonly string[] {
-  if (!spec || (!commit && !seedVersions)) return []
-  return versionedVolumes(tx, name, [spec]).flatMap(volume => {
+  if (!spec) return []
+  const mounts = spec.task?.container?.mounts ?? []
+  if (!commit && !seedVersions && !mounts.some(({ bindVolume }) => bindVolume)) return []
+  const pending = mounts.filter(({ bindVolume }) => pendingMounts?.has(bindVolume))
+  const changed = versionedVolumes(tx, name, [spec]).flatMap(volume => {
+    if (!commit && !seedVersions && !volume.directory) return []
     const since = (seedVersions ?? newestContent(tx, name)?.seedVersions)?.[nameOf(volume)] ?? 0
-    return (spec.task?.container?.mounts ?? []).flatMap(mount => {
+    return mounts.flatMap(mount => {
       const use = volumeOfMount(mount)
       if (use?.name !== nameOf(volume)) return []
       return (volume.seed?.fileVersions[use.subpath] ?? 0) > since ? mount.target : []
     })
   })
+  return [...new Set([...pending.map(({ target }) => target), ...changed])]
 }
 
 function newestContent(tx: ReadTx, stack: string): StackContent | null | undefined {

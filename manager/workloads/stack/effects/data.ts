@@ -16,13 +16,17 @@ import { isServing } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { addTo, groupBy, memoized } from '../../../../runtime/collections.ts'
 import { type DataMount, dataMounts, dataName, holdersOf } from '../../../data/mount-changes.ts'
-import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
+import { volumeOfBind } from '../../../data/volumes/directories/mounts.ts'
+import { boundDirectory, volumeOfMount } from '../../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /** Lists the volumes and paths that the service writes to. */
 export function dataLocations(tx: ReadTx, service: Service): readonly DataLocation[] {
   const mounted = writtenMounts(service).map(({ mount, location }) => {
-    const path = mount.volumeLabels[PATH_LABEL]
+    // The host path of a moved directory is outdated, and is not on the volume's node.
+    const volume = volumeOfBind(tx, mount)
+    const moved = volume && !boundDirectory(volume) ? volume.spec?.annotations?.labels : undefined
+    const path = (moved ?? mount.volumeLabels)[PATH_LABEL]
     const kind = mount.type === MountType.VOLUME && path === undefined ? 'volume' : 'path'
     const unlisted = globalCopies(tx.list('task')).get(location) ?? []
     const nodes = nodeNames(tx, [...homesOf(tx, mount), ...unlisted])

@@ -61,6 +61,8 @@ export interface DeclaredStack {
   readonly prune: boolean
   /** The services whose images a dry run has not built. */
   readonly pendingBuilds?: ReadonlySet<string>
+  /** The values of Mount.bindVolume whose files a dry run has not changed. */
+  readonly pendingMounts?: ReadonlySet<string>
   /** The IDs of the client's remarks about the compose files. */
   readonly remarkIds?: readonly string[]
   /** Whether the user accepts the risks to data that would otherwise reject the deploy. */
@@ -170,6 +172,7 @@ export function declaredStack(
     locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
     pendingBuilds: new Set(request.dryRun ? request.pendingBuilds : []),
+    pendingMounts: new Set(request.dryRun ? request.pendingMounts.filter(Boolean) : []),
     remarkIds: request.remarkIds,
     renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),

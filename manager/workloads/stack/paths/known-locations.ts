@@ -12,6 +12,7 @@ import {
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { isWithin } from '../../../../services/model/host-path.ts'
 import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
+import { leftDirectoryOn } from '../../../data/volumes/directories/release.ts'
 import { findMark } from '../../../data/volumes/marks.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
@@ -85,7 +86,12 @@ function directoryLocation(tx: ReadTx, request: LocatePathsRequest, volume: Volu
     volume.spec?.annotations?.labels ?? {}
   if (nodeId === '') {
     const moved = { movedVolume: nameOf(volume), nodeId: homeNodeIds(volume)[0] ?? '', fileName }
-    return make(v1.PathLocation, { name, path, ...moved })
+    return make(v1.PathLocation, {
+      name,
+      path,
+      ...moved,
+      left: leftDirectoryOn(tx, volume, clientNodeId),
+    })
   }
   const stateOf = (source: string, on: string): PathCopy['state'] =>
     tx.get('path', source)?.copies.find(copy => copy.nodeId === on)?.state ?? MISSING
