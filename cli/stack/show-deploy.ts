@@ -10,6 +10,7 @@ import type { ReportFlags } from '../output/report.ts'
 import { linesText } from '../output/table.ts'
 import type { ValueFlags } from '../output/values.ts'
 import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
+import { warnOfImageVolumes } from '../wait/image-volumes.ts'
 import type { WaitGoal } from '../wait/outcome.ts'
 import { type FailOnFlags, requireUnmarked } from './fail-on.ts'
 import { outcomeFailures } from './outcome.ts'
@@ -88,6 +89,9 @@ export async function showDeploy(
       left(),
       actionOf,
     )
+  const announced = steps.flatMap(({ marks }) => marks.map(({ text }) => text))
+  const updated = services.filter(service => flags.detach !== true && actionOf(service) !== 'keep')
+  await warnOfImageVolumes(context, api, updated, [...response.warnings, ...announced])
   const isAdvised = advisesIgnoring && (await hasFailedMigration(api, services, failures))
   const unchanged = services.filter(service => actionOf(service) === 'keep')
   const isAtomic = atomic && revision && flags.detach !== true

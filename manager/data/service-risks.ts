@@ -1,6 +1,8 @@
 // Finds the risks to data that any change of services can have, whether a deploy or a command.
 import type { Service } from '../../proto/index.ts'
+import type { ResolvedImages } from '../nodes/engines/image-id.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { imageVolumeRisks } from './image-volumes.ts'
 import { changedMountRisks } from './paths/changed-mounts.ts'
 import type { DataRisk } from './risks.ts'
 import { addedReplicaRisks } from './volumes/added-replicas.ts'
@@ -14,13 +16,16 @@ export function serviceRisks(
   tx: ReadTx,
   changed: ReadonlyMap<string, Service | undefined>,
   isRollback = false,
+  images?: ResolvedImages,
 ): readonly DataRisk[] {
   const writers = exclusiveWriterRisks(tx, changed)
   // A rollback restores mounts and replicas that have worked.
   if (isRollback) return writers
   return [
     ...writers,
-    ...[...changed.values()].flatMap(before => (before ? changedMountRisks(tx, before) : [])),
+    ...[...changed.values()].flatMap(before =>
+      before ? [...changedMountRisks(tx, before), ...imageVolumeRisks(tx, before, images)] : [],
+    ),
     ...addedReplicaRisks(tx, changed),
   ]
 }

@@ -187,6 +187,13 @@ export function startsDatabase([program = '', flag = '']: readonly string[]): bo
   return (POSTGRES.test(program) || REDIS.test(program)) && !QUERY_FLAG.test(flag)
 }
 
+/** Whether the spec overrides the directory in which the image's server stores its data. */
+export function setsDataDirectory(task: TaskSpec | null | undefined): boolean {
+  const { command = [], args = [], env = [] } = task?.container ?? {}
+  const hasFlag = wordsOf([...command, ...args]).some(word => ['--dir', '-D'].includes(word))
+  return hasFlag || env.some(entry => entry.startsWith('PGDATA='))
+}
+
 /** Returns where the server in a command line or script stores its data, even if it has none yet. */
 export function configuredDataDirectory({ argv, env, dir }: ProcessConfig): string | undefined {
   const words = wordsOf(argv)

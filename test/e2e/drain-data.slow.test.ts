@@ -1,12 +1,13 @@
 // Goal: a drain takes anonymous and preferred volumes along, and a stack whose data was pruned on
-// its host while it was stopped does not start empty.
+// its host while it was stopped does not start empty. Edits in a moved directory arrive, and a
+// volume that a new image leaves behind is reported.
 // Method: three lab hosts with real engines. The subtests build on each other.
 import t from 'tap'
 import { ensurePackages } from '../lab/install.ts'
 import type { Host } from '../lab/lab.ts'
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
-import { LabProject, sleeper } from './kept-data/project.ts'
+import { IMAGE, LabProject, sleeper } from './kept-data/project.ts'
 
 await ensurePackages(['rsync'])
 const cluster = await clusterFor(t, 'drain-data', { managers: 1 })
@@ -60,4 +61,60 @@ await t.test('a start waits for pruned data until its loss is accepted', async t
     )
     t.ok(accepted.size > 0, `${name} has waited`)
   }
+})
+
+await t.test('edits in a directory arrive after a drain has moved it', async t => {
+  const blog = new LabProject(cluster, h1, 'blog')
+  const read = (): Promise<string> => blog.inside('web', 'cd /config; grep . *; cat /app.ini')
+  const volumes = ['./config:/config', './app.ini:/app.ini']
+  blog.define({ web: sleeper('node.platform.os==linux', { volumes }) })
+  for (const name of ['both', 'gone', 'main', 'state']) blog.write({ [`config/${name}`]: 'v1' })
+  blog.write({ 'app.ini': 'v1' })
+  await blog.deploy()
+  await until(
+    async () => (await skein('volume', 'ls')).match(/blog_path-/g)?.length === 2,
+    30_000,
+    () => skein('volume', 'ls'),
+  )
+  for (const flags of [['--dry-run'], []])
+    t.match(
+      await blog.run(...cluster.command('node', 'drain', '--move-data', ...flags, 'h1')),
+      'directory /srv/blog/config becomes this volume',
+    )
+  await blog.inside('web', 'echo theirs | tee /config/both /config/state')
+  t.notMatch(await blog.deploy(), /skipped|restarts/)
+
+  const before = await blog.container('web')
+  blog.write({ 'config/main': 'v2', 'config/new': 'v2', 'config/both': 'v2', 'app.ini': 'v2' })
+  blog.remove('config/gone')
+  t.match(await blog.deploy('--dry-run'), 'restarts because /config changes')
+  const output = await blog.deploy()
+  t.comment(output)
+  t.match(output, /skipped 1 file \(both\).*skein deploy --sync \.\/config\/both/s)
+  t.not((await blog.container('web')).id, before.id)
+  t.equal(await read(), 'both:theirs\nmain:v2\nnew:v2\nstate:theirs\nv2')
+  await skein('stack', 'rollback', 'blog')
+  t.equal(await read(), 'both:theirs\ngone:v1\nmain:v1\nstate:theirs\nv1')
+
+  await skein('node', 'update', '--availability', 'active', 'h1')
+  await skein('volume', 'move', 'blog_path-config', '--to', 'h1')
+  await blog.deploy('--sync', './config/both')
+  t.equal(await read(), 'both:v2\nmain:v2\nnew:v2\nstate:theirs\nv2')
+  const format = '{{range .Spec.TaskTemplate.ContainerSpec.Mounts}}{{.Type}} {{.Source}} {{end}}'
+  t.match(await skein('service', 'inspect', '-f', format, 'blog_web'), 'volume blog_path-config')
+  t.notMatch(await blog.deploy(), /skipped|restarts/)
+})
+
+await t.test('a deploy names the volume that a new image does not declare', async t => {
+  const store = new LabProject(cluster, h1, 'store')
+  store.define({ db: sleeper('node.hostname==h1', { build: '.' }) })
+  store.write({ Dockerfile: `FROM ${IMAGE}\nVOLUME /srv/store/data` })
+  await store.deploy()
+  await store.inside('db', 'echo orders > /srv/store/data/rows')
+  store.write({ Dockerfile: `FROM ${IMAGE}\nVOLUME /srv/store` })
+  const output = await store.deploy('--build')
+  t.comment(output)
+  t.match(output, /does not declare VOLUME \/srv\/store\/data.*volume \w{64}.*left behind on h1/)
+  await skein('stack', 'rollback', 'store')
+  t.equal(await store.inside('db', 'cat /srv/store/data/rows'), 'orders')
 })

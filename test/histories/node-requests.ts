@@ -20,6 +20,8 @@ export interface AskedNode {
   /** Collects the requests that are not simulated, because they may distort a result. */
   readonly unanswered: string[]
   readonly registryVersion: string
+  readonly imageVolumes: ReadonlyMap<string, readonly string[]>
+  readonly builtImages: ReadonlySet<string>
 }
 
 export function answer(node: AskedNode, request: StreamRequest): Frame {
@@ -49,6 +51,12 @@ function engineResponse(node: AskedNode, { pathname, searchParams }: URL): objec
     const digest =
       /sha256:\w{64}/.exec(pathname)?.[0] ?? `sha256:${sha256(pathname + node.registryVersion)}`
     return { Descriptor: { digest } }
+  }
+  const image = decodeURIComponent(/^\/images\/(.+)\/json$/.exec(pathname)?.[1] ?? '')
+  if (node.builtImages.has(image)) {
+    const Volumes = Object.fromEntries((node.imageVolumes.get(image) ?? []).map(at => [at, {}]))
+    const Id = `sha256:${sha256(image)}`
+    return { Id, RepoTags: [image], RepoDigests: [], RootFS: { Layers: [Id] }, Config: { Volumes } }
   }
   if (pathname === '/_skein/paths') {
     const facts = searchParams.getAll('path').flatMap(path => {

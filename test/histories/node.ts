@@ -41,6 +41,10 @@ export class SimulatedNode extends FakeAgent {
   onAssignments: () => void = () => undefined
   /** Changing this gives every tag another digest. */
   registryVersion = ''
+  /** The paths that images declare with VOLUME, by name. */
+  readonly imageVolumes = new Map<string, readonly string[]>()
+  /** The images that the engine lists. All others are pulled when a task needs them. */
+  readonly builtImages = new Set<string>()
   readonly #options: NodeOptions
 
   constructor(world: World, id: string, disk: Disk, options: NodeOptions) {
@@ -107,8 +111,11 @@ export class SimulatedNode extends FakeAgent {
 
   #anonymousVolumes(task: Task): InitOf<typeof v1.TaskStatus> {
     const names: Record<string, string> = {}
-    for (const { type, source, target } of mountsOf(task)) {
-      if (type !== MountType.VOLUME || source !== '') continue
+    const mounts = mountsOf(task)
+    const declared = this.imageVolumes.get(task.spec?.container?.image ?? '') ?? []
+    for (const target of new Set([...mounts.map(each => each.target), ...declared])) {
+      const listed = mounts.find(each => each.target === target)
+      if (listed && (listed.type !== MountType.VOLUME || listed.source !== '')) continue
       const name = task.storage?.inheritedVolumes[target] ?? sha256(`${task.id} ${target}`)
       this.disk.volume(name).isWritten = true
       names[target] = name

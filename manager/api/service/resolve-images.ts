@@ -185,6 +185,10 @@ class ImageResolver {
     const found = (await this.#onNodes.get(imageOf(spec))) ?? []
     const volumeTargets = found.flatMap(({ json }) => volumeTargetsOf(json as InspectedImage))
     const local = nodeImageOf(imageOf(spec), found)
+    // The nodes' image of that name may be older than the registry's.
+    const pinned = found
+      .map(({ json }) => json as InspectedImage | undefined)
+      .find(image => image && (imageOf(spec).includes('@') || (pin && image.Id === pin.id)))
     const history =
       service &&
       local &&
@@ -195,6 +199,7 @@ class ImageResolver {
       pin: pin && { ...pin, isEmulated, ...(isExact && local && { content: local.exactContent }) },
       running: running?.images ?? [],
       volumeTargets,
+      ...(pinned && { pinnedVolumeTargets: volumeTargetsOf(pinned) }),
       mounted,
     }
   }

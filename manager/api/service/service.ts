@@ -144,7 +144,7 @@ export async function updateService(
     if (next?.spec && requested) checkOrder(tx, next.spec)
     const fileWarnings = requested ? [] : restoreFilesOf(tx, service)
     const changed = new Map([[service.id, service]])
-    const accepted = admitServiceData(tx, service.id, service, request)
+    const accepted = admitServiceData(tx, service.id, service, request, images)
     checkServiceRoutes(tx, changed, nowMs)
     if (group) keepGroups(tx, [group], group.services)
     const reason = `service ${nameOf(service)} was rolled back`

@@ -46,6 +46,8 @@ export interface ResolvedImage {
   readonly mounted?: ReadonlyMap<string, ImageVersion>
   /** The paths that the image declares with VOLUME, if a node has the image. */
   readonly volumeTargets?: readonly string[]
+  /** The same for exactly the version that the tasks will run. Unset if no node has that one. */
+  readonly pinnedVolumeTargets?: readonly string[]
 }
 
 /** Resolved images by service name. */

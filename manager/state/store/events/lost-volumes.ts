@@ -1,4 +1,5 @@
 import type { Service, Task } from '../../../../proto/index.ts'
+import { reportedVolumeChanges } from '../../../../services/model/image-volumes.ts'
 import { hasExplicitMount, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
@@ -36,7 +37,15 @@ export function emitUnusedVolumes(
   if (!task.status?.anonymousVolumes || before?.status?.anonymousVolumes) return
   const { serviceId, serviceName } = task
   const subject = { ...subjectOf('service', serviceId, serviceName), serviceId, serviceName }
-  for (const detail of unusedVolumes(task, facts)) to.tell(subject, 'volume-lost', { detail })
+  const others = task.slot
+    ? facts.tasksOfSlot(serviceId, task.slot)
+    : facts.tasksOnNode(task.nodeId)
+  const changes = reportedVolumeChanges(task, others, nodeNameOf(facts, task.nodeId))
+  const details = [
+    ...unusedVolumes(task, facts),
+    ...changes.flatMap(it => (it.isEvident ? it.text : [])),
+  ]
+  for (const detail of details) to.tell(subject, 'volume-lost', { detail })
 }
 
 /** Describes the volumes that a task first wrote to after its slot had adopted others. */

@@ -35,6 +35,6 @@ function risksOf(tx: ReadTx, { declared, earlier, before }: StackComparison): re
   return [
     ...(declared.outsideWriters ?? []),
     ...leftOverWriterRisks(tx, earlier, before),
-    ...serviceRisks(tx, before, declared.isRollback),
+    ...serviceRisks(tx, before, declared.isRollback, declared.images),
   ]
 }

@@ -10,6 +10,7 @@ import { changesMode, desiredReplicas, isJob } from '../../../../services/model/
 import { dataLeftBehind, interruption } from '../../../../services/model/step-marks.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
+import { imageVolumeWarnings } from '../../../data/image-volumes.ts'
 import { abandonedData, dataMounts } from '../../../data/mount-changes.ts'
 import { CONFIGURED_ORDER } from '../../../gate/handover.ts'
 import { imageOf } from '../../../nodes/engines/image-id.ts'
@@ -74,7 +75,10 @@ export function addServiceEffects(
     const stopsWhole = changesMode(old?.spec, service.spec) && own.order === Order.STOP_FIRST
     const group = stopsWhole ? (earlierGroups.get(id) ?? groups.get(id)) : undefined
     const text = condition + interruptionText(own, group)
+    const bypassed = old ? imageVolumeWarnings(tx, old, declared.images) : []
+    plan.warn(bypassed.map(change => `service ${subject.name}: ${change.text}`))
     const marks = [
+      ...bypassed.flatMap(change => (change.isEvident ? dataLeftBehind(change.text) : [])),
       ...(own.interrupts && !isMarked ? [interruption(text)] : []),
       ...(old && old.spec !== staged.spec
         ? abandonedData(tx, old, staged, passed.get(id))

@@ -14,13 +14,20 @@ import { firstUnplaceable } from '../../scheduler/room.ts'
 import { isServer } from '../data/checks.ts'
 import { quorumWarnings } from '../groups/checks.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
+import { imageVolumeWarnings } from '../../../data/image-volumes.ts'
+import type { ResolvedImages } from '../../../nodes/engines/image-id.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`.
  * @param earlier all services of the stack before the deploy
  * @throws StatusError FailedPrecondition
  */
-export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Service[]): void {
+export function checkUnattended(
+  tx: ReadTx,
+  stack: string,
+  earlier: readonly Service[],
+  images?: ResolvedImages,
+): void {
   const known = new Set(earlier.map(({ id }) => id))
   const all = servicesOf(tx, stack)
   const added = all.filter(each => !known.has(each.id) && isServer(each))
@@ -31,6 +38,7 @@ export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Ser
       current && !current.retiring
         ? [
             ...abandonedData(tx, old, current),
+            ...imageVolumeWarnings(tx, old, images).flatMap(it => (it.isEvident ? it.text : [])),
             ...emptyCopies(tx, old, current),
             ...placementRisks(tx, old, current),
             ...routeRisks(old, current, all),

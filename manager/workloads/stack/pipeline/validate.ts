@@ -26,6 +26,6 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   // Their advice is to force the deploy, which does not help against the other errors. It overrides
   // all of these, so the user has to see them together.
   errors.run(() => checkRisks(tx, comparison))
-  if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier))
+  if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier, comparison.declared.images))
   errors.throwAny()
 }
