@@ -8,7 +8,7 @@ import { FLOW, flow, serveFlow } from '../../support/flow.ts'
 const LIMIT = { timeout: 300_000 }
 t.setTimeout(LIMIT.timeout)
 
-t.test('a flow follows its service', LIMIT, async t => {
+t.test('a flow follows its service', { ...LIMIT }, async t => {
   const cluster = await clusterFor(t, 'udp', { hosts: 1, managers: 1 })
   const host = cluster.firstHost()
   const lost = flow<number>(cluster.lab.client, `follow ${host.address}:7000 2`, 120)
