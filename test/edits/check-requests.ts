@@ -90,9 +90,10 @@ function isCovered(evidence: Evidence, service: string): boolean {
 }
 
 /** Added replicas may happen to be ready before the old task stops, which no plan can promise. */
-function hasGrown({ file, earlier }: Evidence, { name }: StackStep): boolean {
-  const [had, has] = [earlier, file].map(each => each?.services[inFile(name)]?.replicas)
-  return typeof had === 'number' && typeof has === 'number' && has > had
+function hasGrown(evidence: Evidence, { name }: StackStep): boolean {
+  const own = containersOf(evidence, name)
+  const had = readyAt(own, evidence.startMs).length
+  return had > 0 && readyAt(own, evidence.endMs).length > had
 }
 
 /** The mark of a handover is on the successor, and names the service that stops. */

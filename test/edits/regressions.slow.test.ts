@@ -214,6 +214,11 @@ const SEQUENCES: Record<string, readonly Step[]> = {
       { ...CHECKED, dependsOn: [], replicas: 3, version: 2 },
     ]),
   ],
+  'a global service returns to its other nodes before its last task is replaced': [
+    aStep([DATA, { ...ROUTE, replicas: 'global' }]),
+    aStep([{}, { ...ROUTE, ...DATA, replicas: 'global' }], 0, 's2'),
+    aStep([{}, { ...ROUTE, ...DATA, replicas: 'global' }]),
+  ],
   'a failed update is deployed again': [aStep([{}]), aStep([{}], 0, 's1'), aStep([{}], 0, 's1')],
 }
 
@@ -225,6 +230,15 @@ const BLOCKED: Record<string, readonly Step[]> = {
       { ...MEMBER, ...DATA },
       { ...MEMBER, dependsOn: ['s1'] },
     ]),
+  ],
+  'a member that is down takes an address from its only peer, on which an update waits': [
+    aStep([{ ...MEMBER, ...DATA }, { ...MEMBER, networks: { n: 5 } }, { dependsOn: ['s2'] }]),
+    aStep(
+      [{ ...MEMBER, ...DATA }, { ...MEMBER, networks: { n: 5 } }, { dependsOn: ['s2'] }],
+      0,
+      's1',
+    ),
+    aStep([{ ...MEMBER, ...DATA, networks: { n: 5 } }, MEMBER, { dependsOn: ['s2'], version: 2 }]),
   ],
   'a member joins a service that gives its address to a member that it depends on': [
     aStep([
@@ -247,6 +261,6 @@ for (const [name, steps] of Object.entries({ ...SEQUENCES, ...BLOCKED }))
     const faults = results.flatMap(each => each.faults)
     if (!t.same(faults, [])) t.comment(describeSequence(results))
     const verdicts = results.map(({ verdict }) => verdict).join()
-    if (name in BLOCKED) t.equal(verdicts, 'same,blocked')
+    if (name in BLOCKED) t.match(verdicts, /^same,(crashed,)?blocked$/)
     else t.notMatch(verdicts, /also-fresh|blocked/)
   })

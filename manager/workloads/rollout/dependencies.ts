@@ -126,12 +126,13 @@ export function isAnyBlocked(services: readonly string[], find: RolloutInput['fi
 }
 
 /**
- * Whether the task has no node or address, or waits for another service to stop or for the engine's
- * probe. The replacement of a crashed task does not count, because its service has had its chance.
+ * Whether the task has no node or address, or waits for its group, for another service to stop or
+ * for the engine's probe. The replacement of a crashed task does not count, because its service has
+ * had its chance.
  */
 function isBlocked(task: Task, { predecessors }: Service): boolean {
   if (!isDesired(task) || task.crashCount > 0) return false
-  if (awaitsProbe(task)) return true
+  if (awaitsProbe(task) || task.groupWait) return true
   if (observedState(task) < TaskState.ASSIGNED && task.status?.error) return true
   const isPrepared =
     task.desiredState === TaskState.READY && observedState(task) === TaskState.READY

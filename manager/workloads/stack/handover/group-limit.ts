@@ -3,11 +3,15 @@
 // @see docs/design/handover.md#within-a-group
 import { type Service, TaskState, v1 } from '../../../../proto/index.ts'
 import { make } from '../../../../proto/codec.ts'
+import { groupWait, isWorkingMember } from '../../../../services/model/group-members.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isReady } from '../../../../services/model/node.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../../services/model/service.ts'
-import { affectedGroups } from '../../../gate/group.ts'
+import { observedState } from '../../../../services/model/task.ts'
+import { watchConfig } from '../../../../services/model/working-revision.ts'
+import { affectedGroups, storedMembers } from '../../../gate/group.ts'
+import { gapLimit } from '../../../gate/handover.ts'
 import { heldTasks } from '../../../gate/predecessors.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
@@ -18,9 +22,15 @@ export interface GroupExcess {
   readonly group: string
   /** How many members would be down. */
   readonly count: number
-  /** Set if the old holder has `depends_on` on its successor. Otherwise, the two swap holdings. */
-  readonly isDependent: boolean
+  readonly cause: keyof typeof CAUSES
 }
+
+/** Each completes "the successor needs something from the old holder". */
+const CAUSES = {
+  dependency: ', which depends on it',
+  swap: ', which takes something over from it too',
+  outage: ' and is down itself',
+} as const
 
 /** @param old a service that stays in its stack */
 export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExcess | undefined {
@@ -37,7 +47,28 @@ export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExces
     tx.tasksOfService(next.id).some(({ status }) => status?.runningAtMs)
   const count = running.length + Number(isMember)
   const exceeds = (isDependent || (isSwap && isMember)) && count > group.maxUnavailable
-  return exceeds ? { group: group.name, count, isDependent } : undefined
+  return exceeds
+    ? { group: group.name, count, cause: isDependent ? 'dependency' : 'swap' }
+    : undefined
+}
+
+/**
+ * A successor's members that are down return only once the old holder has stopped. This asks the
+ * gate whether they alone would keep it from stopping.
+ */
+export function outageExcess(tx: ReadTx, old: Service, next: Service): GroupExcess | undefined {
+  const stopping = runningTasks(tx, old).slice(0, 1)
+  const [group] = affectedGroups(tx, stopping)
+  if (!group || old.retiring) return undefined
+  const down = storedMembers(tx, group).filter(
+    ({ task }) =>
+      task.serviceId === next.id &&
+      observedState(task) !== TaskState.STARTING &&
+      !isWorkingMember(task, tx.get('node', task.nodeId)),
+  )
+  const limit = Math.max(group.maxUnavailable, gapLimit(watchConfig(old)))
+  const wait = groupWait(group, down, stopping, limit)
+  return wait && { group: group.name, count: down.length + 1, cause: 'outage' }
 }
 
 /** Whether the successor can bind its host ports on nodes that the old holder does not use. */
@@ -56,10 +87,10 @@ export function fitsBeside(tx: ReadTx, old: Service, next: Service): boolean {
 }
 
 export function excessText(old: Service, what: string, excess: GroupExcess): string {
-  const { group, count, isDependent } = excess
-  const cause = isDependent ? 'depends on it' : 'takes something over from it too'
-  const remedy = isDependent
-    ? `to update ${nameOf(old)} first, run: skein service promote ${nameOf(old)}`
-    : `only if the application keeps its quorum, run: skein service update --label-add skein.group.max-unavailable=${count} ${nameOf(old)}`
-  return `it needs ${what} from ${nameOf(old)}, which ${cause}, so ${count} members of group ${group} would be down; ${remedy}`
+  const { group, count, cause } = excess
+  const remedy =
+    cause === 'dependency'
+      ? `to update ${nameOf(old)} first, run: skein service promote ${nameOf(old)}`
+      : `only if the application keeps its quorum, run: skein service update --label-add skein.group.max-unavailable=${count} ${nameOf(old)}`
+  return `it needs ${what} from ${nameOf(old)}${CAUSES[cause]}, so ${count} members of group ${group} would be down; ${remedy}`
 }

@@ -1,6 +1,6 @@
 // Says in a deploy's plan what passes to which service, and when.
 import { make } from '../../../../proto/codec.ts'
-import { type StackStep, v1 } from '../../../../proto/index.ts'
+import { v1 } from '../../../../proto/index.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
@@ -12,7 +12,7 @@ import { losesTasks } from '../effects/order.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { hasServingTask } from './begin.ts'
-import { excessText, fitsBeside, groupExcess } from './group-limit.ts'
+import { excessText, fitsBeside, groupExcess, outageExcess } from './group-limit.ts'
 import type { RecordedHandover } from '../model/holdings.ts'
 import { heirFinder } from './virtual-ips.ts'
 
@@ -49,12 +49,12 @@ export function adviseHandovers(
         : `${old} stops for another service, possibly before ${nameOf(to)} serves ${what}`
       plan.add({
         ...step,
-        ...blockedBy(tx, handover, what),
         details: [`takes over ${what} from ${old}${timingText(handover, isBySlot)}`],
         marks: isInterrupted
           ? [make(v1.StepMark, { kind: v1.StepMark.Kind.INTERRUPTION, text })]
           : [],
       })
+      markBlocked(tx, handover, what, plan)
     }
   }
   markEarlierHandovers(tx, comparison, plan)
@@ -65,15 +65,24 @@ export function adviseHandovers(
   plan.warn(kept.map(old => `service ${nameOf(old)}: ${retirementText(old)}`))
 }
 
-function blockedBy(tx: ReadTx, handover: RecordedHandover, what: string): Partial<StackStep> {
+function markBlocked(
+  tx: ReadTx,
+  handover: RecordedHandover,
+  what: string,
+  plan: StackPlanBuilder,
+): void {
   const [old, next] = [handover.from, handover.to].map(({ id }) => tx.get('service', id))
-  const excess = old && next && interrupts(handover) && groupExcess(tx, old, next)
-  if (!excess) return {}
+  if (!old || !next || !interrupts(handover)) return
+  const excess = groupExcess(tx, old, next) ?? outageExcess(tx, old, next)
+  if (!excess) return
   const needsStop = handover.holdings.some(pair =>
     pair.every(it => it.port && !isMeshPort(it.port)),
   )
   const isBlocked = handover.stopsFirst || (needsStop && !fitsBeside(tx, old, next))
-  return isBlocked ? { blocked: excessText(old, what, excess) } : {}
+  if (!isBlocked) return
+  plan.add({ kind: 'service', name: nameOf(next), blocked: excessText(old, what, excess) })
+  const blocked = `group ${excess.group} cannot spare it while ${nameOf(next)} is down`
+  if (excess.cause === 'outage') plan.add({ kind: 'service', name: nameOf(old), blocked })
 }
 
 /** A pruned service that an earlier deploy has left serving stops once its successor is prepared. */
