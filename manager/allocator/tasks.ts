@@ -9,6 +9,7 @@ import type {
 } from '../../proto/index.ts'
 import { TaskState, v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
+import { matchesEndpoint } from '../../services/model/moving-ports.ts'
 import { displayName, specName } from '../../services/model/object-names.ts'
 import { PortSet } from '../../services/model/port.ts'
 import { isDesired, observedState } from '../../services/model/task.ts'
@@ -136,7 +137,10 @@ function endpointOf(tx: ReadTx, task: Task, service: Service | undefined): Task[
       service.blockedBy ||
         `service ${task.serviceName}: waiting for ports and virtual IPs to be allocated`,
     )
-  if (equal(service.endpoint.spec, spec)) return service.endpoint
+  // A task that differs only in a port which is leaving is up to date, and will not be replaced.
+  const isCurrent =
+    equal(service.endpoint.spec, service.spec?.endpoint ?? null) && matchesEndpoint(spec, service)
+  if (isCurrent || equal(service.endpoint.spec, spec)) return service.endpoint
   if (!service.workingSpec || !equal(service.workingSpec.endpoint, spec)) return task.endpoint
   return { ...service.endpoint, spec, ports: portsOfWorkingTask(tx, service) }
 }

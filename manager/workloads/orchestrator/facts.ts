@@ -26,6 +26,7 @@ import { hasOlderImage } from '../rollout/working.ts'
 import type { ServiceFacts, TaskFacts } from './plan.ts'
 import { isDataHome } from './slot/local-data.ts'
 import { dependentsStopMs, hasUnmetDependencies } from './stopped.ts'
+import { isAllocated, isOverlay } from '../../allocator/allocated.ts'
 import { jointStopWaits } from '../joint-stop/wait.ts'
 
 /** Read once for all the services of a transaction. */
@@ -58,6 +59,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
   failedPeer: undefined,
   sourcesTakenOver: NONE,
   jointStopWait: undefined,
+  lacksWorkingNetwork: false,
   groupedServiceIds: NONE,
   lostJoinIds: NONE,
   missingDataIds: NONE,
@@ -113,8 +115,15 @@ export function serviceFacts(
     failedPeer: failedPeer(tx, service),
     sourcesTakenOver: sourcesTakenOver(tx, service),
     jointStopWait: jointStops().get(service.id),
+    lacksWorkingNetwork: wasStopped && lacksWorkingNetwork(tx, service),
     groupedServiceIds: new Set(grouped.map(task => task.serviceId)),
   }
+}
+
+function lacksWorkingNetwork(tx: ReadTx, { workingSpec }: Service): boolean {
+  return (workingSpec?.task?.networks ?? [])
+    .flatMap(({ target }) => tx.get('network', target) ?? [])
+    .some(network => isOverlay(network) && !isAllocated(network))
 }
 
 export function taskFacts(

@@ -56,6 +56,8 @@ export interface ServiceFacts {
   readonly sourcesTakenOver: ReadonlySet<string>
   /** Set while the outdated tasks have to stop together with those of other services. */
   readonly jointStopWait: Wait | undefined
+  /** Whether the working revision needs a network that a joint stop has yet to create again. */
+  readonly lacksWorkingNetwork: boolean
   /** Which of the service and its sidecars belong to a group. */
   readonly groupedServiceIds: ReadonlySet<string>
 }

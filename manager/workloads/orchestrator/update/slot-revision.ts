@@ -138,6 +138,7 @@ function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
   const live = wanted(slot)
   if (!cannotBePrepared(last) || live.some(task => task !== last && canStay(draft, task)))
     return false
+  if (draft.situation.lacksWorkingNetwork) return false
   if (awaitsUnfencedWriter(draft, slot, last) || awaitsFence(draft, slot)) return false
   const old = slot.tasks.findLast(task => task.nodeId !== '' && runs(draft, task, working))
   if (!old || !(old.status?.runningAtMs || isFailure(old))) return false
