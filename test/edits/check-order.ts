@@ -6,6 +6,7 @@ import {
   containersOf,
   type Evidence,
   fewestReady,
+  hasConverged,
   inSameSlot,
   isRolledBack,
   pendingSteps,
@@ -39,7 +40,7 @@ function orderFault(evidence: Evidence, step: StackStep): string | false {
   )
   if (!effects) return stopped.length > 0 && 'a container stopped'
   const lostCapacity = fewestReady(evidence, own) < Math.min(before.length, after.length)
-  const isFinished = !crashing && !evidence.plan.some(({ blocked }) => blocked)
+  const isFinished = hasConverged(evidence)
   const remains = before.some(old => isToBeReplaced(step, old) && !stopped.includes(old))
   switch (effects.order) {
     case Order.NO_RESTART:

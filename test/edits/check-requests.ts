@@ -5,6 +5,7 @@ import {
   containersOf,
   type Evidence,
   fewestReady,
+  hasConverged,
   inFile,
   inStack,
   isMarked,
@@ -13,10 +14,10 @@ import {
   readyAt,
   serviceSteps,
 } from './evidence.ts'
-import { entryPoints } from './model.ts'
+import { entryPoints, type FileModel } from './model.ts'
 
 export function checkRequests(evidence: Evidence): readonly string[] {
-  const { crashing, plan, samples } = evidence
+  const { samples } = evidence
   const marked = new Set(
     serviceSteps(evidence)
       .flatMap(step => [step, ...pendingSteps(evidence, step)])
@@ -25,7 +26,7 @@ export function checkRequests(evidence: Evidence): readonly string[] {
   const isExcused = (service: string): boolean =>
     marked.has(service) || containersOf(evidence, service).some(crashedWhileReady)
   const faults: string[] = []
-  const hasConverged = !crashing && !plan.some(({ blocked }) => blocked)
+  const isFinished = hasConverged(evidence)
   for (const [key, owner] of entryPoints(evidence.file)) {
     const servicesAt = (index: number): readonly string[] => [
       ...new Set(
@@ -36,17 +37,17 @@ export function checkRequests(evidence: Evidence): readonly string[] {
       ),
     ]
     const [first, last] = [servicesAt(0), servicesAt(-1)]
-    const gapMs = isWithdrawn(evidence, key) ? undefined : firstGap(evidence, key)
+    const gapMs = entryPoints(finalFile(evidence)).has(key) ? firstGap(evidence, key) : undefined
     if (gapMs !== undefined && ![...first, inStack(owner)].some(isExcused))
       faults.push(`requests: ${key} failed after ${gapMs} ms without a mark`)
-    if (hasConverged && last.join() !== inStack(owner))
+    if (isFinished && last.join() !== inStack(owner))
       faults.push(`requests: ${key} leads to [${last.join()}] instead of ${inStack(owner)}`)
   }
   for (const step of serviceSteps(evidence)) {
     if (!isExcused(step.name) && wasDown(evidence, step.name) && !isCovered(evidence, step.name))
       faults.push(`requests: ${step.name} had no ready container, without a mark`)
     if (
-      hasConverged &&
+      isFinished &&
       isMarked(step) &&
       !wasInterrupted(evidence, step) &&
       !hasGrown(evidence, step)
@@ -63,9 +64,8 @@ function firstGap({ samples, startMs }: Evidence, key: string): number | undefin
 }
 
 /** An atomic deploy returns to the last file that converged, without what failed deploys added. */
-function isWithdrawn(evidence: Evidence, key: string): boolean {
-  const { earlier } = evidence
-  return isRolledBack(evidence) && earlier !== undefined && !entryPoints(earlier).has(key)
+function finalFile(evidence: Evidence): FileModel {
+  return (isRolledBack(evidence) && evidence.earlier) || evidence.file
 }
 
 /** The promise excepts the first seconds after a bad release. */
@@ -74,7 +74,9 @@ const crashedWhileReady = (container: Container): boolean =>
 
 function wasDown(evidence: Evidence, service: string): boolean {
   const own = containersOf(evidence, service)
-  const isDeclared = inFile(service) in evidence.file.services
+  const isDeclared = [evidence.file, finalFile(evidence)].every(
+    it => inFile(service) in it.services,
+  )
   return isDeclared && readyAt(own, evidence.startMs).length > 0 && fewestReady(evidence, own) === 0
 }
 

@@ -29,6 +29,10 @@ export const serviceSteps = ({ plan }: Evidence): readonly StackStep[] =>
 export const pendingSteps = ({ unfinished }: Evidence, step: StackStep): readonly StackStep[] =>
   step.replacesTasks ? [] : unfinished.filter(it => it.name === step.name && it.effects?.order)
 
+/** The verdict judges a deploy that has failed, for example because its file works nowhere. */
+export const hasConverged = ({ crashing, plan, exit }: Evidence): boolean =>
+  exit === 0 && !crashing && !plan.some(({ blocked }) => blocked)
+
 export const isRolledBack = ({ plan, crashing }: Evidence): boolean =>
   crashing !== undefined &&
   plan.some(({ effects }) => effects?.onFailure === v1.ServiceEffects.OnFailure.STACK_ROLLS_BACK)

@@ -185,10 +185,10 @@ const SEQUENCES: Record<string, readonly Step[]> = {
     aStep([undefined, { ...MEMBER, ...DATA }, { ...MEMBER, ...HOST, program: 1 }], 0, 's2'),
     aStep([undefined, { ...MEMBER, ...DATA }, { ...MEMBER, ...HOST, program: 1, version: 2 }]),
   ],
-  'an atomic rollback closes a port that a failed deploy has added': [
+  'an atomic rollback removes a port and a service that a failed deploy has added': [
     aStep([ROUTE, {}]),
-    aStep([{ ...ROUTE, ...HOST }, {}], 0, 's2'),
-    { ...aStep([{ ...ROUTE, ...HOST, hasHealthCheck: true }, {}], 0, 's1'), isAtomic: true },
+    aStep([{ ...ROUTE, ...HOST }, {}, {}], 0, 's2'),
+    { ...aStep([{ ...ROUTE, ...HOST, hasHealthCheck: true }, {}, {}], 0, 's1'), isAtomic: true },
   ],
   'a volume has a home before its first write': [
     aStep([MEMBER, MEMBER]),
@@ -264,3 +264,26 @@ for (const [name, steps] of Object.entries({ ...SEQUENCES, ...BLOCKED }))
     if (name in BLOCKED) t.match(verdicts, /^same,(crashed,)?blocked$/)
     else t.notMatch(verdicts, /also-fresh|blocked/)
   })
+
+t.test('a long joint stop starts each service once, and with its host port', async t => {
+  const results = await runSequence([
+    aStep([{}, { ports: { 8080: 'ingress', 8081: 'host' }, ...DATA }, {}, { dependsOn: ['s3'] }]),
+    withNetwork(
+      aStep([MESH, { ports: { 8081: 'host' }, ...DATA }, {}, { dependsOn: ['s3'] }]),
+      'n',
+      { subnet: { id: 0, prefix: 25 } },
+    ),
+  ])
+  t.same(
+    results.flatMap(each => each.faults),
+    [],
+  )
+  const { containers = [], startMs = 0 } = results.at(-1)?.evidence ?? {}
+  const started = containers.filter(({ startedMs }) => startedMs > startMs)
+  t.same(started.map(({ task }) => task.serviceName).toSorted(), [
+    'app_s1',
+    'app_s2',
+    'app_s3',
+    'app_s4',
+  ])
+})
