@@ -23,6 +23,7 @@ const SKIPPED = new Set([
   'workingSpec',
   'watch',
   'rollbackVersion',
+  'dockerRequest',
 ])
 /** Bytes reserved for the "and N more" item of a truncated field list. */
 const MORE_BYTES = 20

@@ -1,4 +1,9 @@
-import type { Service, ServiceSpec, UpdateServiceRequest } from '../../../proto/index.ts'
+import type {
+  DockerRequest,
+  Service,
+  ServiceSpec,
+  UpdateServiceRequest,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { newId } from '../../../runtime/random.ts'
 import { equal } from '../../../runtime/equal.ts'
@@ -50,6 +55,7 @@ import { reserveNamesAfter } from '../../workloads/stack/networks/reserved-names
 import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
 import { restoreFilesOf } from '../../workloads/rollout/returning-files.ts'
 import { keepGroups } from '../../workloads/stack/groups/kept-groups.ts'
+import { withDockerRequest } from '../../../services/docker/swarm/omitted-fields.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -68,6 +74,7 @@ export async function createService(
     readonly spec: ServiceSpec | null
     readonly message?: string
     readonly force?: boolean | undefined
+    readonly dockerRequest?: DockerRequest | null
   },
   caller: Caller,
   commit: (write: (tx: Tx) => void) => Promise<void>,
@@ -80,7 +87,8 @@ export async function createService(
   let notices: readonly string[] = []
   await commit(tx => {
     const nowMs = deps.clock.now()
-    const service = admitNewService(tx, id, requested, { nowMs, images, message })
+    const admitted = admitNewService(tx, id, requested, { nowMs, images, message })
+    const service = withDockerRequest(admitted, request.dockerRequest)
     const moves = withMovedRoutes(tx, service, nowMs, () =>
       saveService(tx, service, authorOf(caller)),
     )
@@ -139,6 +147,11 @@ export async function updateService(
           saveService(tx, next, authorOf(caller), { spec: true }),
         )
       : []
+    if (request.dockerRequest)
+      tx.update(
+        'service',
+        withDockerRequest(tx.resolve('service', service.id), request.dockerRequest),
+      )
     if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)

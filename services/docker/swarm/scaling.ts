@@ -10,7 +10,12 @@ import { type Json, timestamp } from '../json.ts'
 /** Returns the service with the count and the version that Docker clients see. */
 export function withCurrentCount(service: Service): Service {
   const { spec, meta, scaling } = service
-  if (spec?.mode !== 'replicated' || !activeAutoscale(spec)) return service
+  if (spec?.mode !== 'replicated' || !activeAutoscale(spec)) {
+    if (!meta || !service.dockerRequest) return service
+    // A restored cluster can have lower versions than the one that stored the request.
+    const requested = Math.min(service.dockerRequest.version, meta.version)
+    return { ...service, meta: { ...meta, specVersion: Math.max(meta.specVersion, requested) } }
+  }
   return {
     ...service,
     spec: { ...spec, replicated: { replicas: desiredReplicas(spec, scaling) ?? 1 } },

@@ -9,8 +9,6 @@ import type {
 import { specName } from '../../model/object-names.ts'
 import { updateStateName } from '../../model/enum-names.ts'
 import { CATCH_UPS, OVERLAPS } from '../../schedule/enum-names.ts'
-import { withDefaults } from '../../spec/defaults.ts'
-import { equal } from '../../../runtime/equal.ts'
 import { type Json, exactNanoseconds, metaOf, nanoseconds, omitEmpty, timestamp } from '../json.ts'
 import { rolloutConfigObject, rolloutObject } from './rollout.ts'
 import { ENDPOINT_MODES, FAILURE_ACTIONS, UPDATE_ORDERS } from './enum-names.ts'
@@ -63,17 +61,6 @@ export function withEmptyBlocks(service: Json): Json {
   const container = task['ContainerSpec'] as Json
   const TaskTemplate = { Resources: {}, ...task, ContainerSpec: { DNSConfig: {}, ...container } }
   return { ...service, Spec: { ...spec, TaskTemplate } }
-}
-
-/**
- * Omits a RollbackConfig that equals the defaults. Clients receive it only with
- * `insertDefaults=true`.
- */
-export function withoutDefaults(service: Json, stored?: ServiceSpec | null): Json {
-  const { RollbackConfig: rollback, ...spec } = service['Spec'] as Json
-  const usual = updateObject(withDefaults({}).rollback)
-  const isDefault = equal(rollback, usual) && !stored?.rollback?.monitorSet
-  return isDefault ? { ...service, Spec: spec } : service
 }
 
 /** Converts a ServiceSpec to Docker's JSON format. */

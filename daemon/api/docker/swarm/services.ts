@@ -1,5 +1,5 @@
 import { asObject, tryParseJson } from '../../../../runtime/json.ts'
-import type { Service, ServiceSpec } from '../../../../proto/index.ts'
+import type { DockerRequest, Service, ServiceSpec } from '../../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../../runtime/errors.ts'
 import { randomBelow } from '../../../../runtime/random.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
@@ -8,10 +8,11 @@ import type { Json } from '../../../../services/docker/json.ts'
 import { withKeptSubpaths } from '../../../../services/docker/swarm/read-mount.ts'
 import { readServiceSpec } from '../../../../services/docker/swarm/read-service.ts'
 import {
-  serviceObject,
-  withEmptyBlocks,
-  withoutDefaults,
-} from '../../../../services/docker/swarm/write-service.ts'
+  omittedFields,
+  withKeptParallelism,
+  withoutOmitted,
+} from '../../../../services/docker/swarm/omitted-fields.ts'
+import { serviceObject, withEmptyBlocks } from '../../../../services/docker/swarm/write-service.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { modeName } from '../../../../services/model/service.ts'
 import { countReplicas } from '../../../../services/status/replicas.ts'
@@ -39,22 +40,25 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       const { services } = await control.listServices({})
       const wanted = services.filter(service => isWanted(service, filters))
       const shown = wanted.map(await trueMountsOf(control, wanted))
-      return okList(shown, isCounted ? await counted(backend) : serviceObject)
+      return okList(shown, isCounted ? await counted(backend) : listed)
     }),
     route('GET', '/services/{id}', async call => {
       const isWhole = call.strictFlag('insertDefaults')
       const stored = await getService(call.id)
       const service = (await trueMountsOf(control, [stored]))(stored)
-      const object = serviceObject(service)
-      return ok(isWhole ? withEmptyBlocks(object) : withoutDefaults(object, service.spec))
+      if (isWhole) return ok(withEmptyBlocks(serviceObject(service)))
+      return ok(withoutOmitted(service, service.dockerRequest?.omitted ?? ['RollbackConfig']))
     }),
     route('POST', '/services/create', async call => {
-      const unread: string[] = []
-      const requested = await call.read(body => readServiceSpec(body, null, unread), unread)
+      const { spec: requested, body, unread } = await readRequest(call, null)
       const named =
         requested.annotations?.name === '' ? withName(requested, newName(backend)) : requested
       const spec = withCredentials(named, call)
-      const { service, warnings: managerWarnings } = await control.createService({ spec })
+      const dockerRequest = { omitted: omittedFields(body) }
+      const { service, warnings: managerWarnings } = await control.createService({
+        spec,
+        dockerRequest,
+      })
       const warnings = [...managerWarnings, ...ignoredFieldWarnings(unread)]
       return created({ ID: service?.id ?? '', ...(warnings.length > 0 && { Warnings: warnings }) })
     }),
@@ -66,24 +70,8 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       const specVersion = before.meta?.specVersion ?? 0
       const rollback = rollbackOf(call)
       const id = before.id
-      const unread: string[] = []
-      const given = rollback
-        ? null
-        : withCredentials(
-            await call.read(
-              body =>
-                withRequestedCount(
-                  readServiceSpec(body, before.spec, unread),
-                  body,
-                  before,
-                  version,
-                ),
-              unread,
-            ),
-            call,
-          )
-      const supportsSubpaths = atLeast(call.version, '1.45')
-      const spec = given && !supportsSubpaths ? withKeptSubpaths(given, before.spec) : given
+      const update = rollback ? undefined : await readUpdateRequest(call, before, version)
+      const { spec, dockerRequest } = update ?? {}
       // The request does not indicate whether the client explicitly set the image or just resent
       // the current value, so the image is refreshed only on a forced update.
       const refreshImage = (spec?.task?.forceUpdate ?? 0) > (before.spec?.task?.forceUpdate ?? 0)
@@ -92,6 +80,7 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
           id,
           specVersion,
           spec,
+          dockerRequest,
           rollback,
           ...(rollback && { toPrevious: true }),
           refreshImage,
@@ -100,7 +89,7 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
         .catch((error: unknown) => {
           throw rollback ? asDockerError(error, call.id) : error
         })
-      const warnings = [...managerWarnings, ...ignoredFieldWarnings(unread)]
+      const warnings = [...managerWarnings, ...(update?.warnings ?? [])]
       return ok({ Warnings: warnings.length > 0 ? warnings : null })
     }),
     route('DELETE', '/services/{id}', async call => {
@@ -111,6 +100,44 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       return done()
     }),
   ]
+}
+
+const listed = (service: Service): Json =>
+  withoutOmitted(service, service.dockerRequest?.omitted ?? [])
+
+function readRequest(
+  call: DockerApiCall,
+  before: ServiceSpec | null,
+): Promise<{ spec: ServiceSpec; body: unknown; unread: readonly string[] }> {
+  return call.read((body, unread) => ({
+    spec: readServiceSpec(body, before, unread),
+    body,
+    unread,
+  }))
+}
+
+interface ServiceUpdateRequest {
+  readonly spec: ServiceSpec
+  readonly dockerRequest: Pick<DockerRequest, 'omitted'>
+  readonly warnings: readonly string[]
+}
+
+/** @param version the version of the service that the client has read */
+async function readUpdateRequest(
+  call: DockerApiCall,
+  before: Service,
+  version: number,
+): Promise<ServiceUpdateRequest> {
+  const { spec: read, body, unread } = await readRequest(call, before.spec)
+  const given = withCredentials(withRequestedCount(read, body, before, version), call)
+  const supportsSubpaths = atLeast(call.version, '1.45')
+  const complete = supportsSubpaths ? given : withKeptSubpaths(given, before.spec)
+  const { spec, warnings } = withKeptParallelism(complete, body, before)
+  return {
+    spec,
+    dockerRequest: { omitted: omittedFields(body) },
+    warnings: [...warnings, ...ignoredFieldWarnings(unread)],
+  }
 }
 
 /**
@@ -136,7 +163,7 @@ async function counted({ control }: Backend): Promise<(service: Service) => Json
     const own = byService.get(service.id) ?? []
     const { running, desired, completed } = countReplicas(service, own, nodesById)
     return {
-      ...serviceObject(service),
+      ...listed(service),
       ServiceStatus: { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed },
     }
   }

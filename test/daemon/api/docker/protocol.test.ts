@@ -117,7 +117,7 @@ t.test('accepts both filter formats and rejects unknown keys', async t => {
 })
 
 t.test('body keys are case-insensitive, and type errors include the field path', async t => {
-  const { ask } = await dockerApi(t)
+  const { ask, store } = await dockerApi(t)
   const task = { ContainerSpec: { Image: 'nginx:1' } }
   const body = { name: 'py', tasktemplate: task, Mode: { replicated: { Replicas: 2 } } }
   t.equal((await ask('POST', '/services/create', body)).status, 201)
@@ -130,7 +130,8 @@ t.test('body keys are case-insensitive, and type errors include the field path',
   })
   const { Version, Spec } = whole as { Version: { Index: number }; Spec: object }
   t.equal((await ask('POST', `/services/py/update?version=${Version.Index}`, Spec)).status, 200)
-  t.match((await ask('GET', '/services/py')).json, { Version }, 'the service version is unchanged')
+  const { meta } = store.view(tx => tx.resolve('service', 'py'))
+  t.equal(meta?.specVersion, Version.Index, 'the spec is unchanged')
   const refused = async (change: object): Promise<unknown> =>
     (await ask('POST', '/services/create', { ...body, name: 'x', ...change })).json
   t.same(await refused({ TaskTemplate: { ContainerSpec: { Image: 5 } } }), {

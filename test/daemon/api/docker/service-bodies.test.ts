@@ -115,7 +115,7 @@ t.test('a generic resource is requested by number and by name', async t => {
 t.test(
   'the rollback configuration is shown when it was set, or when defaults are requested',
   async t => {
-    const { ask } = await dockerApi(t)
+    const { ask, store } = await dockerApi(t)
     const body = { Name: 'a', TaskTemplate: { ContainerSpec } }
     const RollbackConfig = { Parallelism: 2, Order: 'start-first' }
     await ask('POST', '/services/create', body)
@@ -128,9 +128,9 @@ t.test(
     const { Version } = (await ask('GET', '/services/a')).json as { Version: { Index: number } }
     const sent = await ask('POST', `/services/a/update?version=${Version.Index}`, await spec('a'))
     t.equal(sent.status, 200)
-    t.match(
-      (await ask('GET', '/services/a')).json,
-      { Version },
+    t.equal(
+      store.view(tx => tx.resolve('service', 'a')).meta?.specVersion,
+      Version.Index,
       'sending the response back does not change the service',
     )
   },

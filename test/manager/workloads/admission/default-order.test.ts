@@ -8,10 +8,7 @@ import { composeText } from '../../../../services/compose/write/compose-text.ts'
 import { UPDATE_ORDERS } from '../../../../services/docker/swarm/enum-names.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { readServiceSpec } from '../../../../services/docker/swarm/read-service.ts'
-import {
-  serviceSpecObject,
-  withoutDefaults,
-} from '../../../../services/docker/swarm/write-service.ts'
+import { withoutOmitted } from '../../../../services/docker/swarm/omitted-fields.ts'
 import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { caller } from '../../api/fixture.ts'
 import { routed, routedCluster } from './routed-cluster.ts'
@@ -118,8 +115,7 @@ t.test('Docker clients', async t => {
     return stored('a').spec
   }
   const edit = (fields: Json) => {
-    const { spec } = stored('a')
-    const json = withoutDefaults({ Spec: serviceSpecObject(spec) }, spec)['Spec'] as Json
+    const json = withoutOmitted(stored('a'), ['RollbackConfig'])['Spec'] as Json
     return send({ ...json, UpdateConfig: { ...(json['UpdateConfig'] as Json), ...fields } })
   }
   const first = stored('a').spec
