@@ -3,11 +3,19 @@
 import { ServerResponse, type IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { closeSocket } from './socket-end.ts'
-import type { Clock } from '../../../../runtime/clock.ts'
+import { type Clock, sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { type HttpResponse, drained, send } from '../../http/response.ts'
 import { MAX_BODY_BYTES } from '../../http/request-body.ts'
 import { protocolOf } from '../engines/forward.ts'
+
+/**
+ * The pause between the headers and the output of a container. docker-py reads the headers through
+ * a buffer and then switches to the socket, so it loses output that arrives together with them. An
+ * engine needs some time to produce output, but here it may already be waiting.
+ */
+const HEADERS_ALONE_MS = 50
+const CONTAINER_STREAM = /^application\/vnd\.docker\.(?:raw|multiplexed)-stream/
 
 export interface Upgrade {
   readonly socket: Socket
@@ -91,6 +99,8 @@ export async function sendUpgraded(
   // Each direction closes independently, because a client that has finished sending may still be
   // reading.
   socket.pipe(input)
+  if (CONTAINER_STREAM.test(result.headers?.['content-type'] ?? ''))
+    await sleep(clock, HEADERS_ALONE_MS)
   for await (const chunk of result.stream) {
     if (signal.aborted) break
     if (!socket.write(chunk)) await drained(socket, signal)
