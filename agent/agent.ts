@@ -1,5 +1,6 @@
 import { equal } from '../runtime/equal.ts'
 import type {
+  NetworkTable,
   AgentMessage,
   Assignments,
   ManagerMessage,
@@ -278,6 +279,11 @@ export class Agent {
 
   work(): NodeWork | undefined {
     return this.#worker.work()
+  }
+
+  /** The cluster networks that this node takes part in. */
+  networks(): readonly NetworkTable[] {
+    return [...this.#worker.tables.networks.values()]
   }
 
   status(): AgentStatus {

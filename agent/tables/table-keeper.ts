@@ -95,6 +95,10 @@ export class TableKeeper {
     await Promise.all([this.#monitor?.stop(), this.#journal.stop()])
   }
 
+  get networks(): AgentEndpointTables['networks'] {
+    return this.#tables.networks
+  }
+
   sessionOpened(): void {
     this.#marks.reset()
     this.#monitor?.probeAllPeers(false)

@@ -9,12 +9,15 @@ import { writtenVolumes } from './task-shutdown.ts'
 /** The engine's default host name. */
 export const shortContainerId = (id: string): string => id.slice(0, 12)
 
+/** Matches the engine's socket, Skein's Docker API sockets, and the directory of the latter. */
+const DOCKER_SOCKET = /\/docker\.sock$|\/run\/skein(?:\/|\/(?:skein|local)\.sock)?$/
+
 /** Whether Skein may choose the container's host name. */
 export function hasDefaultHostname(spec: TaskSpec | null | undefined): boolean {
   const container = spec?.container
   if (!container || container.hostname !== '') return false
-  // Clients of the engine use their host name to inspect their own container.
-  if (container.mounts.some(({ source }) => source.endsWith('/docker.sock'))) return false
+  // Clients of the Docker API use their host name to inspect their own container.
+  if (container.mounts.some(({ source }) => DOCKER_SOCKET.test(source))) return false
   // In the other modes, the name comes from the owner of the network namespace.
   return container.networkMode === '' || container.networkMode === 'none'
 }

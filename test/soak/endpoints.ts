@@ -1,7 +1,7 @@
 // Lists all of Skein's routes and RPCs, read from Skein's own route tables.
 import { SOCKETS, routesOf } from '../../daemon/api/console/site.ts'
 import { backend } from '../../daemon/api/docker/backend.ts'
-import { localRoutes } from '../../daemon/api/docker/local-routes.ts'
+import { localRoutes } from '../../daemon/api/docker/per-node/routes.ts'
 import type { DockerRoute } from '../../daemon/api/docker/router.ts'
 import { dockerRoutes } from '../../daemon/api/docker/routes.ts'
 import { LOGIN_ROUTES } from '../../daemon/api/https/server.ts'
@@ -27,7 +27,7 @@ const PROXY_CASES = [
 export function dockerTables(): Readonly<Record<'docker' | 'node', readonly DockerRoute[]>> {
   // The handlers are never called, so a stub backend is enough.
   const unused = backend({ clock: systemClock, local: {}, nodeId: () => '' } as never)
-  return { docker: dockerRoutes(unused), node: localRoutes(unused, []) }
+  return { docker: dockerRoutes(unused), node: localRoutes(unused, [], () => []) }
 }
 
 /**

@@ -1,6 +1,7 @@
 // This node's Docker API routes. The module is loaded on the first request, because most workers
 // never receive one.
 import Dockerode from 'dockerode'
+import type { NetworkTable } from '../../../proto/index.ts'
 import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostFiles } from '../../../runtime/host-files.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
@@ -15,7 +16,7 @@ import { Router } from '../http/router.ts'
 import { controlOf, engineFramesOf, localHandlers, logsOf } from '../local/local.ts'
 import { type BackendDeps, backend } from './backend.ts'
 import { distributionOf } from './images/distribution.ts'
-import { localRoutes } from './local-routes.ts'
+import { localRoutes } from './per-node/routes.ts'
 import type { DockerRouter } from './router.ts'
 import { dockerRoutes } from './routes.ts'
 
@@ -27,7 +28,8 @@ export function nodeRouters(
   const behind = backend(dockerBackend(node, deps))
   const root = { who: 'root', from: 'local', via: 'docker' } as const
   const cluster = auditedRoutes(dockerRoutes(behind), deps.audit, root)
-  return { cluster: new Router(cluster), local: new Router(localRoutes(behind, cluster)) }
+  const tables = (): readonly NetworkTable[] => node.membership?.working?.agent.networks() ?? []
+  return { cluster: new Router(cluster), local: new Router(localRoutes(behind, cluster, tables)) }
 }
 
 /** Returns the node's dependencies that the Docker API routes use. */

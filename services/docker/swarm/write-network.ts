@@ -51,8 +51,8 @@ export function networkObject(network: Network): Json {
     ConfigOnly: false,
     Containers: scopeOf(network) === 'local' ? {} : null,
     Options: {
-      ...spec?.driverOptions,
       ...(network.encrypted || spec?.encrypted === true ? { encrypted: '' } : {}),
+      ...spec?.driverOptions,
     },
     Labels: spec?.annotations?.labels ?? {},
     ...omitEmpty({
@@ -65,6 +65,16 @@ export function networkObject(network: Network): Json {
       BlockedBy: network.blockedBy,
     }),
   }
+}
+
+/**
+ * Like networkObject(), for Docker clients. Options that a client has set are returned without the
+ * cluster's default encryption, which a declarative client would try to remove.
+ */
+export function requestedNetworkObject(network: Network): Json {
+  const { driverOptions = {}, encrypted } = network.spec ?? {}
+  const isExact = Object.keys(driverOptions).length > 0 && !encrypted
+  return { ...networkObject(network), ...(isExact && { Options: driverOptions }) }
 }
 
 /**

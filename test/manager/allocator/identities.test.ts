@@ -90,6 +90,9 @@ t.test('a new slot derives its host name, so it also survives removal', async t 
     { hostname: 'own' },
     { networkMode: 'host' },
     { mounts: [volume('v'), socket] },
+    ...['/run/skein', '/run/skein/local.sock', '/var/run/skein/skein.sock'].map(source => ({
+      mounts: [volume('v'), { ...socket, source }],
+    })),
   ]
   for (const [at, container] of exempt.entries())
     t.equal(s.task(await s.add(`other${at}`, container)).storage?.hostname, undefined)

@@ -26,16 +26,34 @@ export function wildcardDrills(): readonly Drill[] {
   return [...rejected, ...node.map(({ method, path }) => passedOn(method, path))]
 }
 
+/** The path and status for each route that the node-local socket does not simply forward. */
+const TRANSLATED: Readonly<Record<string, readonly [path: string, status: number]>> = {
+  'GET /info': ['/info', 200],
+  'GET /containers/json': ['/containers/json', 200],
+  'GET /containers/{id+}/json': ['/containers/unknown/json', 404],
+  'GET /system/df': ['/system/df', 200],
+  'GET /events': ['/events?since=1&until=2', 200],
+  'GET /networks': ['/networks', 200],
+  'GET /networks/{id}': ['/networks/ingress', 200],
+  'DELETE /networks/{id}': ['/networks/unknown', 404],
+  'POST /networks/{id}/connect': ['/networks/unknown/connect', 404],
+  'POST /networks/{id}/disconnect': ['/networks/unknown/disconnect', 404],
+}
+
 function passedOn(method: string, route: string): Drill {
-  const isInfo = route === '/info'
+  const [path, status] = TRANSLATED[`${method} ${route}`] ?? [
+    route.replace('{rest+}', 'unknown') + NO_CONTENT,
+    204,
+  ]
   const request: HttpRequest = {
     method,
-    path: `/v${STAND_IN_VERSION}${route.replace('{rest+}', 'unknown')}${isInfo ? '' : NO_CONTENT}`,
+    path: `/v${STAND_IN_VERSION}${path}`,
+    ...(route.endsWith('connect') && { body: { Container: 'unknown' } }),
   }
   return {
     endpoints: [`node ${method} ${route}`],
     mode: 'stand-in',
-    run: ({ via }) => via.nodeDocker.send(request, isInfo ? 200 : 204),
+    run: ({ via }) => via.nodeDocker.send(request, status),
     abandon: turn => abandonHttp(turn.via.nodeDocker, request, turn),
   }
 }

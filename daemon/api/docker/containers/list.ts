@@ -2,6 +2,7 @@
 // state for unresponsive nodes.
 import type { Node, Task } from '../../../../proto/index.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
+import { asObject } from '../../../../runtime/json.ts'
 import { filterInSlices, mapInSlices } from '../../../../runtime/pace.ts'
 import {
   CONTAINER_FILTERS,
@@ -146,13 +147,16 @@ function isOf(node: Node, filters: DockerFilters): boolean {
   return filters.exact('node', node.id, nodeName(node))
 }
 
-function isTask({ Labels: labels }: Row, filters: DockerFilters): boolean {
+export function isTask({ Labels: labels }: Json, filters: DockerFilters): boolean {
   const wanted = filters.booleanValue('is-task')
-  return wanted === undefined || wanted === ((labels?.['com.docker.swarm.service.id'] ?? '') !== '')
+  return (
+    wanted === undefined ||
+    wanted === ((asObject(labels)['com.docker.swarm.service.id'] ?? '') !== '')
+  )
 }
 
 /** Matches a network name or ID prefix. */
-function isOnNetwork({ NetworkSettings: settings }: Row, filters: DockerFilters): boolean {
+export function isOnNetwork({ NetworkSettings: settings }: Json, filters: DockerFilters): boolean {
   const networks = (settings as { readonly Networks?: Readonly<Record<string, Json>> }).Networks
   return filters.any('network', value =>
     Object.entries(networks ?? {}).some(

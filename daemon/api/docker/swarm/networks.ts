@@ -10,7 +10,7 @@ import {
   driverOf,
   engineNetworkObject,
   membersOf,
-  networkObject,
+  requestedNetworkObject,
   scopeOf,
 } from '../../../../services/docker/swarm/write-network.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
@@ -24,7 +24,15 @@ import { localEngine } from '../engines/local-engine.ts'
 import { removeWhenFree } from './remove.ts'
 import { type DockerRoute, route } from '../router.ts'
 
-const FILTERS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'] as const
+export const NETWORK_FILTERS = [
+  'dangling',
+  'driver',
+  'id',
+  'label',
+  'name',
+  'scope',
+  'type',
+] as const
 const TYPES = ['builtin', 'custom']
 /** Driver options that are supported on cluster networks. */
 const SUPPORTED_OPTIONS = /^(?:encrypted|com\.docker\.network\.driver\.mtu)$/
@@ -41,7 +49,7 @@ const ALLOCATION_POLL_MS = 25
  * addresses.
  */
 const BRIDGE_LIMIT_MS = 1_000
-const isBuiltInNetwork = (name: string): name is (typeof ENGINE_NETWORKS)[number] =>
+export const isBuiltInNetwork = (name: string): name is (typeof ENGINE_NETWORKS)[number] =>
   (ENGINE_NETWORKS as readonly string[]).includes(name)
 
 export function networkRoutes(backend: Backend): readonly DockerRoute[] {
@@ -49,15 +57,9 @@ export function networkRoutes(backend: Backend): readonly DockerRoute[] {
   const self = localEngine(backend)
   return [
     route('GET', '/networks', async call => {
-      const filters = call.filters(FILTERS)
-      const [{ networks }, used] = await Promise.all([
-        control.listNetworks({}),
-        filters.has('dangling') ? usedNetworks(backend) : new Set<string>(),
-      ])
+      const filters = call.filters(NETWORK_FILTERS)
+      const wanted = await wantedNetworks(backend, filters)
       const dangling = filters.booleanValue('dangling')
-      const wanted = networks
-        .filter(network => isWanted(network, filters))
-        .filter(({ id }) => dangling === undefined || used.has(id) !== dangling)
       const engines = dangling === undefined ? ENGINE_NETWORKS.filter(engineWanted(filters)) : []
       const bridge = engines.includes('bridge')
         ? await localBridge(backend, call, await self())
@@ -65,7 +67,7 @@ export function networkRoutes(backend: Backend): readonly DockerRoute[] {
       return okList([...wanted, ...engines], each =>
         typeof each === 'string'
           ? { ...engineNetworkObject(each, 'local'), ...(each === 'bridge' && bridge) }
-          : networkObject(each),
+          : requestedNetworkObject(each),
       )
     }),
     route('GET', '/networks/{id}', call => inspect(backend, call)),
@@ -100,6 +102,21 @@ export function networkRoutes(backend: Backend): readonly DockerRoute[] {
   ]
 }
 
+/** Returns the cluster networks that match the filters. */
+export async function wantedNetworks(
+  backend: Backend,
+  filters: DockerFilters,
+): Promise<readonly Network[]> {
+  const [{ networks }, used] = await Promise.all([
+    backend.control.listNetworks({}),
+    filters.has('dangling') ? usedNetworks(backend) : new Set<string>(),
+  ])
+  const dangling = filters.booleanValue('dangling')
+  return networks
+    .filter(network => matchesNetworkFilters(network, filters))
+    .filter(({ id }) => dangling === undefined || used.has(id) !== dangling)
+}
+
 /**
  * Converts a name conflict to Docker's exact error message, which scripts use to detect that a
  * network already exists.
@@ -118,7 +135,7 @@ async function inspect(backend: Backend, call: DockerApiCall): Promise<HttpRespo
   try {
     const network = await allocatedNetwork(backend, call)
     if (!network) return ok(null)
-    const object = networkObject(network)
+    const object = requestedNetworkObject(network)
     // A network that is reported as a bridge network also matches the `swarm` scope, because
     // services can use it.
     const scope = call.text('scope') || object['Scope']
@@ -208,7 +225,7 @@ async function prune(backend: Backend, call: DockerApiCall): Promise<HttpRespons
   return ok({ NetworksDeleted: deleted } satisfies Json)
 }
 
-function isWanted(network: Network, filters: DockerFilters): boolean {
+export function matchesNetworkFilters(network: Network, filters: DockerFilters): boolean {
   return (
     !isHidden(network) &&
     matches(filters, 'id', network.id) &&
