@@ -24,6 +24,7 @@ const PROGRAMS = {
   prometheus: 'prometheus',
   'prometheus-alertmanager': 'prometheus-alertmanager',
   procps: 'sysctl',
+  'python3-docker': '/usr/lib/python3/dist-packages/docker',
   'util-linux': 'nsenter',
   curl: 'curl',
   haproxy: 'haproxy',

@@ -130,6 +130,14 @@ const DEPENDENCIES: readonly TestDependency[] = [
     files: /^test\/e2e\/how-to\/staging\./,
     fetch: log => preloadStandIns(testedEngines(), log, DJANGO_APPLICATION),
   },
+  {
+    files: /^test\/e2e\/docker\/tools\./,
+    packages: ['python3-docker'],
+    conda: 'OpenTofu',
+    fetch: async log => {
+      for (const name of ['opentofu', 'terraform-provider-docker']) await condaPackage(name, log)
+    },
+  },
   { files: /^test\/e2e\/volume-move\./, packages: ['docker-compose'] },
   { files: /^test\/e2e\/hosts\./, fetch: guestImage },
   { files: /^test\/e2e\/firewall\./, fetch: firewallFiles },

@@ -64,6 +64,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   laptop: '10.80.187',
   'limited-role': '10.80.173',
   clients: '10.80.58',
+  tools: '10.80.140',
   isolation: '10.80.146',
   streams: '10.80.73',
   paths: '10.80.74',
