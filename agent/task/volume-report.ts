@@ -1,5 +1,6 @@
 import { type AnonymousVolumes, type Task, TaskState } from '../../proto/index.ts'
 import type { Observation } from '../executor/types.ts'
+import { isStepTask } from '../../services/model/pre-start.ts'
 
 /**
  * Returns the anonymous volumes that outlive the task. Returns null if the task does not keep its
@@ -24,5 +25,7 @@ export function hasUnreportedVolumes(task: Task, seen: Observation): boolean {
 
 /** Whether the task's container must be removed without its anonymous volumes. */
 export function leavesVolumes(task: Task, seen: Observation): boolean {
+  // A step mounts its service's volumes by name, so they survive in any case.
+  if (isStepTask(task)) return false
   return Object.keys(volumeReport(task, seen)?.names ?? {}).length > 0
 }

@@ -4,6 +4,8 @@ import type { CommandContext } from '../context.ts'
 import { registryAuth, storedCredentials } from '../registry-auth.ts'
 import { resolveImage } from '../registry.ts'
 import type { Flags } from '../spec/flags.ts'
+import { stepImagesOf, withStepImages } from '../../services/model/pre-start.ts'
+import { withRegistryAuth } from '../../services/spec/credentials.ts'
 
 /**
  * Applies `--resolve-image` and `--with-registry-auth` to a spec. Without the latter, an update
@@ -19,7 +21,7 @@ export async function withImageFlags(
   return flags.bool('withRegistryAuth') === true ? withStoredAuth(context, pinned) : pinned
 }
 
-/** Adds the credentials that `docker login` stored for the image's registry, if there are any. */
+/** Adds the credentials that `docker login` stored for the registries of the spec's images. */
 export async function withStoredAuth(
   context: CommandContext,
   spec: ServiceSpec,
@@ -27,9 +29,15 @@ export async function withStoredAuth(
   const container = spec.task?.container
   if (spec.task === null || !container) return spec
   const auth = await registryAuth(context, container.image)
-  if (auth === '') return spec
-  const pull = { policy: container.pull?.policy ?? '', registryAuth: auth }
-  return { ...spec, task: { ...spec.task, container: { ...container, pull } } }
+  const logins = new Map<string, string>()
+  for (const { name } of stepImagesOf(container))
+    logins.set(name, await registryAuth(context, name))
+  const withSteps = withStepImages(container, image => ({
+    ...image,
+    registryAuth: logins.get(image.name) ?? '',
+  }))
+  const result = { ...spec, task: { ...spec.task, container: withSteps } }
+  return auth === '' ? result : withRegistryAuth(result, auth)
 }
 
 /**

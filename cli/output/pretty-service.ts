@@ -63,7 +63,7 @@ export function prettyService(service: Service, networkName: (id: string) => str
             ['Message', service.rollout.message],
           ],
     ],
-    ['Phases', phaseTexts(spec.rollout).join('; ') || undefined],
+    ['Phases', phaseTexts(spec).join('; ') || undefined],
     [
       'Placement',
       [

@@ -83,7 +83,9 @@ export function buildNameWarnings(stack: Stack, readFile: ReadFile): readonly st
 
 function imagesOfSpec(spec: ServiceSpecInit): readonly string[] {
   const mounts = mountsOf(spec).filter(({ type }) => type === MountType.IMAGE)
-  return [spec.task?.container?.image ?? '', ...mounts.map(({ source }) => source ?? '')]
+  const { image, preStart } = spec.task?.container ?? {}
+  const steps = (preStart?.steps ?? []).flatMap(step => step.image?.name ?? [])
+  return [image ?? '', ...mounts.map(({ source }) => source ?? ''), ...steps]
 }
 
 /** A generated name already contains the stack's name. */
@@ -140,6 +142,12 @@ function renamedSpec(spec: ServiceSpecInit, rename: Rename): ServiceSpecInit {
   const mounts = mountsOf(spec).map(mount =>
     mount.type === MountType.IMAGE ? { ...mount, source: rename(mount.source ?? '') } : mount,
   )
+  const steps = spec.task?.container?.preStart?.steps?.map(step =>
+    step.image ? { ...step, image: { name: rename(step.image.name ?? '') } } : step,
+  )
   const labels = { ...spec.annotations?.labels, [IMAGE_LABEL]: image }
-  return { ...withContainer(spec, { image, mounts }), annotations: { ...spec.annotations, labels } }
+  return {
+    ...withContainer(spec, { image, mounts, ...(steps && { preStart: { steps } }) }),
+    annotations: { ...spec.annotations, labels },
+  }
 }

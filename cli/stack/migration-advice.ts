@@ -4,6 +4,7 @@ import { IGNORE_ERRORS_FLAG, migrationNames } from '../../services/model/migrati
 import { displayName } from '../../services/model/object-names.ts'
 import type { Api } from '../connection.ts'
 import { Exit, Failure } from '../failure.ts'
+import { hasHookBefore } from '../../services/model/pre-start.ts'
 
 const ADVICE = `to continue despite the error of a migration or hook, deploy again with ${IGNORE_ERRORS_FLAG}`
 /** With these codes, the wait has ended before a task failed. */
@@ -34,7 +35,7 @@ export function withMigrationAdvice(failures: readonly Failure[]): readonly Fail
 }
 
 async function hasFailedHook({ control }: Api, { id, spec }: Service): Promise<boolean> {
-  if (!spec?.rollout?.before && !spec?.rollout?.after) return false
+  if (!hasHookBefore(spec) && !spec?.rollout?.after) return false
   // The deploy's own error matters more than one from this query.
   const response = await control.getService({ id }).catch(() => undefined)
   const { reason, reports = [] } = response?.service?.rollout ?? {}

@@ -5,6 +5,7 @@ import { byAge, isDesired, isSameSlot, observedState } from '../../services/mode
 import type { ReadTx, Tx } from './store/types.ts'
 import { isJob } from '../../services/model/service.ts'
 import { mayWrite } from './store/log-format.ts'
+import { isStepTask } from '../../services/model/pre-start.ts'
 
 /** Maximum number of slots whose volumes are kept. It bounds the size of the service. */
 export const KEPT_SLOTS_MAX = 1_000
@@ -17,7 +18,9 @@ const RECORD_CHARS_MAX = 400_000
 export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   const names = task.status?.anonymousVolumes?.names
   if (!names || Object.keys(names).length === 0) return
-  const service = tx.get('service', task.serviceId)
+  // A `pre_start` step prepares the volumes of its service's slot.
+  const isStep = isStepTask(task)
+  const service = tx.get('service', ((isStep && task.oneOffSource) || task).serviceId)
   if (!service?.spec || isJob(service.spec) || !mayWrite(tx, 'keptVolumes')) return
   // A node reports volumes without being asked once they have data.
   const kept = service.keptVolumes ?? { slots: [], renewal: 0 }
@@ -28,12 +31,15 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   // Volumes that the task does not mount stay recorded, because a rollback may need them.
   const earlier = known?.nodeId === nodeId && !isRenewed ? known.volumes : {}
   if (Object.entries(names).every(([target, name]) => earlier[target] === name)) return
-  if (known && !hasTakenOver(tx, before, task)) return
+  // A step only adds volumes, because the previous revision may still be using the recorded ones.
+  const isAdded = known?.nodeId === nodeId && !isRenewed
+  if (known && !(isStep ? isAdded : hasTakenOver(tx, before, task))) return
   // The slot of a global service ends with its node.
   const others = kept.slots.filter(
     each => each !== known && (each.slot !== 0 || tx.get('node', each.nodeId)),
   )
-  const slots = [...others, { slot, nodeId, predatesRenewal, volumes: { ...earlier, ...names } }]
+  const volumes = isStep ? { ...names, ...earlier } : { ...earlier, ...names }
+  const slots = [...others, { slot, nodeId, predatesRenewal, volumes }]
   if (slots.length > KEPT_SLOTS_MAX || JSON.stringify(slots).length > RECORD_CHARS_MAX) return
   tx.update('service', { ...service, keptVolumes: { ...kept, slots } })
 }

@@ -12,7 +12,7 @@ export const FILE = keys(
   {
     models:
       'not supported in a cluster; run the model server as a service and pass its address in "environment"',
-    jobs: 'not supported; define each job as a service with deploy.mode: replicated-job',
+    jobs: 'not supported because this section is still a proposal; define each job as a service with deploy.mode: replicated-job, and give it x-skein.schedule to run it at set times',
   },
 )
 
@@ -34,7 +34,7 @@ export const SERVICE = keys(
   `image build volumes_from command entrypoint environment env_file label_file ports volumes
    networks configs secrets depends_on labels user devices tmpfs dns dns_search dns_opt logging security_opt
    pull_policy network_mode gpus memswap_limit mem_swappiness mem_limit mem_reservation cpus
-   cpu_quota cpu_period pids_limit expose profiles restart scale deploy extends
+   cpu_quota cpu_period pids_limit expose profiles restart scale deploy extends pre_start
    ${FIELD_KEYS.join(' ')}`,
   {
     container_name: 'used only as a network alias; the cluster generates container names',
@@ -68,8 +68,6 @@ export const SERVICE = keys(
     dockerfile: 'this version 1 key is not supported; use build.dockerfile instead',
     models:
       'not supported because the cluster has no model runner; run the model server as a service and pass its address in "environment"',
-    pre_start:
-      'not supported; run the command in the entrypoint, or in a separate service that this one depends on with service_completed_successfully',
     provider:
       'not supported because providers are docker compose plugins that run on a single host; run the dependency in a container, or create it beforehand and pass its address in "environment"',
     use_api_socket:
@@ -77,6 +75,10 @@ export const SERVICE = keys(
   },
 )
 
+export const PRE_START = keys(
+  'image command user privileged working_dir environment per_replica x-skein',
+)
+export const PRE_START_EXTRA = keys('timeout force')
 export const DEPENDENCY = keys('condition required restart')
 export const LOGGING = keys('driver options')
 export const DEVICE = keys('source target permissions')

@@ -49,6 +49,7 @@ export const SPECIAL = [
   'configs',
   'pull',
   'networkMode',
+  'preStart',
 ] as const satisfies readonly (keyof ContainerSpec)[]
 
 export type FieldName = Exclude<keyof ContainerSpec, (typeof SPECIAL)[number]>

@@ -69,6 +69,19 @@ const HOOK = message<P.Hook>({
   env: ENVIRONMENT,
 })
 
+const STEP_IMAGE = message<P.StepImage>({
+  ...plain('name'),
+  version: message<P.ImageVersion>(plain('id content digest')),
+  registryAuth: secret(''),
+})
+/** Apart from these fields, a step has no more access than the service's tasks. */
+const STEP = message<P.PreStartStep>({
+  ...plain('command user dir timeoutMs force'),
+  image: STEP_IMAGE,
+  privileged: host(isSet => isSet && 'a privileged pre_start step'),
+  env: ENVIRONMENT,
+})
+
 const DEVICE_REQUEST = message<P.DeviceRequest>({
   driver: host(driver => `devices of driver ${driver || '(default)'}`),
   ...plain('count deviceIds capabilities'),
@@ -95,6 +108,7 @@ export const CONTAINER_SPEC = message<P.ContainerSpec>({
   privileged: host(isSet => isSet && 'privileged mode'),
   mounts: list(MOUNT, ({ target }) => target),
   ...each('postStart preStop', list(HOOK)),
+  preStart: message<P.PreStart>({ steps: list(STEP), serviceImage: STEP_IMAGE }),
   capAdd: CAPABILITIES,
   devices: list(
     message<P.Device>({

@@ -14,6 +14,13 @@ export function isCommand({ spec, oneOffSource }: Task): boolean {
   return Boolean(oneOffSource) || spec?.container?.labels[COMMAND_LABEL] !== undefined
 }
 
+/** Returns a service's variables with those of a command, which take precedence. */
+export function overriddenEnv(env: readonly string[], own: readonly string[]): readonly string[] {
+  const keyOf = (entry: string): string | undefined => entry.split('=')[0]
+  const overridden = new Set(own.map(keyOf))
+  return [...env.filter(entry => !overridden.has(keyOf(entry))), ...own]
+}
+
 export function readOnlyAdvice(label: string): string {
-  return `the database in ${label.replaceAll('\n', ', ')} was mounted read-only, because a task uses it; to write there, stop the service first, or add --force (for a hook, force: true)`
+  return `the database in ${label.replaceAll('\n', ', ')} was mounted read-only, because a task uses it; to write there, stop the service first, or add --force (for a hook, force: true; for a pre_start step, x-skein: { force: true })`
 }

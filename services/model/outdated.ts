@@ -10,6 +10,7 @@ import { hasFailedToListen } from './listening.ts'
 import { hasMovedPort, taskRoutes } from '../routes/moving.ts'
 import { matchesEndpoint } from './moving-ports.ts'
 import { isGlobal, isJob } from './service.ts'
+import { withStepImages } from './pre-start.ts'
 
 /**
  * Whether a task differs from its service's current spec and must be replaced. A placement change
@@ -67,8 +68,17 @@ function differs(have: TaskSpec, want: TaskSpec, pulled: boolean): boolean {
         : same.container,
   }
   const wanted = { ...want, logDriver: want.logDriver ?? have.logDriver }
-  const [had, has] = [comparable, wanted].map(spec => withoutBindVolumes(withoutLiveFiles(spec)))
+  const [had, has] = [comparable, wanted].map(spec =>
+    withoutStepLogins(withoutBindVolumes(withoutLiveFiles(spec))),
+  )
   return !equal(had, has)
+}
+
+/** A service's own task never pulls the image of a step. */
+function withoutStepLogins(spec: TaskSpec): TaskSpec {
+  if (!spec.container?.preStart) return spec
+  const container = withStepImages(spec.container, image => ({ ...image, registryAuth: '' }))
+  return { ...spec, container }
 }
 
 /** Whether the live secrets or configs of an otherwise up-to-date task are outdated. */

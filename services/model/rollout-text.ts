@@ -37,7 +37,7 @@ export function reasonText(reason: RolloutReason | null): string {
   if (reason === null) return ''
   if (reason.canary) return `canary: ${reasonDetail(reason)}`
   if (reason.code !== RolloutCode.HOOK_SUCCEEDED) return reasonDetail(reason)
-  return `${hookKind(reason)}: ${reason.command.join(' ')} ${reasonDetail(reason)}`
+  return `${reason.step ? hookTitle(reason) : hookKind(reason)}: ${reason.command.join(' ')} ${reasonDetail(reason)}`
 }
 
 /** The short message for a reason, for lists that already show the phase and its command. */
@@ -54,8 +54,7 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.HOOK_NAME_IN_USE]: r => `a service named ${r.name} already exists`,
   [RolloutCode.HOOK_QUEUED]: r =>
     `waiting for the "${hookKind(r)}" hook of an earlier revision to finish${cause(r.detail)}`,
-  [RolloutCode.HOOK_RUNNING]: r =>
-    `running the "${hookKind(r)}" hook as ${r.name}${cause(r.detail)}`,
+  [RolloutCode.HOOK_RUNNING]: r => `running ${hookTitle(r)} as ${r.name}${cause(r.detail)}`,
   [RolloutCode.HOOK_SUCCEEDED]: r => `done in ${time(r)}`,
   [RolloutCode.HOOK_FAILED]: r =>
     `${hook(r)} failed: ${r.exitCode ? `exited with code ${r.exitCode}` : r.detail || 'it was stopped'}`,
@@ -91,7 +90,10 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
 
 const cause = (error: string): string => error && `: ${error}`
 const time = (r: RolloutReason): string => formatDuration(r.durationMs)
-const hook = (r: RolloutReason): string => `the "${hookKind(r)}" hook (${r.command.join(' ')})`
+const hookTitle = (r: RolloutReason): string =>
+  r.step ? `pre_start step ${r.step}` : `the "${hookKind(r)}" hook`
+const hook = (r: RolloutReason): string =>
+  r.step && r.command.length === 0 ? hookTitle(r) : `${hookTitle(r)} (${r.command.join(' ')})`
 const unmet = (r: RolloutReason): string => r.unmet.map(unmetText).join(', ')
 const dueTo = (r: RolloutReason): string =>
   r.taskId === ''

@@ -1,17 +1,18 @@
 import {
   type Rollout,
   RolloutCode,
-  type RolloutConfig,
   RolloutPhase,
   RolloutStage,
   RolloutVerdict,
   type Service,
+  type ServiceSpec,
 } from '../../proto/index.ts'
 import { PHASE_CONDITIONS } from '../docker/swarm/enum-names.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { rolloutOf } from './rollout-record.ts'
 import { isUpdating } from './update.ts'
 import { hasFallenBack, mayReturn, workingService } from './working-revision.ts'
+import { hasHookBefore, stepsOf, stepWords } from './pre-start.ts'
 
 // The phases in which a new service revision is rolled out. See docs/design/rollout.md.
 
@@ -105,10 +106,10 @@ export function isCanarySlot(
   return slot >= rollout.canarySlot && slot < rollout.canarySlot + rollout.canarySlots
 }
 
-/** Whether the rollout config defines any dependencies, hooks or a canary. */
-export function hasPhases(config: RolloutConfig | null | undefined): config is RolloutConfig {
-  if (!config) return false
-  return config.dependsOn.length > 0 || [config.before, config.after, config.canary].some(Boolean)
+/** Whether the spec defines any dependencies, hooks or a canary. */
+export function hasPhases(spec: ServiceSpec | null): boolean {
+  const { dependsOn = [], after, canary } = spec?.rollout ?? {}
+  return dependsOn.length > 0 || hasHookBefore(spec) || Boolean(after ?? canary)
 }
 
 /**
@@ -123,16 +124,18 @@ export function rolloutText({ rollout }: Pick<Service, 'rollout'>, nowMs?: numbe
   return `${rollout.message}, ${formatDuration(Math.floor(waitedMs / 1_000) * 1_000)} so far`
 }
 
-/** Describes each phase in the rollout config, in order. */
-export function phaseTexts(config: RolloutConfig | null): readonly string[] {
-  if (config === null) return []
-  const { dependsOn, before, after, canary } = config
+/** Describes each phase of the spec's rollouts, in order. */
+export function phaseTexts(spec: ServiceSpec | null): readonly string[] {
+  const { dependsOn = [], before, after, canary } = spec?.rollout ?? {}
   const needs = dependsOn.map(each => `${each.service} ${PHASE_CONDITIONS[each.condition]}`)
   const bake = canary?.manual
     ? 'until it is promoted'
     : `for ${formatDuration(canary?.bakeMs || BAKE_MS)}`
   return [
     ...(needs.length > 0 ? [`waits for ${needs.join(', ')}`] : []),
+    ...stepsOf(spec).map(
+      step => `pre_start: ${stepWords(step).join(' ') || "the image's command"}`,
+    ),
     ...(before ? [`before: ${before.command.join(' ')}`] : []),
     ...(canary ? [`canary: ${canary.tasks} ${bake}`] : []),
     ...(after ? [`after: ${after.command.join(' ')}`] : []),

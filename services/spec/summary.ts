@@ -22,6 +22,7 @@ export function summarizeSpecs(
   const all = withProjectFiles(diffSpecs(before, after, hidesValues, 'by-name'), [before, after])
   const paths = new Set(all.map(({ path }) => path))
   const changes = all
+    .filter(({ path }) => !path.endsWith('.image.version.content'))
     .filter(
       ({ path }) => !path.endsWith('.defaultOrder') || !paths.has(path.replace(/\w+$/, 'order')),
     )

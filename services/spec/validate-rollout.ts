@@ -4,13 +4,17 @@ import { isJob } from '../model/service.ts'
 import { checkAtLeastZero, type FailValidation } from './check.ts'
 import { LIMITS } from './limits.ts'
 import { exclusiveReason } from '../model/overlap.ts'
+import { stepsOf } from '../model/pre-start.ts'
+import { isImageReference } from './image.ts'
 
 /** Maximum number of services that a service can depend on. */
 const DEPENDENCIES_MAX = 100
+const STEPS_MAX = 100
 
 /** Validates the phases of a rollout. */
 export function validateRollout(spec: ServiceSpec, fail: FailValidation): void {
   const { rollout } = spec
+  validateSteps(spec, fail)
   if (rollout === null) return
   checkAtLeastZero(rollout.waitLimitMs, 'rollout.waitLimitMs', fail)
   validateOrder(spec, rollout, fail)
@@ -25,16 +29,43 @@ export function validateRollout(spec: ServiceSpec, fail: FailValidation): void {
         path,
         'a job cannot have hooks; use a second job that waits for this job with depends_on',
       )
-    if (joinedService(spec.task?.container) !== undefined)
-      fail(path, 'a service that joins the namespaces of another service cannot have hooks')
-    const exclusive = spec.task?.container?.mounts.find(({ volumeExclusive }) => volumeExclusive)
-    if (exclusive)
-      fail(
-        path,
-        `a hook cannot run while the service's tasks use the exclusive volume ${exclusive.source}`,
-      )
+    validateSharing(spec, path, 'hook', fail)
   }
   validateCanary(spec, rollout, fail)
+}
+
+function validateSteps(spec: ServiceSpec, fail: FailValidation): void {
+  const steps = stepsOf(spec)
+  const list = 'task.container.preStart'
+  if (spec.task?.container?.preStart?.serviceImage)
+    fail(`${list}.serviceImage`, 'is set by the managers')
+  if (steps.length > STEPS_MAX) fail(list, `too many steps: ${steps.length} (maximum ${STEPS_MAX})`)
+  if (steps.length > 0) validateSharing(spec, list, 'pre_start step', fail)
+  for (const [i, { image, dir, timeoutMs }] of steps.entries()) {
+    const path = `${list}.steps[${i}]`
+    checkAtLeastZero(timeoutMs, `${path}.timeoutMs`, fail)
+    if (image && !isImageReference(image.name))
+      fail(`${path}.image`, `"${image.name}" is not a valid repository/tag`)
+    if (dir !== '' && !dir.startsWith('/'))
+      fail(path, `working directory "${dir}" must be an absolute path`)
+  }
+}
+
+/** A hook runs beside the service's tasks. */
+function validateSharing(
+  spec: ServiceSpec,
+  path: string,
+  noun: string,
+  fail: FailValidation,
+): void {
+  if (joinedService(spec.task?.container) !== undefined)
+    fail(path, `a service that joins the namespaces of another service cannot have ${noun}s`)
+  const exclusive = spec.task?.container?.mounts.find(({ volumeExclusive }) => volumeExclusive)
+  if (exclusive)
+    fail(
+      path,
+      `a ${noun} cannot run while the service's tasks use the exclusive volume ${exclusive.source}`,
+    )
 }
 
 function validateOrder(

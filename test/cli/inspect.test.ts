@@ -58,6 +58,7 @@ const CONTAINER: Required<Omit<ContainerSpecInit, '$unknowns' | 'stopGraceMs'>> 
   platform: 'linux/arm64',
   postStart: [{ command: ['a'] }],
   preStop: [{ command: ['b'] }],
+  preStart: { steps: [{ command: ['c'] }] },
   imageId: 'sha256:12',
   imageDigest: 'sha256:34',
   imagePlatforms: ['linux/arm64'],

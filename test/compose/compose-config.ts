@@ -1,9 +1,7 @@
 // Runs `docker compose config` and provides typed access to its output.
 import { type ExecException, execFile } from 'node:child_process'
-import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { parseDocument, visit } from 'yaml'
-import { clientBuild } from '../lab/engine-build.ts'
 import { isSettings, type Settings } from './model.ts'
 import type { Project } from './project.ts'
 
@@ -18,11 +16,6 @@ export interface ComposeConfig {
   readonly document: Settings
   /** Values of the variables that secrets and configs reference in `environment:`. */
   readonly variables: Settings
-}
-
-/** Returns the path of the Compose binary that the labs use, and downloads it if necessary. */
-export async function composeProgram(log: (line: string) => void): Promise<string> {
-  return join((await clientBuild(log)).plugins, 'docker-compose')
 }
 
 /** @throws InvalidProject with Compose's error message */

@@ -20,7 +20,7 @@ import { type Model, setOf, type Settings } from './model.ts'
  * produce no setting at all.
  */
 const CONVERTED = `restart scale cpus cpu_quota cpu_period mem_limit mem_reservation pids_limit
-  tmpfs volumes_from profiles`.split(/\s+/)
+  tmpfs volumes_from profiles label_file`.split(/\s+/)
 
 export function composeModel({ document, variables }: ComposeConfig): Model {
   const section = (
@@ -46,10 +46,11 @@ export function composeModel({ document, variables }: ComposeConfig): Model {
 function serviceOf(name: string, service: Settings, document: Settings): Settings {
   const logging = object(service['logging'])
   const entrypoint = service['entrypoint']
+  const image = service['image'] ?? `${text(document['name'])}-${name}`
   return {
     ...service,
     ...Object.fromEntries(CONVERTED.map(key => [key, undefined])),
-    image: service['image'] ?? `${text(document['name'])}-${name}`,
+    image,
     build: service['build'] === undefined ? undefined : buildOf(object(service['build']), document),
     // Docker Engine clears the image's entrypoint when it receives a single empty string.
     entrypoint: Array.isArray(entrypoint) && entrypoint.length === 0 ? [''] : entrypoint,
@@ -61,6 +62,7 @@ function serviceOf(name: string, service: Settings, document: Settings): Setting
     stop_grace_period: String(durationMs(service['stop_grace_period'] ?? '10s')),
     logging: { ...logging, options: mapping(logging['options']) },
     ulimits: ulimitsOf(service['ulimits']),
+    pre_start: hooksOf(objects(service['pre_start']).map(step => stepOf(step, image))),
     post_start: hooksOf(service['post_start']),
     pre_stop: hooksOf(service['pre_stop']),
     security_opt: texts(service['security_opt']),
@@ -119,6 +121,10 @@ function ulimitsOf(ulimits: unknown): ReadonlyMap<string, unknown> {
       typeof limit === 'number' ? { soft: limit, hard: limit } : limit,
     ]),
   )
+}
+
+function stepOf(step: Settings, image: unknown): Settings {
+  return { image, ...step, 'x-skein': undefined }
 }
 
 function hooksOf(hooks: unknown): ReadonlyMap<string, Settings> {

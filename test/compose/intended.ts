@@ -41,7 +41,7 @@ export const NOT_COMPARED: Readonly<Record<string, string>> = {
     "This key has no effect, because all ports are reachable on a service's networks.",
   'services.NAME.networks.NAME.use_service_name_alias': 'Compose rejects this key.',
   'services.NAME.volumes[].bind.selinux': 'Skein ignores it with a warning.',
-  'services.NAME.build.no_cache_filter': 'This key is newer than Compose 2.40.',
+  'services.NAME.pre_start[].per_replica': 'Compose and Skein run only the default.',
   'services.NAME.build.secrets[].uid':
     'BuildKit has no such setting, so neither Compose nor Skein uses it.',
   'services.NAME.build.secrets[].gid': 'BuildKit has no such setting.',
@@ -117,7 +117,7 @@ const DIFFERENCES: readonly Intended[] = [
   },
   {
     why: "A hook variable without a value is read from the client's environment, like a service variable.",
-    key: /^services\.(?:post_start|pre_stop)\.environment$/,
+    key: /^services\.(?:pre_start|post_start|pre_stop)\.environment$/,
     when: each => {
       const [, index, name = ''] = each.names
       const hooks = objects(each.owner[each.key.split('.')[1] ?? ''])
@@ -254,6 +254,10 @@ const DIFFERENCES: readonly Intended[] = [
 
 /** Error messages for projects that Compose accepts but Skein deliberately rejects. */
 const REJECTIONS: readonly { readonly why: string; readonly message: RegExp }[] = [
+  {
+    why: 'Steps run before the update, when the container to join may not exist yet.',
+    message: /joins the namespaces of another service cannot have pre_start steps/,
+  },
   {
     why: 'An engine rejects the container, which `docker compose config` does not check.',
     message:

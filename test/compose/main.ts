@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../runtime/errors.ts'
-import { composeProgram } from './compose-config.ts'
+import { composeProgram } from '../lab/engine-build.ts'
 import { type Comparison, differences, isFailure } from './differences.ts'
 import { compareSeed } from './seeds.ts'
 

@@ -31,6 +31,7 @@ export function buildOf({ context, dockerfile: inline, flags }: ComposeBuild): S
     extra_hosts: hostsOf(all('--add-host')),
     additional_contexts: pairsOf(all('--build-context')),
     no_cache: flags.includes('--no-cache'),
+    no_cache_filter: all('--no-cache-filter').flatMap(stages => stages.split(',')),
     pull: flags.includes('--pull'),
   }
 }

@@ -103,6 +103,16 @@ function processOf(container: ContainerSpec): Settings {
     stdin_open: container.openStdin,
     stop_signal: container.stopSignal,
     stop_grace_period: String(container.stopGraceMs),
+    pre_start: indexed(
+      (container.preStart?.steps ?? []).map(({ image, command, user, privileged, dir, env }) => ({
+        image: image?.name ?? container.image,
+        command,
+        user,
+        privileged,
+        working_dir: dir,
+        environment: pairsOf(env),
+      })),
+    ),
     post_start: hooksOf(container.postStart),
     pre_stop: hooksOf(container.preStop),
     healthcheck:

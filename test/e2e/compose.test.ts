@@ -3,10 +3,11 @@
 // generated projects.
 import { join } from 'node:path'
 import t from 'tap'
-import { composeProgram } from '../compose/compose-config.ts'
 import { differences, isFailure } from '../compose/differences.ts'
 import { reduced } from '../compose/reduce.ts'
 import { compareSeed } from '../compose/seeds.ts'
+import { composeProgram } from '../lab/engine-build.ts'
+import { schemaKeys, unknownKeys } from '../compose/schema.ts'
 
 const program = await composeProgram(line => t.comment(line))
 const env = { HOME: '/home/user' }
@@ -53,7 +54,7 @@ services:
   web:
     !!merge <<: *base
     env_file: web.env
-    environment: { LIMIT: .inf, QUOTED: }
+    environment: { LIMIT: 1e3, QUOTED: }
     volumes: ["/srv/web/:/srv/web/", "data:/data/"]
 volumes: { data: }`,
   'parts.yml': `
@@ -78,6 +79,13 @@ t.test('agrees on realistic files', async t => {
 t.test('Skein and Compose agree on the file that uses every key', async t => {
   const files = [join(import.meta.dirname, '../compose/every-key/compose.yaml')]
   t.same(await differences(program, { files, env }), SAME)
+})
+
+t.test("Skein knows every key in Compose's schema", async t => {
+  const keys = schemaKeys(program)
+  t.ok(keys.includes('services.NAME.pre_start[].image'), `${keys.length} keys`)
+  t.strictSame(unknownKeys(keys), [], 'add these to services/compose/keys.ts')
+  t.strictSame(unknownKeys(['services.NAME.new', 'services.NAME.user.new']).length, 2)
 })
 
 t.test('Skein and Compose agree on generated projects', async t => {

@@ -11,7 +11,7 @@ import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 import { sharedVolumeTests } from './shared-volumes.ts'
 
-await ensurePackages(['rsync', 'restic', 'docker-compose'])
+await ensurePackages(['rsync', 'restic'])
 const cluster = await clusterFor(t, 'move', { managers: 1 })
 const [h1, h2, h3] = cluster.lab.hosts
 if (!h1 || !h2 || !h3) throw new Error('the lab has too few hosts')

@@ -1,7 +1,11 @@
 // Selects each host's Docker Engine: either the one installed on this machine, or one from a Debian
 // suite that is unpacked in the lab root directory.
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { condaPackage } from './conda.ts'
 import { LabError } from './errors.ts'
+import { withInstallLock } from './install-lock.ts'
+import { labRoot } from './layout.ts'
 import { runOk } from './run.ts'
 import { unpacked } from './unpacked.ts'
 
@@ -46,7 +50,9 @@ const SOURCES: Readonly<Record<Exclude<EngineName, 'own'>, Source>> = {
 }
 const CLIENT_SUITE = 'sid'
 const ENGINE_PACKAGES = ['docker.io', 'containerd']
-const CLIENT_PACKAGES = ['docker-cli', 'docker-compose', 'docker-buildx']
+const CLIENT_PACKAGES = ['docker-cli', 'docker-buildx']
+/** Debian's Compose is a major version behind. */
+const COMPOSE_PACKAGE = 'docker-compose=5'
 
 /** @throws {LabError} for a name that is not in ENGINES */
 export function engineNames(text: string): readonly EngineName[] {
@@ -94,12 +100,37 @@ async function engineBuild(name: EngineName, log: (line: string) => void): Promi
 }
 
 /**
- * Returns the newest Docker CLI.
+ * Returns the path of the newest Docker CLI's directory.
  * @throws {LabError} if it cannot be downloaded
  */
+export async function clientDirectory(log: (line: string) => void): Promise<string> {
+  return join(await unpacked(CLIENT_SUITE, CLIENT_PACKAGES, log), 'usr/bin')
+}
+
+/** @throws {LabError} if Compose cannot be downloaded */
+export async function composeProgram(log: (line: string) => void): Promise<string> {
+  return join(await condaPackage(COMPOSE_PACKAGE, log), 'bin/docker-compose')
+}
+
+/**
+ * Returns the newest Docker CLI with its plugins.
+ * @throws {LabError} if they cannot be downloaded
+ */
 export async function clientBuild(log: (line: string) => void): Promise<ClientBuild> {
-  const root = await unpacked(CLIENT_SUITE, CLIENT_PACKAGES, log)
-  return { path: [join(root, 'usr/bin')], plugins: join(root, 'usr/libexec/docker/cli-plugins') }
+  const directory = await clientDirectory(log)
+  const plugins = join(labRoot(), 'engines', `plugins-${CLIENT_SUITE}-${COMPOSE_PACKAGE}`)
+  const programs = {
+    'docker-buildx': join(directory, '../libexec/docker/cli-plugins/docker-buildx'),
+    'docker-compose': await composeProgram(log),
+  }
+  const missing = (): [string, string][] =>
+    Object.entries(programs).filter(([name]) => !existsSync(join(plugins, name)))
+  if (missing().length > 0)
+    await withInstallLock(async () => {
+      mkdirSync(plugins, { recursive: true })
+      for (const [name, program] of missing()) symlinkSync(program, join(plugins, name))
+    })
+  return { path: [plugins, directory], plugins }
 }
 
 /**

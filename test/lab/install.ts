@@ -12,7 +12,6 @@ import { run, runOk } from './run.ts'
 /** Maps each package to a binary or path whose presence shows that the package is installed. */
 const PROGRAMS = {
   'docker.io': 'dockerd',
-  'docker-compose': 'docker-compose',
   'docker-registry': 'docker-registry',
   iproute2: 'ip',
   nftables: 'nft',
@@ -68,7 +67,6 @@ export type Package = keyof typeof PROGRAMS
 
 /** Packages that only some tests and benchmarks need. Those tests install them on demand. */
 const SPECIAL: readonly Package[] = [
-  'docker-compose',
   'docker-registry',
   'faketime',
   'etcd-server',

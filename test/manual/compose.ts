@@ -36,6 +36,8 @@ export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   'services.NAME.configs[].x-skein, secrets[].x-skein': tables.REFERENCE_EXTRA,
   'services.NAME.healthcheck': tables.HEALTHCHECK,
   'services.NAME.post_start[], pre_stop[]': tables.HOOK,
+  'services.NAME.pre_start[]': tables.PRE_START,
+  'services.NAME.pre_start[].x-skein': tables.PRE_START_EXTRA,
   'services.NAME.logging': tables.LOGGING,
   'services.NAME.ulimits.NAME': tables.ULIMIT,
   'services.NAME.devices[]': tables.DEVICE,
@@ -100,7 +102,7 @@ As in \`docker compose\`, a deploy waits for a service's [dependencies](../workl
 services concurrently. Bind mounts are [project files or data](../workloads/host-paths.md).
 
 ## Values and overrides
-Files are interpreted as in Docker Compose 2.40. They can be UTF-8 or UTF-16, with any line endings. There are
+Files are interpreted as in Docker Compose 5. They can be UTF-8 or UTF-16, with any line endings. There are
 [limits](limits.md#compose-files) on how much aliases, variables, \`extends\` and \`include\` can expand a file.
 
 | topic | rule |
@@ -165,7 +167,7 @@ Unlike in \`docker compose\`, a service without \`restart:\` is restarted whenev
 ## Commands in running containers
 \`post_start\` commands run after each task starts, and the task is considered running once they have all succeeded. If a command fails, the
 task is stopped and the restart policy applies. \`pre_stop\` commands run before the stop signal is sent, within \`stop_grace_period\`. The task
-is stopped even if a \`pre_stop\` command fails.
+is stopped even if a \`pre_stop\` command fails. \`pre_start\` steps run in [containers of their own](../workloads/rollouts.md#init-containers).
 
 ## Keys
 A deploy reports each problem with its file and line. An unknown key is rejected, and the error suggests the most similar known key. Keys

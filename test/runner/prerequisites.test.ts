@@ -36,6 +36,6 @@ for (const tier of ['e2e', 'slow', 'release'] as const)
 
 t.test('only the selected files count', async t => {
   const debian = { ...complete, hasProgram: (name: string) => name !== 'micromamba' }
-  t.doesNotThrow(() => requirePrerequisites(['test/e2e/service.test.ts'], debian))
+  t.doesNotThrow(() => requirePrerequisites(['test/agent/network/host-tools.slow.test.ts'], debian))
   t.doesNotThrow(() => requirePrerequisites(['test/sim/year.slow.test.ts'], bare))
 })

@@ -5,7 +5,7 @@ import { ALL_ARCHITECTURES } from '../../deploy/package/tree.ts'
 import { condaPackage, rcloneWithS3 } from '../lab/conda.ts'
 import { DEBIAN_13, debianRoot } from '../lab/debian-root.ts'
 import { emulatorFiles } from '../lab/emulated.ts'
-import { clientBuild, engineBuilds, testedEngines } from '../lab/engine-build.ts'
+import { clientBuild, clientDirectory, engineBuilds, testedEngines } from '../lab/engine-build.ts'
 import { firewallFiles } from '../lab/firewalls.ts'
 import { giteaProgram } from '../lab/gitea-program.ts'
 import { HAPROXY_VERSIONS, haproxyBinary } from '../lab/haproxy.ts'
@@ -52,7 +52,8 @@ const DEPENDENCIES: readonly TestDependency[] = [
     ],
     fetch: fetchEngines,
   },
-  { files: /^test\/daemon\/api\/docker\//, fetch: clientBuild },
+  { files: /^test\/daemon\/api\/docker\//, fetch: clientDirectory },
+  { files: /^test\/e2e\//, conda: 'Docker Compose', fetch: clientBuild },
   { files: /^test\/daemon\/git\/.*\.slow\./, packages: ['git-lfs', 'patchelf'] },
   { files: /^test\/agent\/network\//, packages: ['nftables'] },
   { files: /^test\/agent\/volumes\//, packages: ['restic', 'rsync'] },
@@ -138,7 +139,6 @@ const DEPENDENCIES: readonly TestDependency[] = [
       for (const name of ['opentofu', 'terraform-provider-docker']) await condaPackage(name, log)
     },
   },
-  { files: /^test\/e2e\/volume-move\./, packages: ['docker-compose'] },
   { files: /^test\/e2e\/hosts\./, fetch: guestImage },
   { files: /^test\/e2e\/firewall\./, fetch: firewallFiles },
   { files: /^test\/e2e\//, fetch: buildImages },
@@ -161,5 +161,4 @@ export async function installFor(files: readonly string[], log: Log): Promise<vo
 async function fetchEngines(log: Log): Promise<void> {
   // Some test files use a mix of engine versions, regardless of the version under test.
   await engineBuilds([...testedEngines(), '20', '28'], log)
-  await clientBuild(log)
 }

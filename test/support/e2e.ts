@@ -72,6 +72,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   disk: '10.80.105',
   sets: '10.80.135',
   advertised: '10.80.136',
+  'pre-start': '10.80.139',
   seed: '10.80.91',
   'kept-data': '10.80.92',
   'drain-data': '10.80.94',

@@ -4,7 +4,7 @@ import type { ConsoleServiceRow } from '../../proto/console.ts'
 import {
   type Rollout,
   RolloutCode,
-  type RolloutConfig,
+  type ServiceSpec,
   RolloutPhase,
   type RolloutReason,
   RolloutStage,
@@ -16,6 +16,7 @@ import { capitalize } from '../../services/model/enum-names.ts'
 import type { DisplayState } from './display-state.ts'
 import { count } from './text.ts'
 import { span } from './time.ts'
+import { stepsOf, stepWords } from '../../services/model/pre-start.ts'
 
 export interface Phase {
   readonly look: DisplayState
@@ -29,7 +30,7 @@ export function phasesOf(service: ConsoleServiceRow, nowMs: number): readonly Ph
   const rollout = rolloutOf(service)
   const { open, reason, reports, message, pause } = rollout
   if (!open) return rollout.failed ? endedPhases(rollout) : []
-  const phases = planned(service.spec?.rollout ?? null)
+  const phases = planned(service.spec ?? null)
   // A plain update with no additional phases is not shown.
   if (phases.length === 1) return []
   const detail = (of: RolloutReason | undefined): string => (of ? capitalize(reasonDetail(of)) : '')
@@ -49,11 +50,15 @@ export function phasesOf(service: ConsoleServiceRow, nowMs: number): readonly Ph
   return [...others.map((each): Phase => ({ look: 'done', name: detail(each), text: '' })), ...rows]
 }
 
-function planned(config: RolloutConfig | null): readonly { stage: RolloutStage; name: string }[] {
-  const { dependsOn = [], before, canary, after } = config ?? {}
+function planned(spec: ServiceSpec | null): readonly { stage: RolloutStage; name: string }[] {
+  const { dependsOn = [], before, canary, after } = spec?.rollout ?? {}
+  const commands = [...stepsOf(spec).map(stepWords), ...(before ? [before.command] : [])]
   return [
     dependsOn.length > 0 && { stage: RolloutStage.STAGE_WAITING, name: 'Wait for other services' },
-    before && { stage: RolloutStage.STAGE_BEFORE, name: `Run ${before.command.join(' ')}` },
+    commands.length > 0 && {
+      stage: RolloutStage.STAGE_BEFORE,
+      name: `Run ${commands.map(words => words.join(' ')).join(', then ')}`,
+    },
     canary && {
       stage: RolloutStage.STAGE_CANARY,
       name: `Run a canary with ${count(canary.tasks, 'task')}`,

@@ -12,18 +12,22 @@ import {
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData, EngineAdapter } from './adapter.ts'
 import { type DataMarkDeps, isUnmarked } from '../../volumes/marks.ts'
+import { isStepTask } from '../../../services/model/pre-start.ts'
 
 const GENERATED_NAME = /^[0-9a-f]{64}$/
 
 /** Returns the container's anonymous volumes, including those that it has inherited. */
 export function observedVolumes(
   { spec }: Pick<Task, 'spec'>,
-  { Mounts: mounts }: Partial<ContainerInspectData>,
+  { Mounts: mounts, HostConfig: host }: Partial<ContainerInspectData>,
 ): Pick<Observation, 'anonymousVolumes'> {
+  // A step mounts its service's volumes by name. Any others are those of the step's own image.
+  const isOwn = (name: string): boolean =>
+    !isStepTask({ spec }) || (host?.Mounts ?? []).some(({ Source }) => Source === name)
   const entries = (mounts ?? [])
     .map(({ Destination, Name = '' }) => [normalPath(Destination), Name] as const)
     .filter(([target, name]) => GENERATED_NAME.test(name) && !hasExplicitMount(spec, target))
-    .filter(([target]) => !isScratchTarget(target))
+    .filter(([target, name]) => !isScratchTarget(target) && isOwn(name))
   return entries.length > 0 ? { anonymousVolumes: Object.fromEntries(entries) } : {}
 }
 

@@ -12,14 +12,17 @@ import {
   platformText,
   runsNatively,
 } from '../../../services/model/platform.ts'
-import { mountedImageSpecs } from '../../../services/docker/images/version.ts'
+import { mountedImageSpec } from '../../../services/docker/images/version.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { connectBodies, type NetworkContext } from './convert.ts'
 import type { TaskImage, TaskImages } from './task-images.ts'
+import { mountedImages } from './mounts.ts'
 
 export interface PulledImages extends TaskImage {
   /** The task's mounts, with each image replaced by its reference on this node. */
   readonly mounts: readonly Mount[]
+  /** For a `pre_start` step, the reference of its service's image on this node. */
+  readonly serviceImage?: string | undefined
 }
 
 /**
@@ -34,18 +37,17 @@ export async function pullImages(
 ): Promise<PulledImages> {
   const image = await images.provide(taskId, spec, signal)
   const references = new Map<string, string>()
-  for (const mounted of mountedImageSpecs(spec)) {
-    references.set(
-      mounted.image,
-      await images.provideByName({ taskId, spec: mounted, signal, isMounted: true }),
-    )
-  }
+  const provide = (name: string): Promise<string> =>
+    images.provideByName({ taskId, spec: mountedImageSpec(spec, name), signal, isMounted: true })
+  for (const name of mountedImages(spec.mounts)) references.set(name, await provide(name))
+  const name = spec.preStart?.serviceImage?.name
+  const serviceImage = name === spec.image ? image.reference : name && (await provide(name))
   const mounts = spec.mounts.map(mount =>
     mount.type === MountType.IMAGE
       ? { ...mount, source: references.get(mount.source) ?? '' }
       : mount,
   )
-  return { ...image, mounts }
+  return { ...image, mounts, serviceImage }
 }
 
 /**

@@ -24,6 +24,7 @@ import { subpathMounts } from './subpaths.ts'
 import type { TaskImage } from './task-images.ts'
 import { prepareMounts, requireTaskData } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
+import { existingVolumes, withFilledVolumes, withoutCopies } from './step-volumes.ts'
 
 /** Creates a task's container, and provides its image, networks, files and mounts. */
 export class ContainerPreparer {
@@ -35,6 +36,8 @@ export class ContainerPreparer {
   #createdId: string | undefined
   /** The container's mounts, once this agent process has prepared them. */
   #mounts: readonly Mount[] | undefined
+  /** The volumes that a step may have prepared, because they existed before the first attempt. */
+  #preparedVolumes: ReadonlySet<string> | undefined
 
   constructor(task: () => Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = task
@@ -72,8 +75,7 @@ export class ContainerPreparer {
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
     const hosts = hostsFile(task, payloads)
     const allFiles = [...payloads, ...resolv, ...(hosts ? [hosts] : [])]
-    const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
-    const provided = { ...spec, mounts: await prepareMounts(this.#deps, task, declared, signal) }
+    const provided = { ...spec, mounts: await this.#provideVolumes(task, image, signal) }
     if (!existing) await databases?.decide(provided, image.reference).catch(failAs('mount'))
     const container = databases?.apply(provided) ?? provided
     const mounts = (this.#mounts = container.mounts)
@@ -108,6 +110,22 @@ export class ContainerPreparer {
     if (image.id !== undefined) tracker?.used(image.id)
     await logRotation?.prefetch(image.reference, logConfig(task), spec.platform)
     return image
+  }
+
+  async #provideVolumes(
+    task: Task,
+    { reference, serviceImage, mounts }: PulledImages,
+    signal: AbortSignal,
+  ): Promise<readonly Mount[]> {
+    const { adapter } = this.#deps
+    const image = { reference: serviceImage ?? reference, mounts }
+    const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
+    if (!task.spec?.container?.preStart) return prepareMounts(this.#deps, task, declared, signal)
+    this.#preparedVolumes ??= await existingVolumes(adapter, declared).catch(failAs('mount'))
+    const prepared = await prepareMounts(this.#deps, task, declared, signal)
+    const provided = withoutCopies(prepared, this.#preparedVolumes)
+    if (!serviceImage) return provided
+    return withFilledVolumes(adapter, task, serviceImage, provided).catch(failAs('mount'))
   }
 
   get hasSubpaths(): boolean {

@@ -2,10 +2,15 @@
 // rollback, the tag still refers to the image that was rolled back.
 import type { Revision, Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { isKnownVersion, referenceOf, versionOf } from '../../../services/docker/images/version.ts'
+import {
+  isKnownVersion,
+  referenceOf,
+  versionOf,
+  otherImagePin,
+} from '../../../services/docker/images/version.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
-import { type ImagePin, imageOf, isPinned, mountPinOf } from '../../nodes/engines/image-id.ts'
+import { type ImagePin, imageOf, isPinned } from '../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /** The image that a service's unchanged image name now refers to. */
@@ -55,9 +60,11 @@ export function pinnedAtMs(tx: ReadTx, service: Service): number {
 
 /** Returns the time at which the service first mounted its current version of an image. */
 export function mountedAtMs(tx: ReadTx, service: Service, name: string): number {
-  const current = mountPinOf(service.spec, name)
+  const current = otherImagePin(service.spec?.task?.container, name)
   return (
-    revisionsOf(tx, service).find(({ spec }) => equal(mountPinOf(spec, name), current))?.atMs ?? 0
+    revisionsOf(tx, service).find(({ spec }) =>
+      equal(otherImagePin(spec?.task?.container, name), current),
+    )?.atMs ?? 0
   )
 }
 

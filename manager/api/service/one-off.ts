@@ -23,7 +23,7 @@ import {
   temporaryVolumeWarnings,
 } from '../../workloads/one-off/checks.ts'
 import { oneOffJob } from '../../workloads/one-off/job.ts'
-import { placeOf } from '../../workloads/one-off/slot.ts'
+import { placeOf } from '../../state/slot-place.ts'
 import { oneOffStatus } from '../../workloads/one-off/status.ts'
 import { deleteService } from '../../state/delete-service.ts'
 import type { ControlDeps } from '../deps.ts'

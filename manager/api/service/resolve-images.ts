@@ -11,6 +11,7 @@ import {
   isKnownVersion,
   mountedImageSpecs,
   versionOf,
+  otherImagePin,
 } from '../../../services/docker/images/version.ts'
 import {
   type FoundImage,
@@ -41,7 +42,6 @@ import {
   type ResolvedImages,
   imageOf,
   isPinned,
-  mountPinOf,
 } from '../../nodes/engines/image-id.ts'
 import { keepCredentials } from '../../workloads/admission/service.ts'
 import { chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
@@ -229,7 +229,7 @@ class ImageResolver {
   ): Promise<ImageVersion | undefined> {
     const { store } = this.#deps
     const name = imageOf(spec)
-    const current = mountPinOf(service?.spec, name)
+    const current = otherImagePin(service?.spec?.task?.container, name)
     const hasPin = current !== undefined && isKnownVersion(current)
     // An earlier leader would drop the pin from the tasks, which would later be replaced for that.
     const managers = store

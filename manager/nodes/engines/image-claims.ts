@@ -5,7 +5,6 @@ import {
   type ContainerSpec,
   type ImageClaim,
   type ImageVersion,
-  MountType,
   type RecordedImage,
   type Task,
 } from '../../../proto/index.ts'
@@ -18,6 +17,7 @@ import {
   mountedImageSpec,
   referenceOf,
   versionOf,
+  otherImagePin,
 } from '../../../services/docker/images/version.ts'
 import {
   recordedContents,
@@ -126,10 +126,7 @@ function requireClaimant(
 /** @returns undefined if the task neither runs nor mounts the image */
 export function claimantOf(tx: ReadTx, task: Task, image: string): Claimant | undefined {
   const own = task.spec?.container
-  const isMounted = own?.mounts.some(
-    ({ type, source }) => type === MountType.IMAGE && source === image,
-  )
-  if (!own || (own.image !== image && !isMounted)) return undefined
+  if (!own || (own.image !== image && !otherImagePin(own, image))) return undefined
   const container = mountedImageSpec(own, image)
   const reference = referenceOf(container)
   const receiver = receiverOf(tx, task)

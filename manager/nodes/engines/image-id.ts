@@ -13,10 +13,12 @@ import {
   isKnownVersion,
   isSameVersion,
   versionOf,
+  otherImagePin,
 } from '../../../services/docker/images/version.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { withRecordedImages } from '../../../services/model/recorded-images.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
+import { withStepImages } from '../../../services/model/pre-start.ts'
 
 export interface ImagePin extends ImageVersion {
   /** The fingerprint by which the image was identified while it had no digest. */
@@ -122,35 +124,24 @@ export function withPinOf(source: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   return withPin(withMountPins(spec, source), { id, content, digest, platforms, isEmulated })
 }
 
-/** Returns the pin of a mounted image, or undefined if the spec has no such mount. */
-export function mountPinOf(
-  spec: ServiceSpec | null | undefined,
-  name: string,
-): ImageVersion | undefined {
-  const mount = spec?.task?.container?.mounts.find(
-    ({ type, source }) => type === MountType.IMAGE && source === name,
-  )
-  return (
-    mount && {
-      id: mount.imageId ?? '',
-      content: mount.imageContent ?? '',
-      digest: mount.imageDigest ?? '',
-    }
-  )
-}
-
-/** Mounts without a new version get the one in `before`. */
+/** Mounts and steps without a new version get the one in `before`. */
 function withMountPins(
   spec: ServiceSpec,
   before: ServiceSpec | null | undefined,
   versions?: ResolvedImage['mounted'],
 ): ServiceSpec {
   if (!spec.task?.container) return spec
-  const mounts = spec.task.container.mounts.map(given => {
+  const versionFor = (name: string): ImageVersion =>
+    versions?.get(name) ?? otherImagePin(before?.task?.container, name) ?? NO_VERSION
+  const container = withStepImages(spec.task.container, image => {
+    const { id, content, digest } =
+      image.name === imageOf(spec) ? NO_VERSION : versionFor(image.name)
+    return { ...image, version: id || digest ? { id, content, digest } : null }
+  })
+  const mounts = container.mounts.map(given => {
     const { imageId: _id, imageContent: _content, imageDigest: _digest, ...mount } = given
     if (mount.type !== MountType.IMAGE || mount.source === imageOf(spec)) return mount
-    const { id, content, digest } =
-      versions?.get(mount.source) ?? mountPinOf(before, mount.source) ?? NO_VERSION
+    const { id, content, digest } = versionFor(mount.source)
     return {
       ...mount,
       ...(id && { imageId: id }),
@@ -158,7 +149,7 @@ function withMountPins(
       ...(digest && { imageDigest: digest }),
     }
   })
-  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, mounts } } }
+  return { ...spec, task: { ...spec.task, container: { ...container, mounts } } }
 }
 
 export function imageOf(spec: ServiceSpec | null | undefined): string {

@@ -115,7 +115,7 @@ class SpecMatcher {
       )
     for (const mounted of mountedImageSpecs(container))
       if (mounted.imageId || mounted.imageDigest)
-        found.push(...this.references({ ...mounted, mounts: [] }, service))
+        found.push(...this.references({ ...mounted, mounts: [], preStart: { steps: [] } }, service))
       else if (this.#hasName(mounted.image) || isCopyOf(mounted.image))
         found.push(shortName(mounted.image))
     return container.pull?.policy === 'never' ? found.map(() => '') : found

@@ -1,7 +1,7 @@
 import { make } from '../../../proto/codec.ts'
 import { RolloutPhase, v1, type Service, type ServiceSpec } from '../../../proto/index.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
-import { displayName, specName } from '../../../services/model/object-names.ts'
+import { displayName, specName, nodeName } from '../../../services/model/object-names.ts'
 import { objectError } from '../../../runtime/errors.ts'
 import { changesMode, modeName } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
@@ -41,6 +41,8 @@ import { hasSameTasks } from '../../../services/model/same-tasks.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import { checkCount } from '../../../services/routes/validate-values.ts'
 import { withoutIgnoredErrors } from '../../../services/model/migrations.ts'
+import { stepImagesOf, stepsOf, withStepImages } from '../../../services/model/pre-start.ts'
+import { earlierManager } from '../../state/earlier-manager.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -217,6 +219,13 @@ function checkFeatures(tx: ReadTx, spec: ServiceSpec): void {
   if (bundlesOf(spec.task?.container).length > 0) requireFeature(tx, 'bundles')
   if (spec.autoscale) requireFeature(tx, 'autoscaling')
   if (spec.priority) requireFeature(tx, 'priorities')
+  const manager = stepsOf(spec).length > 0 && earlierManager(tx)
+  if (manager)
+    throw objectError(
+      'FailedPrecondition',
+      `service ${specName(spec)}`,
+      `pre_start requires Skein 0.6 or later on every manager; upgrade manager ${nodeName(manager)}, which runs ${manager.description?.skeinVersion}`,
+    )
 }
 
 /**
@@ -224,7 +233,8 @@ function checkFeatures(tx: ReadTx, spec: ServiceSpec): void {
  * client sends back has none. The credentials are copied from the service's newest retained
  * spec that uses the same registry.
  */
-export function keepCredentials(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
+export function keepCredentials(given: ServiceSpec, service: Service | undefined): ServiceSpec {
+  const spec = withStepCredentials(given, service)
   const container = spec.task?.container
   if (!spec.task || !container || container.pull?.registryAuth) return spec
   const pull = (service ? retainedSpecs(service) : [])
@@ -236,4 +246,16 @@ export function keepCredentials(spec: ServiceSpec, service: Service | undefined)
   const policy = container.pull?.policy ?? service?.spec?.task?.container?.pull?.policy ?? ''
   const kept = { ...container, pull: { registryAuth: pull.registryAuth, policy } }
   return { ...spec, task: { ...spec.task, container: kept } }
+}
+
+function withStepCredentials(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
+  if (!service || !spec.task?.container?.preStart) return spec
+  const stored = retainedSpecs(service).flatMap(({ task }) => stepImagesOf(task?.container))
+  const container = withStepImages(spec.task.container, image => {
+    const { registryAuth } =
+      [image, ...stored].find(each => each.registryAuth && isSameRegistry(each.name, image.name)) ??
+      image
+    return { ...image, registryAuth }
+  })
+  return { ...spec, task: { ...spec.task, container } }
 }

@@ -13,7 +13,8 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { derivedName, hookJob } from '../rollout/hook.ts'
 import { beginRun } from '../schedules/runs.ts'
-import type { OneOffPlace } from './slot.ts'
+import type { OneOffPlace } from '../../state/slot-place.ts'
+import { overriddenEnv } from '../../../services/model/commands.ts'
 
 const NAME_ID_LENGTH = 6
 
@@ -57,16 +58,12 @@ export function oneOffJob(
 }
 
 function commandContainer(container: ContainerSpec, request: CreateOneOffRequest): ContainerSpec {
-  const keyOf = (entry: string): string | undefined => entry.split('=')[0]
-  const overridden = new Set(request.env.map(keyOf))
+  // The values come from a command line, so they are not templates.
+  const env = request.env.map(entry => entry.replaceAll('{{', '{{"{{"}}'))
   return {
     ...container,
     ...commandLine(container, request),
-    env: [
-      ...container.env.filter(entry => !overridden.has(keyOf(entry))),
-      // The values come from a command line, so they are not templates.
-      ...request.env.map(entry => entry.replaceAll('{{', '{{"{{"}}')),
-    ],
+    env: overriddenEnv(container.env, env),
     user: request.user || container.user,
     dir: request.dir || container.dir,
     tty: request.tty,

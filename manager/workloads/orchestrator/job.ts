@@ -65,10 +65,15 @@ function startSlots(draft: PlanDraft): void {
     draft.tasks.filter(task => isVacating(task, draft.node(task.nodeId))).map(task => task.slot),
   )
   let available = maxConcurrent - activeSlotCount(draft)
-  for (let slot = 1; slot <= totalCompletions && available > 0; slot++) {
+  // A `pre_start` step runs in the place of one of its service's slots.
+  const borrowed = draft.service.rollout?.borrowed
+  const { slot: first = 1, nodeId = '' } = borrowed ?? {}
+  for (let slot = first; slot < first + totalCompletions && available > 0; slot++) {
     if (begun.has(slot)) continue
     const desired = stopping.has(slot) ? TaskState.READY : TaskState.RUNNING
-    draft.create({ slot, nodeId: '', desired, startAfterMs: 0 })
+    const task = draft.create({ slot, nodeId, desired, startAfterMs: 0 })
+    if (borrowed)
+      draft.setStorage(task, { keepsVolumes: true, inheritedVolumes: borrowed.anonymousVolumes })
     available -= 1
   }
 }

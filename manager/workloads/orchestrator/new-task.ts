@@ -60,7 +60,7 @@ export class TaskBuilder {
         createdOrder: input.nextOrder(),
       }),
       spec: this.withLogDriver(spec),
-      oneOffSource: service.oneOff?.source ?? null,
+      oneOffSource: (service.oneOff ?? service.rollout?.borrowed)?.source ?? null,
       serviceLabels: labelsForTask(service),
       routePorts: routePortsOf(taskRoutes(service)),
       endpoint: {

@@ -1,6 +1,7 @@
 import {
   type Rollout,
   RolloutCode,
+  type RolloutReason,
   RolloutStage,
   type Service,
   type Task,
@@ -22,7 +23,6 @@ import {
 } from './dependencies.ts'
 import {
   downNodeText,
-  hookJob,
   type HookKind,
   hookLimitMs,
   hookName,
@@ -33,6 +33,8 @@ import {
 import { revertTarget, type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 import { migrationJobOf } from '../../../services/model/migrations.ts'
+import { hooksOf, type PhaseHook, phaseJob } from './steps.ts'
+import { stepWords } from '../../../services/model/pre-start.ts'
 
 /** The changes that are needed to advance a rollout. */
 export interface RolloutChanges {
@@ -103,9 +105,9 @@ function check(input: RolloutInput, rollout: Rollout): Checked {
   const { stage } = rollout
   if (stage === RolloutStage.STAGE_WAITING) return wait(input, rollout)
   if (rollout.restart && RESTART_SKIPS.includes(stage)) return PASS
-  if (stage === RolloutStage.STAGE_BEFORE) return runHook(input, rollout, 'before')
+  if (stage === RolloutStage.STAGE_BEFORE) return runHooks(input, rollout, 'before')
   if (stage === RolloutStage.STAGE_CANARY) return evaluateCanary(input, rollout)
-  if (stage === RolloutStage.STAGE_AFTER) return runHook(input, rollout, 'after')
+  if (stage === RolloutStage.STAGE_AFTER) return runHooks(input, rollout, 'after')
   return watchUpdate(input, rollout)
 }
 
@@ -156,20 +158,33 @@ function isRestarting(found: ServiceTasks | undefined, nodes: RolloutInput['node
   return isUpdating(found.service) || found.tasks.some(task => isRunnable(task) && isOld(task))
 }
 
-function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked {
+/** One job runs a phase's commands in turn, so no two commands of a service ever overlap. */
+function runHooks(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked {
   const { service, find, nowMs } = input
-  const hook = service.spec?.rollout?.[kind]
-  if (!hook) return PASS
+  const hooks = hooksOf(service.spec, kind)
+  const [first] = hooks
+  if (!first) return PASS
   const name = hookName(service, kind)
   const job = find(name)
   if (job && job.service.rollout?.hookOf !== service.id)
     return { kind: 'fail', reason: reasonOf(RolloutCode.HOOK_NAME_IN_USE, { name }) }
+  const start = (hook: PhaseHook, index: number): Checked => {
+    const fields = { name, deadlineMs: nowMs + hookLimitMs(hook) }
+    const reason = aboutHook(reasonOf(RolloutCode.HOOK_RUNNING, fields), hook, index)
+    return { kind: 'wait', reason, job: phaseJob(input, name, hook, index, job?.service) }
+  }
   const detail = job ? downNodeText(job, input.nodes) : ''
-  if (job?.service.rollout?.number === rollout.number) return hookResult(job, hook, nowMs, detail)
+  const index = job?.service.rollout?.hookIndex ?? 0
+  const [current = first, next] = hooks.slice(index)
+  if (job?.service.rollout?.number === rollout.number) {
+    const result = hookResult(job, current, nowMs, detail)
+    if (result.kind === 'pass' && next) return start(next, index + 1)
+    return result.reason ? { ...result, reason: aboutHook(result.reason, current, index) } : result
+  }
   if (job && mayBeRunning(job)) {
     // The hook from an earlier rollout is still running. Enforce its timeout here, because that
     // rollout may have ended.
-    const earlier = hookResult(job, hook, nowMs)
+    const earlier = hookResult(job, current, nowMs)
     return { ...earlier, kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED, { detail }) }
   }
   const unprobed = kind === 'after' ? unprobedService(input) : undefined
@@ -177,11 +192,11 @@ function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked
     return { kind: 'wait', reason: reasonOf(RolloutCode.DEPENDENCIES_UNMET, { unmet: [unprobed] }) }
   const dueAtMs = job ? taskExpectedUntilMs(job) : 0
   if (nowMs < dueAtMs) return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED), dueAtMs }
-  return {
-    kind: 'wait',
-    reason: reasonOf(RolloutCode.HOOK_RUNNING, { name, deadlineMs: nowMs + hookLimitMs(hook) }),
-    job: hookJob(service, name, hook, job?.service, input),
-  }
+  return start(first, 0)
+}
+
+function aboutHook(reason: RolloutReason, { step }: PhaseHook, index: number): RolloutReason {
+  return step ? { ...reason, step: index + 1, command: stepWords(step) } : reason
 }
 
 /** Waits for the rolling update to finish. Failures are handled by the update's failure action. */

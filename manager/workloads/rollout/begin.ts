@@ -33,7 +33,7 @@ export function withRollout(before: Service | undefined, next: Service, nowMs: n
   const accepted = { ...next, previousSpec, previousSpecVersion }
   if (isSame && !isWaiting) return transition(accepted, { kind: 'amend' }, nowMs)
   const runs = isWaiting ? releasedService(before).spec : (before?.spec ?? null)
-  if (!hasPhases(next.spec?.rollout) || hasSameTasks(runs, next.spec))
+  if (!hasPhases(next.spec) || hasSameTasks(runs, next.spec))
     return transition(accepted, { kind: 'supersede' }, nowMs)
   if (runs && !previousSpec)
     throw new StatusError(

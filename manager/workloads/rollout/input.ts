@@ -1,4 +1,11 @@
-import type { Node, ResponseCounts, Service, Task } from '../../../proto/index.ts'
+import type {
+  Node,
+  OneOff,
+  ResponseCounts,
+  Service,
+  ServiceSpec,
+  Task,
+} from '../../../proto/index.ts'
 import type { ConnectionComparison } from './connections.ts'
 
 /** A service and all its tasks. */
@@ -16,6 +23,8 @@ export interface RolloutInput extends ServiceTasks {
   readonly holdsUp?: (other: ServiceTasks) => boolean
   /** Whether another service waits for something that its old tasks hold. Defaults to false. */
   readonly givesWay?: () => boolean
+  /** Returns where the data of the service's first slot is. */
+  readonly firstSlot?: (spec: ServiceSpec) => Pick<OneOff, 'slot' | 'nodeId' | 'anonymousVolumes'>
   readonly newId: () => string
   /**
    * Connection counts of the canary tasks and the other tasks. Undefined until the nodes have been

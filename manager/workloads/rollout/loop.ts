@@ -29,6 +29,7 @@ import { referencedService } from '../../state/name-binding.ts'
 import { stopTask } from '../../gate/stop.ts'
 import { restoreFilesOf, restoreFilesAfter } from './returning-files.ts'
 import { isExecuting } from '../../../services/model/migrations.ts'
+import { placeOf } from '../../state/slot-place.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
@@ -123,6 +124,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         },
         holdsUp: other => waitsForMember(tx, other.service, id),
         givesWay: () => lastHeldVersions(tx.list('service')).has(id),
+        firstSlot: spec => placeOf(tx, service, spec, ''),
         newId: () => newId(random),
         connections: connections.get(id),
         responses: samplers.get(id)?.counts,

@@ -13,6 +13,8 @@ import { withPinnedImage } from '../request/pinned.ts'
 import { withinRequestLimit } from '../request/request.ts'
 import type { DeployPlan } from './plan.ts'
 import { emptyPathWarnings, withProjectFiles, withSkippedBuilds } from './steps.ts'
+import { stepsOf } from '../../model/pre-start.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 
 /**
  * Executes the plan, and returns its steps and warnings. A dry run returns what would happen, and
@@ -38,7 +40,15 @@ export async function applyPlan(
       throw withSourcePositions(error, plan.places)
     })
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
-  const preview = dryRun || work?.hasSeeds || bundles.length > 0 ? await send(true) : undefined
+  const hasSteps = request.services.some(spec => stepsOf(spec).length > 0)
+  const needsPreview = dryRun || hasSteps || work?.hasSeeds || bundles.length > 0
+  const preview = needsPreview ? await send(true) : undefined
+  // A leader that marks no steps of a plan would also drop `pre_start` without noticing.
+  if (hasSteps && !preview?.marksSteps)
+    throw new StatusError(
+      'FailedPrecondition',
+      'pre_start requires Skein 0.6 or later on every manager; run: skein upgrade',
+    )
   if (!dryRun) for (const { bundle } of bundles) await work?.upload(bundle)
   // The steps for paths come from the dry run. Copying the files creates their volumes, which
   // should still be reported as new.

@@ -43,7 +43,8 @@ export function plainValue(source: string): PlainValue {
 function numberOf(source: string): PlainValue | undefined {
   const digits = source.replaceAll('_', '')
   const [, sign, amount] = INTEGER.exec(digits) ?? []
-  if (amount !== undefined) {
+  // An integer has no negative zero, so Compose reads `-0` as a float.
+  if (amount !== undefined && digits !== '-0') {
     const size = BigInt(amount.replace(/^0(?=\d)/, '0o'))
     const whole = sign === '-' ? -size : size
     if (whole >= INTEGER_MIN && whole < INTEGER_END)

@@ -37,12 +37,15 @@ interface Rule {
    * earlier item with the same key.
    */
   readonly selects?: boolean
+  /** If true, an item of the later list is not appended if the result already has an equal one. */
+  readonly skipsRepeats?: boolean
 }
 
 const REPLACED: Rule = { replaces: true }
 const COMMAND: Rule = { replaces: true, nullable: true }
 const PAIRS: Rule = { texts: true, keyOf: pairKey }
 const HOSTS: Rule = { texts: true, keyOf: item => textOf(item).replace('=', ':') }
+const COMMANDS: Rule = { skipsRepeats: true }
 const VALUES: Rule = { texts: true, keyOf: item => textOf(item) }
 
 /**
@@ -67,6 +70,9 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.build.tags', VALUES],
   // Duplicates are not removed, so a file that is listed again overrides the files before it.
   ['services.*.label_file', { texts: true }],
+  ['services.*.pre_start', COMMANDS],
+  ['services.*.post_start', COMMANDS],
+  ['services.*.pre_stop', COMMANDS],
   ['services.*.gpus', { expand: gpuRequests, replacesShortInFile: true }],
   ['services.*.sysctls', PAIRS],
   ['services.*.deploy.labels', PAIRS],
@@ -118,6 +124,8 @@ export function mergeTrees(
   if (rule.replacesShortInFile === true && isShortInFile) return over
   const [one, other] = [unified(base, rule), unified(over, rule)]
   if (one.kind === 'map' && other.kind === 'map') return mergedMaps(one, other, path)
+  if (one.kind === 'list' && other.kind === 'list' && rule.skipsRepeats === true)
+    return withNewItems(one, other)
   if (one.kind === 'list' && other.kind === 'list')
     return rule.selects === true && rule.keyOf
       ? selected(one, other, rule.keyOf, path)
@@ -181,6 +189,20 @@ function selected(base: List, over: List, keyOf: KeyOf, path: readonly string[])
     return before === undefined ? item : mergeTrees(before, item, [...path, '[]'])
   })
   return { ...over, items }
+}
+
+function withNewItems(base: List, over: List): ComposeNode {
+  const seen = new Set(base.items.map(contentOf))
+  const added = over.items.filter(item => seen.size < seen.add(contentOf(item)).size)
+  return { ...over, items: [...base.items, ...added] }
+}
+
+/** Returns a text that is the same for equal values, regardless of the order of their keys. */
+function contentOf(tree: ComposeNode): string {
+  if (tree.kind === 'scalar') return JSON.stringify(textOf(tree))
+  if (tree.kind === 'list') return `[${tree.items.map(contentOf).join()}]`
+  const entries = [...tree.entries].map(([key, { value }]) => `${key}:${contentOf(value)}`)
+  return `{${entries.toSorted().join()}}`
 }
 
 function appended(base: List, over: List, keyOf: KeyOf | undefined): ComposeNode {

@@ -8,6 +8,8 @@ export interface CommandLine {
   readonly ignored: string
 }
 
+const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t' }
+
 /**
  * Splits a command line into arguments.
  * @throws Error on an unclosed quote or an unquoted `(` that does not start `$(…)`
@@ -19,10 +21,11 @@ export function commandLine(line: string): CommandLine {
   let quote = ''
   for (let at = 0; at < line.length; at++) {
     const char = line[at] ?? ''
-    if (char === '\\' && quote !== "'") {
+    if (char === '\\' && (quote === '' || quote === '"')) {
       at++
       if (at >= line.length) throw new Error(`"${line}" ends with a backslash`)
-      word = (word ?? '') + (line[at] ?? '')
+      const escaped = line[at] ?? ''
+      word = (word ?? '') + (ESCAPES[escaped] ?? escaped)
     } else if (quote === '' && /[ \t\r\n]/.test(char)) {
       if (word !== undefined) words.push(word)
       word = undefined

@@ -95,7 +95,7 @@ function imageOf(name: string, service: ComposeReader, context: ComposeContext):
  * Normalizes `${UID}:${GID}` when the variables are unset. An empty part means root, as in Docker
  * Engine.
  */
-function userOf(text: string): string {
+export function userOf(text: string): string {
   return text === ':' ? '' : text.replace(/^:/, '0:').replace(/:$/, '')
 }
 

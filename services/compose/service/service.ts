@@ -22,6 +22,7 @@ import { readNetworking } from './networking.ts'
 import { readPorts } from './ports.ts'
 import { readReferences } from './references.ts'
 import { exposeLabel } from '../x-skein/routes.ts'
+import { readPreStart, remarkOnOwnVolumes } from './pre-start.ts'
 
 const SERVICE_KEYS = { ...SERVICE, ...keys('x-skein') }
 
@@ -67,6 +68,7 @@ export function readService(
         ...container,
         networkMode,
         ...references,
+        ...readPreStart(service, context),
         labels: { ...container.labels, [STACK_LABEL]: context.stack },
         mounts,
         deviceRequests: [...(container.deviceRequests ?? []), ...deviceRequests],
@@ -74,7 +76,9 @@ export function readService(
       },
     },
   }
-  return stoppedFirst(withExtensions(spec, service, context), service)
+  const extended = withExtensions(spec, service, context)
+  remarkOnOwnVolumes(extended, service)
+  return stoppedFirst(extended, service)
 }
 
 /**

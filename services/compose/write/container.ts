@@ -10,6 +10,7 @@ import type { WriteContext } from './context.ts'
 import { mountKeys } from './mounts.ts'
 import type { ComposeKeyMap } from './names.ts'
 import { duration, explicit, octal, section, userMap, type ComposeMapping } from './values.ts'
+import { writtenStep } from '../service/pre-start.ts'
 
 export function containerKeys(container: ContainerSpec, context: WriteContext): ComposeMapping {
   const { names, configs, secrets } = context
@@ -27,6 +28,7 @@ export function containerKeys(container: ContainerSpec, context: WriteContext): 
     dns_search: container.dns?.search,
     dns_opt: container.dns?.options,
     security_opt: container.securityOptions,
+    pre_start: container.preStart?.steps.map(writtenStep),
     pull_policy: container.pull?.policy,
   }
 }

@@ -11,6 +11,7 @@ import {
   isImage,
   mayMatchContent,
 } from './content.ts'
+import { stepImagesOf } from '../../model/pre-start.ts'
 
 const LIST_ATTEMPTS = 3
 
@@ -30,26 +31,42 @@ export function isKnownVersion({ id, digest }: ImageVersion): boolean {
   return id !== '' || digest !== ''
 }
 
-/** Returns the spec with which to fetch an image that the container mounts. */
+/** Returns the spec with which to fetch an image that the container mounts, or that a step uses. */
 export function mountedImageSpec(container: ContainerSpec, image: string): ContainerSpec {
   if (image === container.image) return container
-  const mount = container.mounts.find(
-    ({ type, source }) => type === MountType.IMAGE && source === image,
-  )
-  const { imageId = '', imageContent = '', imageDigest = '' } = mount ?? {}
+  const step = stepImagesOf(container).find(({ name }) => name === image)
+  const { id, content, digest } = otherImagePin(container, image) ?? NO_VERSION
   const { policy = '', registryAuth = '' } = container.pull ?? {}
-  const pull = { policy, registryAuth: isSameRegistry(image, container.image) ? registryAuth : '' }
-  return { ...container, image, imageId, imageContent, imageDigest, imagePlatforms: [], pull }
+  const shared = isSameRegistry(image, container.image) ? registryAuth : ''
+  const pull = { policy, registryAuth: step?.registryAuth || shared }
+  const pin = { imageId: id, imageContent: content, imageDigest: digest }
+  return { ...container, image, ...pin, imagePlatforms: [], pull }
 }
 
+/** Returns the pin of an image that is mounted or used by a step, or undefined for any other. */
+export function otherImagePin(
+  container: ContainerSpec | null | undefined,
+  image: string,
+): ImageVersion | undefined {
+  const step = stepImagesOf(container).find(({ name }) => name === image)
+  if (step) return step.version ?? NO_VERSION
+  const mount = container?.mounts.find(
+    ({ type, source }) => type === MountType.IMAGE && source === image,
+  )
+  const { imageId: id = '', imageContent: content = '', imageDigest: digest = '' } = mount ?? {}
+  return mount && { id, content, digest }
+}
+
+/** Returns a spec for each image that the container mounts, or that its steps use. */
 export function mountedImageSpecs(
   container: ContainerSpec | null | undefined,
 ): readonly ContainerSpec[] {
-  return (
-    container?.mounts.flatMap(({ type, source }) =>
-      type === MountType.IMAGE ? mountedImageSpec(container, source) : [],
-    ) ?? []
-  )
+  if (!container) return []
+  const mounted = container.mounts.filter(({ type }) => type === MountType.IMAGE)
+  return [
+    ...mounted.map(({ source }) => source),
+    ...stepImagesOf(container).map(({ name }) => name),
+  ].map(image => mountedImageSpec(container, image))
 }
 
 /** Returns the key under which the spec's image is stored in `Service.images`. */

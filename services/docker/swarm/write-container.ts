@@ -1,7 +1,7 @@
-import type { ContainerSpec, Mount } from '../../../proto/index.ts'
+import type { PreStartStep, ContainerSpec, Mount } from '../../../proto/index.ts'
 import { visitFields } from '../../container/walk.ts'
 import { MOUNT_TYPES } from '../../model/enum-names.ts'
-import { type Json, omitEmpty } from '../json.ts'
+import { type Json, omitEmpty, nanoseconds } from '../json.ts'
 import { writePrivileges } from './privileges.ts'
 
 /** Converts a container spec to the Docker API format. Registry credentials are never included. */
@@ -31,9 +31,25 @@ export function containerObject(container: ContainerSpec | null): Json {
       Privileges: privileges,
       SecurityOpt: rest,
       Isolation: container.isolation || 'default',
+      PreStart: container.preStart?.steps.map(stepObject),
       PullPolicy: container.pull?.policy,
     }),
   }
+}
+
+/** An update through Docker's API keeps the stored steps. */
+function stepObject(step: PreStartStep): Json {
+  return omitEmpty({
+    Image: step.image?.name,
+    ImageID: step.image?.version?.id,
+    Command: step.command,
+    User: step.user,
+    Privileged: step.privileged,
+    Dir: step.dir,
+    Env: step.env,
+    Timeout: nanoseconds(step.timeoutMs),
+    Force: step.force,
+  })
 }
 
 function fileObject(file: ContainerSpec['secrets'][number]['file']): Json {

@@ -27,6 +27,16 @@ services:
     stop_grace_period: 1m
     restart: on-failure:3
     scale: 2
+    pre_start:
+      - image: tools
+        command: [migrate]
+        user: root
+        privileged: true
+        working_dir: /app
+        environment: [A=1]
+        per_replica: false
+        x-skein: { timeout: 1m, force: true }
+      - command: seed
     post_start:
       - { command: [warm], user: root, privileged: true, working_dir: /app, environment: [A=1] }
     pre_stop: [{ command: flush }]
@@ -134,6 +144,8 @@ services:
         order: start-first
       rollback_config: { parallelism: 0 }
   everywhere: { image: 'app:1', deploy: { mode: global } }
+  staged:
+    build: { context: ., no_cache_filter: [test] }
   built:
     build:
       context: lib

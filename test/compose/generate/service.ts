@@ -113,6 +113,7 @@ const RARE: Generators = {
   platform: draw => draw.text('linux/amd64'),
   pull_policy: draw =>
     draw.text('always', 'never', 'missing', 'if_not_present', 'build', 'daily', 'refresh'),
+  pre_start: hooks,
   post_start: hooks,
   pre_stop: hooks,
   cpu_shares: draw => draw.number(512),

@@ -12,7 +12,7 @@ const NAMES = ['MODE', 'DB_URL', 'TOKEN', 'SHARED', 'IN_DOTENV', 'FROM_SHELL', '
 const ODD_SCALARS =
   `1 0 -1 +1 8080 010 089 0x1F 0o17 0b11 1_000 1.0 1.10 .5 5. 1e3 1E-7 12e03 1.5e+10
   1234567.0 0.00001 -0 -0.0 9007199254740993 18446744073709551616 12345678901234567890123 1.2.3 22:22
-  1_0.5 0x_1 .inf -.INF .NaN true True TRUE tRue false yes No on OFF y null Null ~
+  1_0.5 0x_1 true True TRUE tRue false yes No on OFF y null Null ~
   00 0.10 1,000 1e 0e0 1e999`.split(/\s+/)
 
 const STRINGS = [

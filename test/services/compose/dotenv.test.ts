@@ -1,5 +1,5 @@
 // Goal: .env and env_file are interpreted as in docker compose.
-// Method: check each rule against the value that Compose 2.40 prints.
+// Method: check each rule against the value that Compose prints.
 import t from 'tap'
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
 import { decodeText } from '../../../services/format/text-file.ts'

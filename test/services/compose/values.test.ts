@@ -1,5 +1,5 @@
 // Goal: values, overrides and names are parsed as in Docker Compose, with a bounded amount of work.
-// Method: compare small in-memory projects with the values that Compose 2.40 prints. Check limits
+// Method: compare small in-memory projects with the values that Compose prints. Check limits
 // by their messages and by counting file reads.
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
@@ -50,7 +50,7 @@ const lines = (count: number, line: (i: number) => string): string =>
 
 t.test('scalars that look like numbers', async t => {
   const table = `12e03456 12e03456, 1e309 1e309, 1e3 1000, 1e20 1e+20, 1.10 1.1, 1_0.5 10.5, _1 _1,
-    010 8, 019 19, 0x_1F 31, 0B11 3, -0o17 -15, -0 0, -0.0 -0, ._5 ._5, .iNf .iNf, .INF +Inf,
+    010 8, 019 19, 0x_1F 31, 0B11 3, -0o17 -15, -0 -0, -0.0 -0, ._5 ._5, .iNf .iNf, .INF +Inf,
     tRue tRue, True true, yes yes, 12:30 12:30, 18446744073709551615 18446744073709551615,
     -9223372036854775809 -9.223372036854776e+18, 0xFFFFFFFFFFFFFFFFF 0xFFFFFFFFFFFFFFFFF`
   const pairs = table.split(/,\s+/).map(pair => pair.split(' '))

@@ -47,7 +47,9 @@ t.test('splits string commands as docker compose does', async t => {
     'sh -c "a b" \'c d\' e\\ f': ['sh', '-c', 'a b', 'c d', 'e f'],
     'a=b "c=\'d\'" ""': ['a=b', "c='d'", ''],
     'a $(date +%s) `x y`': ['a', '$(date +%s)', '`x y`'],
-    '"a\\nb" # c': ['anb', '#', 'c'],
+    '"a\\nb" # c': ['a\nb', '#', 'c'],
+    "a\\tb a\\rb 'a\\nb'": ['a\tb', 'arb', 'a\\nb'],
+    '$(a\\xb) `a\\xb` "$(a\\xb)"': ['$(a\\xb)', '`a\\xb`', '$(axb)'],
     '': [],
   }
   for (const [text, words] of Object.entries(table))

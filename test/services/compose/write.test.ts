@@ -34,13 +34,15 @@ const NOT_IN_COMPOSE = {
     PullOptions.registryAuth Mount.bundle Mount.bindVolume
     Mount.imageId Mount.imageContent Mount.imageDigest
     Placement.platforms Platform.architecture Platform.os TaskSpec.forceUpdate
-    UpdateConfig.defaultOrder=0`,
+    UpdateConfig.defaultOrder=0 PreStart.serviceImage StepImage.registryAuth StepImage.version
+    ImageVersion.id ImageVersion.content ImageVersion.digest`,
   'only in the Docker API': `ServiceSpec.explicitZeroWindow ServiceSpec.explicitZeroWindow=0
     ServiceSpec.networksBesideTask RestartPolicy.delayNs RestartPolicy.windowNs UpdateConfig.delayNs
     UpdateConfig.monitorNs NetworkAttachmentSpec.gatewayPriority NetworkAttachmentSpec.links
     NetworkAttachmentSpec.mac GenericResource.names`,
   'stored as an absent field': `ServiceSpec.priority=0 UpdateConfig.monitorSet=0
-    Mount.imageId=0 Mount.imageContent=0 Mount.imageDigest=0 RolloutHook.force=0`,
+    Mount.imageId=0 Mount.imageContent=0 Mount.imageDigest=0 RolloutHook.force=0
+    ContainerSpec.preStart=0 PreStart.serviceImage=0 PreStartStep.image=0`,
   'derived from labels': `WebRoute.fromLabels WebRoute.middlewares WebRoute.closed ForwardAuth.inStack
     WebRoute.rewrites PathRewrite.prefix PathRewrite.exact PathRewrite.target PathRewrite.keepsRest
     PathRewrite.status`,

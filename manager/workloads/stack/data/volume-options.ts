@@ -17,10 +17,10 @@ import {
 import { declaredMounts, ensureVolume } from '../../../data/volumes/driver-options.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { earlierManager } from '../model/manager-releases.ts'
 import type { ServicesBefore } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
+import { earlierManager } from '../../../state/earlier-manager.ts'
 
 interface VolumeUse {
   readonly service: Service

@@ -17,6 +17,7 @@ import { migratedTasks } from '../../orchestrator/update/migration.ts'
 import { hasOlderImage } from '../../rollout/working.ts'
 import { runningTasks, successorOf } from './order.ts'
 import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
+import { hasHookBefore } from '../../../../services/model/pre-start.ts'
 
 const { OnFailure } = v1.ServiceEffects
 
@@ -46,5 +47,5 @@ function runsMigration(tx: ReadTx, service: Service): boolean {
   const { spec, workingSpec } = service
   if (isRollback(service) || hasSameImage(spec?.task, workingSpec?.task)) return false
   const job = migrationJobOf(service, name => referencedService(tx, service, name))
-  return job !== undefined || Boolean(spec?.rollout?.before)
+  return job !== undefined || hasHookBefore(spec)
 }

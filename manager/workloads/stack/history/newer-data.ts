@@ -11,6 +11,7 @@ import { ROLLED_BACK_MS } from '../../../../services/status/updates.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { equal } from '../../../../runtime/equal.ts'
+import { hasHookBefore, stepsOf } from '../../../../services/model/pre-start.ts'
 
 /** Returns the stacks whose recent automatic rollback may have put older code on newer data. */
 export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerData[] {
@@ -39,7 +40,7 @@ function writersOf(
   const migrations = migrationNames(specs)
   return specs
     .filter(spec => {
-      const [name, hook] = [specName(spec), spec.rollout?.before ?? spec.rollout?.after]
+      const [name, hook] = [specName(spec), hasHookBefore(spec) || spec.rollout?.after]
       if (hook || migrations.has(name) || (isJob(spec) && !spec.schedule))
         return !hasSameCode(name, failed, restored)
       const service = services.find(each => nameOf(each) === name)
@@ -72,5 +73,7 @@ function hasSameCode(name: string, a: Revision, b: Revision): boolean {
 function inputsOf({ task, rollout }: ServiceSpec, { stack }: Revision): readonly unknown[] {
   const { command, args, configs, mounts = [] } = task?.container ?? {}
   const files = mounts.length > 0 && stack?.seedVersions
-  return [command, args, configs, mounts, files, rollout?.before?.command, rollout?.after?.command]
+  const steps = stepsOf({ task }).map(step => [step.image, step.command])
+  const hooks = [steps, rollout?.before?.command, rollout?.after?.command]
+  return [command, args, configs, mounts, files, hooks]
 }

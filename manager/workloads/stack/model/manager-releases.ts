@@ -1,6 +1,5 @@
 // Rejects the edits that a leader of 0.5 could not finish safely, while it might be elected.
 // @see docs/design/replacement.md#managers-of-05
-import { type Node, NodeRole } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { changesMode } from '../../../../services/model/service.ts'
@@ -8,16 +7,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { isOn } from '../../networks/attachments.ts'
 import { networkMoves } from '../../networks/moves.ts'
 import type { StackComparison } from './comparison.ts'
-
-/** Returns a manager that runs a release before 0.6, if there is one. */
-export function earlierManager(tx: ReadTx): Node | undefined {
-  return tx
-    .list('node')
-    .find(
-      ({ role, description }) =>
-        role === NodeRole.MANAGER && /^0\.[0-5]\./.test(description?.skeinVersion ?? ''),
-    )
-}
+import { earlierManager } from '../../../state/earlier-manager.ts'
 
 /** @throws StatusError FailedPrecondition */
 export function checkManagerReleases(tx: ReadTx, { declared, before }: StackComparison): void {

@@ -17,6 +17,7 @@ import { isLeavingNetwork, networkMoves } from '../../networks/moves.ts'
 import { excusesOf } from './blame.ts'
 import { decideOutcome, hasChanged, type StackService } from './decide.ts'
 import { portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
+import { hooksOf } from '../../rollout/steps.ts'
 
 export function outcomeNow(
   tx: ReadTx,
@@ -111,7 +112,9 @@ function stackServices(
       service,
       tasks: service ? tx.tasksOfService(service.id) : [],
       hookTasks: (['before', 'after'] as const)
-        .flatMap(kind => (service?.spec?.rollout?.[kind] ? hookName(service, kind) : []))
+        .flatMap(kind =>
+          service && hooksOf(service.spec, kind).length > 0 ? hookName(service, kind) : [],
+        )
         .flatMap(hook => tx.byName('service', hook))
         .flatMap(({ id }) => tx.tasksOfService(id)),
       files: volumes.flatMap(({ seed }) => seed ?? []),

@@ -159,7 +159,7 @@ export class StackParts {
     const fresh = admitNewService(this.#tx, newId, versioned, this.updates.origin(spec))
     const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
     this.#tx.create('service', service)
-    const details = [...newPortTexts(null, spec), ...phaseTexts(service.rollout && spec.rollout)]
+    const details = [...newPortTexts(null, spec), ...phaseTexts(service.rollout && spec)]
     this.#plan.add({ kind: 'service', change: StackChange.ADD, name: specName(spec), details })
   }
 

@@ -53,7 +53,7 @@ export function changeStep(
       ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
       ...summary.slice(0, DETAILS_MAX).flatMap(change => changeLines(change, networkName)),
       ...(more > 0 ? [`and ${more} more`] : []),
-      ...(isRollout ? phaseTexts(after.rollout) : []),
+      ...(isRollout ? phaseTexts(after) : []),
     ],
     replacesTasks: replacesTasks(before, after),
     fields: diffSpecs(before, after, hidesValues).map(change => ({

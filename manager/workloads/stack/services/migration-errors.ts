@@ -11,6 +11,7 @@ import { isJob } from '../../../../services/model/service.ts'
 import { hasCompleted } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
+import { hasHookBefore } from '../../../../services/model/pre-start.ts'
 
 /**
  * Marks the services whose errors this deploy ignores, and clears the marks of earlier deploys.
@@ -24,9 +25,9 @@ export function deployIgnoredErrors(
 ): readonly string[] {
   const marked: string[] = []
   for (const service of ids.flatMap(id => tx.get('service', id) ?? [])) {
-    const { before, after } = service.spec?.rollout ?? {}
+    const hasHooks = hasHookBefore(service.spec) || service.spec?.rollout?.after
     const own = ignoresOwnErrors(declared, service)
-    const hooks = Boolean(declared.ignoresMigrationErrors && (before || after))
+    const hooks = Boolean(declared.ignoresMigrationErrors && hasHooks)
     if (own) marked.push(nameOf(service))
     if (hooks) marked.push(`the hooks of ${nameOf(service)}`)
     if (own === !!service.ignoresFailure && hooks === !!service.ignoresHookFailure) continue

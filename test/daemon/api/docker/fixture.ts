@@ -24,7 +24,7 @@ import { MemoryLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { bench, type Bench } from '../../../manager/api/fixture.ts'
 import { PREVIOUS_FORMAT } from '../../../../proto/log-format.ts'
-import { clientBuild } from '../../../lab/engine-build.ts'
+import { clientDirectory } from '../../../lab/engine-build.ts'
 
 export interface Reply {
   readonly status: number
@@ -198,13 +198,13 @@ const RUN_LIMIT_MS = 30_000
 
 /** Runs the real docker CLI against a socket path or a URL. */
 export async function dockerAt(path: string, args: readonly string[]): Promise<Run> {
-  const client = await clientBuild(console.error)
+  const PATH = await clientDirectory(console.error)
   return new Promise(resolve => {
     execFile(
       'docker',
       ['-H', path.includes('://') ? path : `unix://${path}`, ...args],
       // HOME does not exist, so that the user's Docker configuration has no effect.
-      { timeout: RUN_LIMIT_MS, env: { PATH: client.path.join(':'), HOME: '/nonexistent' } },
+      { timeout: RUN_LIMIT_MS, env: { PATH, HOME: '/nonexistent' } },
       (error, stdout, stderr) => {
         const code = error === null ? 0 : typeof error.code === 'number' ? error.code : -1
         resolve({ code, stdout, stderr })

@@ -1,0 +1,110 @@
+// Turns a service's `pre_start` steps into hooks, which the "before" phase runs one after another.
+// @see docs/design/rollout.md#pre_start-steps
+import { make } from '../../../proto/codec.ts'
+import {
+  type ContainerSpec,
+  type OneOff,
+  type PreStartStep,
+  type RolloutHook,
+  type Service,
+  type ServiceSpec,
+  v1,
+  VolumeLocality,
+} from '../../../proto/index.ts'
+import { mountedImageSpec } from '../../../services/docker/images/version.ts'
+import { overriddenEnv } from '../../../services/model/commands.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { stepsOf } from '../../../services/model/pre-start.ts'
+import { isGlobal, isJob } from '../../../services/model/service.ts'
+import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { type HookKind, hookJob } from './hook.ts'
+import type { RolloutInput } from './input.ts'
+
+/** A command of a phase. It is a step of `pre_start`, or else the phase's own hook. */
+export interface PhaseHook extends RolloutHook {
+  readonly step?: PreStartStep
+}
+
+/** Returns the commands of a phase, in the order in which they run. */
+export function hooksOf(spec: ServiceSpec | null, kind: HookKind): readonly PhaseHook[] {
+  const steps = (kind === 'before' ? stepsOf(spec) : []).map(step => {
+    const { command, timeoutMs, force } = step
+    return { ...make(v1.RolloutHook, { command, timeoutMs, force }), step }
+  })
+  const own = spec?.rollout?.[kind]
+  return own ? [...steps, own] : steps
+}
+
+/**
+ * Returns the job that runs one of a phase's commands.
+ * @param earlier the job that ran the previous command, in this rollout or an earlier one
+ */
+export function phaseJob(
+  input: RolloutInput,
+  name: string,
+  hook: PhaseHook,
+  index: number,
+  earlier: Service | undefined,
+): Service {
+  const { service } = input
+  const job = hookJob(service, name, hook, earlier, input)
+  const rollout = job.rollout && { ...job.rollout, ...(index > 0 && { hookIndex: index }) }
+  const task = job.spec?.task
+  if (!hook.step || !rollout || !job.spec || !task?.container) return { ...job, rollout }
+  // The running task may leave no room for a second reservation on the node that has the data.
+  const resources =
+    service.previousSpec && task.resources
+      ? { ...task.resources, reservations: null }
+      : task.resources
+  const container = stepContainer(task.container, hook.step)
+  return {
+    ...job,
+    spec: { ...job.spec, task: { ...task, resources, container } },
+    rollout: { ...rollout, ...borrowedSlot(input) },
+  }
+}
+
+/** As in Compose, a step has its image's entrypoint, a writable root and default capabilities. */
+function stepContainer(own: ContainerSpec, step: PreStartStep): ContainerSpec {
+  const serviceImage = {
+    name: own.image,
+    version: { id: own.imageId, content: own.imageContent, digest: own.imageDigest },
+    registryAuth: own.pull?.registryAuth ?? '',
+  }
+  return {
+    ...mountedImageSpec(own, step.image?.name ?? own.image),
+    // The first step decides where new volumes are, so its node must suit the service's image.
+    imagePlatforms: own.imagePlatforms,
+    preStart: { steps: [], serviceImage },
+    command: [],
+    env: overriddenEnv(own.env, step.env),
+    user: step.user || (step.image ? '' : own.user),
+    groups: step.image ? [] : own.groups,
+    dir: step.dir || own.dir,
+    privileged: step.privileged,
+    readOnly: false,
+    capDrop: [],
+    tty: false,
+    openStdin: false,
+    postStart: [],
+    preStop: [],
+    // On another node, the step would get an empty volume, which would replace the slot's copy.
+    mounts: own.mounts.map(mount => ({ ...mount, volumeLocality: VolumeLocality.REQUIRED })),
+  }
+}
+
+/** Like a one-off command, a step uses the data of the service's first slot. */
+function borrowedSlot({ service, firstSlot, nodes }: RolloutInput): { borrowed?: OneOff } {
+  const { spec } = service
+  const place = spec && !isGlobal(spec) && !isJob(spec) ? firstSlot?.(spec) : undefined
+  if (!spec || !place) return {}
+  const node = nodes.get(place.nodeId)
+  const isLeaving =
+    Object.keys(place.anonymousVolumes).length === 0 && !(node && nodeMatches(service, node))
+  const source = {
+    serviceId: service.id,
+    serviceName: nameOf(service),
+    serviceLabels: spec.annotations?.labels ?? {},
+  }
+  return { borrowed: make(v1.OneOff, { ...place, nodeId: isLeaving ? '' : place.nodeId, source }) }
+}
