@@ -12,7 +12,7 @@ import { CERTIFICATE_LIST_FILE, type HaproxyHost, RUNTIME_SOCKET } from '../type
 import { accessLogRules, type AccessLogRules, RING_SECTION } from './access-log.ts'
 import { backendRules, STICKY_RULE } from './backend-rules.ts'
 import { frontendRules } from './frontend-rules.ts'
-import { http2Settings } from './http2.ts'
+import { http2Settings, unfinishedUploadRules } from './http2.ts'
 import { luaScript } from './lua/script.ts'
 import {
   AUTH_SERVER_HEADER,
@@ -79,7 +79,7 @@ ${commonDefaults(host.dir, idleMs)}
 ${http2Settings(host).backend}  retries 3
   option redispatch 1
   retry-on conn-failure empty-response
-${UNANSWERED_DEFAULTS}${RESPONSE_RULES}${log.backend}${backendRules(host.dir, ports.https, log)}
+${unfinishedUploadRules(host)}${UNANSWERED_DEFAULTS}${RESPONSE_RULES}${log.backend}${backendRules(host.dir, ports.https, log)}
 ${backends}`
 }
 

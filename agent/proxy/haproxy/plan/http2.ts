@@ -32,3 +32,17 @@ export function http2Settings({ version: [major, minor] }: HaproxyHost): Http2Se
     backend: '',
   }
 }
+
+/**
+ * After an early response, a client can end its stream without sending the announced length, as
+ * curl does. HAProxy 2.6 and 3.0 then reuse the task's connection, and the task reads the next
+ * request as the rest of the body. These rules for the backends' defaults close that connection
+ * instead. The task is not told, because it would close first, which can destroy its response.
+ */
+export function unfinishedUploadRules({ version: [major, minor] }: HaproxyHost): string {
+  if (major * 100 + minor >= 304) return ''
+  return `  option http-pretend-keepalive
+  http-request set-var(txn.body_bytes) req.body_len if { fc_http_major 2 } { req.hdr_val(content-length) gt 0 }
+  http-request set-header connection close if { var(txn.body_bytes) -m found } { req.hdr_val(content-length),sub(txn.body_bytes) gt 0 }
+`
+}

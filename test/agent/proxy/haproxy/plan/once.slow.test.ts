@@ -1,12 +1,15 @@
 // Goal: a request that is not idempotent runs once and gets 502 or 504 if its task does not
 // respond, and every such failure is counted for that task.
 // Method: real HAProxy between each client protocol and each task protocol, on reused connections.
+import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import http from 'node:http'
 import http2 from 'node:http2'
 import https from 'node:https'
 import type { Socket } from 'node:net'
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { finished } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -188,6 +191,30 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   runs.length = 0
   await expectOneRun({ '/continue': 'PUT', '/hints': 'POST' })
   await until(sample, 30_000, () => 'a request is still in flight')
+})
+
+testEachVersion(t, 'an abandoned upload does not swallow the next request', async (t, version) => {
+  const app = http.createServer((request, response) => {
+    response.writeHead(request.method === 'POST' ? 413 : 200, { 'content-length': 0 }).end()
+  })
+  const proxy = await startProxy(t, version, {
+    routes: [routeEntry('web', { host: 'web.once.test' })],
+    endpoints: [endpointEntry('web', await listen(t, app))],
+    certificates: [certificate],
+    frame: { idleTimeoutMs: 3000 },
+  })
+  const body = join(t.testdir(), 'body')
+  writeFileSync(body, Buffer.alloc(9e6))
+  // After an early response, curl ends its stream without sending the announced length.
+  const host = `web.once.test:${proxy.httpsPort}`
+  const curl = ['-sk', '--http2', '-w%{http_code}', `--resolve`, `${host}:127.0.0.1`]
+  const send = (...flags: string[]): Promise<string> =>
+    new Promise(resolve =>
+      execFile('curl', [...curl, ...flags, `https://${host}/`], (_, status) => resolve(status)),
+    )
+  const statuses: string[] = []
+  for (let round = 0; round < 10; round++) statuses.push(await send('-XPOST', '-T', body))
+  t.strictSame(statuses, Array(10).fill('413'))
 })
 
 testEachVersion(t, 'an upload runs once', async (t, version) => {
