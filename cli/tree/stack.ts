@@ -68,6 +68,11 @@ export const STACK: CommandGroup = {
       load: () => import('../commands/stack/rm.ts'),
     },
     {
+      name: 'export',
+      summary: 'write a stack as a project for Docker Compose',
+      load: () => import('../commands/stack/export.ts'),
+    },
+    {
       name: 'config',
       summary: 'validate Compose files and print the merged result',
       load: () => import('../commands/stack/config.ts'),

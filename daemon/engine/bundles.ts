@@ -19,6 +19,12 @@ export async function serveBundles(
   if (method === 'POST')
     return json(await store.add(key, body.iterator({ destroyOnReturn: false })))
   if (method === 'DELETE') return store.remove(key).then(() => json({}))
+  return readBundles(store, path)
+}
+
+/** Lists bundles or exports one, depending on the path. */
+export async function readBundles(store: BundleStore, path: string): Promise<EngineHttpResponse> {
+  const key = path.slice(BUNDLES_ROUTE.length)
   if (!key.includes('/')) return json(await store.list(key))
   return {
     status: 200,

@@ -1,6 +1,7 @@
 // The client side of engine calls, which are requests to Docker Engine on any node. Requests to the
 // local engine do not go through a manager.
 import { Readable } from 'node:stream'
+import type { BundleStore } from '../../agent/bundles/store.ts'
 import type { ImageTracker } from '../../agent/disk/tracker.ts'
 import { make } from '../../proto/codec.ts'
 import { type EngineFrames, FrameStream } from '../../proto/frame-stream.ts'
@@ -10,7 +11,9 @@ import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { NODE_FORWARD_ROUTE } from '../../services/docker/port-forward.ts'
+import { BUNDLES_ROUTE } from '../../services/model/bundle-transfer.ts'
 import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
+import { readBundles } from './bundles.ts'
 import { type EngineHttpRequest, type EngineHttpResponse, requestEngine } from './http.ts'
 import { KEPT_FILES_ROUTE, type KeptFilesPruner } from './kept-files.ts'
 import { hostPathsResponse } from './paths.ts'
@@ -39,6 +42,8 @@ export interface EngineCallsDeps {
   /** Connects to the ports of containers on this host. */
   readonly ports?: PortForwarder
   readonly pruneKeptFiles?: KeptFilesPruner
+  /** Only for reading, because the agent has another instance that removes bundles. */
+  readonly bundles?: BundleStore
   /** Returns the local agent's image tracker, or undefined if the node is not in a cluster. */
   readonly tracker?: () => Pick<ImageTracker, 'observe'> | undefined
   /** Opens a call to the leader's Engines service. */
@@ -55,13 +60,14 @@ export function engineCalls(deps: EngineCallsDeps): EngineCalls {
 }
 
 async function callLocal(
-  { socketPath, hostPaths, ports, pruneKeptFiles, tracker }: EngineCallsDeps,
+  { socketPath, hostPaths, ports, pruneKeptFiles, bundles, tracker }: EngineCallsDeps,
   request: EngineHttpRequest,
   signal: AbortSignal,
   body: Readable | undefined,
 ): Promise<EngineHttpResponse> {
   if (pruneKeptFiles && request.path.startsWith(KEPT_FILES_ROUTE))
     return pruneKeptFiles(request.path)
+  if (bundles && request.path.startsWith(BUNDLES_ROUTE)) return readBundles(bundles, request.path)
   if (ports && request.path.startsWith(NODE_FORWARD_ROUTE)) return ports.serve(request, signal)
   if (!request.path.startsWith(PATHS_ROUTE)) {
     const watch = await tracker?.()?.observe(request.method, request.path)

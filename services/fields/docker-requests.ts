@@ -258,6 +258,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
   },
   'POST /images/load': { query: { quiet: flag, platform: list }, body: stream },
   'POST /images/prune': FILTERED,
+  'GET /_skein/bundles/{id+}': NOTHING,
   'GET /_skein/images/unused': NOTHING,
   'POST /images/{id+}/push': { query: { tag: plain, platform: plain } },
   'POST /images/{id+}/tag': { query: { repo: plain, tag: plain, force: flag } },

@@ -109,6 +109,10 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   'stack purge-logs': [['Delete everything that the shop stack has logged so far', 'shop']],
   'stack start': [['Start the stopped shop stack', 'shop']],
   'stack rm': [['Remove the shop stack but keep its volumes', 'shop']],
+  'stack export': [
+    ['Show where the data of shop is, and how to gather it on h1', '--dry-run --node h1 shop'],
+    ['Write a project that Docker Compose runs', 'shop ./shop-compose'],
+  ],
   'stack config': [
     ['Print the result of merging two Compose files', '-c compose.yaml -c compose.prod.yaml'],
   ],

@@ -1,6 +1,7 @@
 // npm run export -- FILE[,OVERRIDE…]…
 // npm run export -- --seeds N [--from S]
 // Checks that deploying the export of a compose project changes nothing, for each role.
+// With --compose, Compose 5 must also accept the project that `skein stack export` writes.
 // @see docs/contributing/add-a-compose-key.md
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,13 +15,18 @@ import type { Project } from './project.ts'
 import { ROLES, roundTrip, stackConsole } from './round-trip.ts'
 import { written } from './seeds.ts'
 import { skeinFiles } from './skein-model.ts'
+import { composeErrors } from './standalone.ts'
 
 /** Maximum number of lines printed per project and role. */
 const LINES_MAX = 8
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seeds: { type: 'string', default: '0' }, from: { type: 'string', default: '1' } },
+  options: {
+    seeds: { type: 'string', default: '0' },
+    from: { type: 'string', default: '1' },
+    compose: { type: 'boolean', default: false },
+  },
 })
 const counts = { projects: 0, deployed: 0, admin: 0, deployer: 0 }
 
@@ -55,7 +61,10 @@ async function check(title: string, project: Project): Promise<void> {
     await manager.deployFiles(stack, files.options)
     counts.deployed++
     for (const role of ROLES) {
-      const lines = await roundTrip(manager, role, stack.name).catch(error => [messageOf(error)])
+      const lines = [
+        ...(await roundTrip(manager, role, stack.name).catch(error => [messageOf(error)])),
+        ...(values.compose ? await composeErrors(manager, role, stack.name) : []),
+      ]
       if (lines.length === 0) counts[role]++
       else report(`${title}: changed as ${role}`, lines)
     }

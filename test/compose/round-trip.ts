@@ -5,6 +5,7 @@ import type { Test } from 'tap'
 import { consoleSite } from '../../daemon/api/console/site.ts'
 import type { ReadTx } from '../../manager/state/store/types.ts'
 import { make } from '../../proto/codec.ts'
+import { type CallsOf, callsOf } from '../../proto/handlers.ts'
 import { type DeployStackResponse, StackChange, v1 } from '../../proto/index.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { equal } from '../../runtime/equal.ts'
@@ -89,6 +90,14 @@ export async function stackConsole(t: Pick<Test, 'teardown'>) {
       const deploy = deployRequest(stack, { prune: false, dryRun: false, locations })
       await call(tokens.admin, 'Control', 'deployStack', deploy)
     },
+    /** The control API, with a role's permissions. */
+    controlAs: (role: RoleName): CallsOf<'Control'> =>
+      callsOf(
+        'Control',
+        ({ key }) =>
+          body =>
+            call(tokens[role], 'Control', key, body as object),
+      ),
     exportAs: async (role: RoleName, stack: string): Promise<string> =>
       (await request<{ text: string }>(role, `GET /api/stack/${stack}`)).text,
     deployAs: (role: RoleName, text: string, dryRun = false): Promise<DeployStackResponse> =>

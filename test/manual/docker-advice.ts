@@ -4,7 +4,7 @@ import { isArgument, wordsOf } from './advice.ts'
 interface DockerCommand {
   /** Number of required arguments. */
   readonly needs: number
-  /** The flags that appear in messages. None of them takes a value. */
+  /** The flags that appear in messages. Their values count as arguments. */
   readonly flags: readonly string[]
 }
 
@@ -12,15 +12,20 @@ const PLAIN: DockerCommand = { needs: 0, flags: [] }
 const COMMANDS: Readonly<Record<string, DockerCommand>> = {
   compose: PLAIN,
   inspect: { needs: 1, flags: [] },
+  load: { needs: 0, flags: ['-q', '-i'] },
   login: PLAIN,
+  ps: { needs: 0, flags: ['-q', '--filter'] },
   pull: { needs: 1, flags: [] },
   rename: { needs: 2, flags: [] },
   'buildx build': { needs: 1, flags: [] },
   restart: { needs: 1, flags: [] },
   rm: { needs: 1, flags: [] },
   run: { needs: 1, flags: [] },
+  save: { needs: 1, flags: [] },
+  tag: { needs: 2, flags: [] },
   start: { needs: 1, flags: [] },
   'network create': { needs: 1, flags: ['--config-only'] },
+  'network inspect': { needs: 1, flags: [] },
   'container inspect': { needs: 1, flags: [] },
   'context create': { needs: 1, flags: ['--docker'] },
   'context use': { needs: 1, flags: [] },

@@ -139,6 +139,11 @@ const DEPENDENCIES: readonly TestDependency[] = [
       for (const name of ['opentofu', 'terraform-provider-docker']) await condaPackage(name, log)
     },
   },
+  {
+    files: /^test\/(e2e\/how-to\/leave|services\/compose\/standalone)\./,
+    conda: 'docker-compose=5',
+    fetch: log => condaPackage('docker-compose=5', log),
+  },
   { files: /^test\/e2e\/hosts\./, fetch: guestImage },
   { files: /^test\/e2e\/firewall\./, fetch: firewallFiles },
   { files: /^test\/e2e\//, fetch: buildImages },

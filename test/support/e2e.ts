@@ -40,6 +40,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   compose: '10.80.20',
   deliver: '10.80.222',
   move: '10.80.33',
+  leave: '10.80.142',
   migrate: '10.80.221',
   requests: '10.80.162',
   holders: '10.80.145',

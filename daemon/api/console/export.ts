@@ -1,9 +1,8 @@
 import type { StackFiles } from '../../../proto/console.ts'
-import type { Config, Secret, Service } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import type { Config, Secret } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { readExportedStack } from '../../../services/compose/write/stack-objects.ts'
 import { HIDDEN } from '../../../services/fields/field.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
 import type { Control } from '../docker/backend.ts'
 import type { DocumentContext } from './documents/queue.ts'
 
@@ -15,31 +14,14 @@ export async function exportStack(
   { control, run }: DocumentContext,
   stack: string,
 ): Promise<StackFiles> {
-  const [{ services }, { networks }, { secrets }, { configs }, { stacks }, { volumes }] =
-    await Promise.all([
-      control.listServices({}),
-      control.listNetworks({}),
-      control.listSecrets({}),
-      control.listConfigs({}),
-      control.listStacks({}),
-      control.listVolumes({}),
-    ])
-  const isOwn = ({ spec }: Config | Secret | Service): boolean =>
+  const objects = await readExportedStack(control, stack)
+  const isOwn = ({ spec }: Config | Secret): boolean =>
     spec?.annotations?.labels[STACK_LABEL] === stack
-  const own = services.filter(service => isOwn(service) && !service.retiring)
-  if (own.length === 0) throw new StatusError('NotFound', `stack ${stack} has no services`)
-  const record = stacks.find(each => nameOf(each.stack) === stack)?.stack
-  const leaving = new Set(record?.leaving.map(({ id }) => id))
-  const atomic = record?.atomic === true
   const text = await run('composeText', {
-    stack,
-    services: own,
-    networks,
-    secrets: secrets.filter(isOwn),
-    configs: configs.filter(isOwn),
-    volumes: volumes.filter(({ policyStack }) => policyStack === stack),
-    leaving,
-    atomic,
+    ...objects,
+    secrets: objects.secrets.filter(isOwn),
+    configs: objects.configs.filter(isOwn),
+    volumes: objects.volumes.filter(({ policyStack }) => policyStack === stack),
   })
   return { text, ...(await writtenFile(control, stack)) }
 }

@@ -1,6 +1,7 @@
 // This node's Docker API routes. The module is loaded on the first request, because most workers
 // never receive one.
 import Dockerode from 'dockerode'
+import { BundleStore } from '../../../agent/bundles/store.ts'
 import type { NetworkTable } from '../../../proto/index.ts'
 import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostFiles } from '../../../runtime/host-files.ts'
@@ -48,6 +49,7 @@ export function dockerBackend(node: SkeinNode, deps: ListenerDeps): BackendDeps 
       hostPaths: systemHostPaths(config.hostRoot),
       ports: new PortForwarder({ socketPath: config.engineSocket, clock, registry }),
       pruneKeptFiles: keptFilesPruner(systemFs, config.dataDir),
+      bundles: new BundleStore({ fs: systemFs, clock }, config.dataDir),
       tracker: () => node.membership?.working?.disk.tracker,
       open: () => engineFramesOf(node),
     }),

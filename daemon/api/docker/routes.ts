@@ -1,4 +1,5 @@
 import type { Backend } from './backend.ts'
+import { bundleRoute } from './bundles.ts'
 import { containerRoutes } from './containers/routes.ts'
 import { eventRoutes } from './system/events.ts'
 import { imageRoutes } from './images/routes.ts'
@@ -32,6 +33,7 @@ export function dockerRoutes(backend: Backend): readonly DockerRoute[] {
     ...logRoutes(backend),
     ...secretRoutes(backend),
     ...configRoutes(backend),
+    bundleRoute(backend),
   ]
   const engineObjectRoutes = [
     ...networkRoutes(backend),

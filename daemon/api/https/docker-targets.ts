@@ -72,6 +72,12 @@ export const ROUTE_TARGETS = {
   managers,
   everything,
   ...IMAGE_TARGETS,
+  /** A bundle's key starts with the name of its stack. */
+  bundle: async ({ person: user, right: permission, call }) => {
+    const [owner = ''] = call.id.split('/')
+    requirePermission(user, permission, owner, `the project files of stack ${owner}`)
+    return { owner }
+  },
   /** Events are authorized individually, by the filter in docker-events.ts. */
   events: managers,
   /**

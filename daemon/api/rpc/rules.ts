@@ -224,6 +224,7 @@ export type RouteTarget =
   | 'buildkit'
   | 'volume'
   | 'volumes'
+  | 'bundle'
 
 /**
  * The permission and target that a user needs for a Docker API route. If the target is `managers`,
@@ -273,6 +274,8 @@ export const ROUTES: Readonly<Record<string, RouteRule>> = {
   'POST /configs/create': ['deploy', 'managers'],
   'POST /configs/{id}/update': ['deploy', 'managers'],
   'DELETE /configs/{id}': ['deploy', 'managers'],
+  // Small project files are configs, whose content requires the same permission.
+  'GET /_skein/bundles/{id+}': ['secrets', 'bundle'],
 
   'GET /networks': ['view', 'managers'],
   'GET /networks/{id}': ['view', 'network'],

@@ -7,6 +7,7 @@ import {
   type Network,
   type Secret,
   type Service,
+  type ServiceSpec,
   type Volume,
 } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../model/object-names.ts'
@@ -17,7 +18,7 @@ import { ComposeKeyMap } from './names.ts'
 import { declaredNetwork, declaredVolume } from './objects.ts'
 import { PayloadDeclarations } from './payloads.ts'
 import { serviceSection } from './service.ts'
-import { escaped, pruned } from './values.ts'
+import { type ComposeMapping, escaped, pruned } from './values.ts'
 import { certificateSecrets } from '../../routes/claims.ts'
 import { backupsOf } from '../../model/backup-destinations.ts'
 
@@ -42,10 +43,29 @@ export interface ComposeExportObjects {
 export function composeText(
   stack: string,
   services: readonly Service[],
-  { networks, secrets, configs, volumes = [], leaving, atomic }: ComposeExportObjects,
+  objects: ComposeExportObjects,
 ): string {
   // Skip hook jobs, because they are derived from their services.
   const specs = services.flatMap(({ spec, rollout }) => (rollout?.hookOf ? [] : (spec ?? [])))
+  return yamlText(composeSections(stack, specs, objects))
+}
+
+/** The top-level sections of an exported file, before empty values are removed. */
+export interface ComposeSections {
+  readonly name: string
+  readonly 'x-skein': ComposeMapping
+  readonly services: Readonly<Record<string, ComposeMapping>>
+  readonly networks: ComposeMapping
+  readonly volumes: ComposeMapping
+  readonly configs: ComposeMapping
+  readonly secrets: ComposeMapping
+}
+
+export function composeSections(
+  stack: string,
+  specs: readonly ServiceSpec[],
+  { networks, secrets, configs, volumes = [], leaving, atomic }: ComposeExportObjects,
+): ComposeSections {
   const names = new ComposeKeyMap(stack, specs, networks)
   const tasks = specs.flatMap(({ task }) => task ?? [])
   const containers = tasks.flatMap(({ container }) => container ?? [])
@@ -74,7 +94,7 @@ export function composeText(
   const extensions = new Map(
     policies.map(({ name, policy }) => [name, writeVolumePolicy(policy, secretKey)]),
   )
-  return yamlText({
+  return {
     name: stack,
     'x-skein': { atomic },
     services: Object.fromEntries(
@@ -88,10 +108,10 @@ export function composeText(
     ),
     configs: context.configs.declarations,
     secrets: context.secrets.declarations,
-  })
+  }
 }
 
-function yamlText(file: object): string {
+export function yamlText(file: object): string {
   const document = new Document(escaped(pruned(file)))
   visit(document, {
     Scalar(_, node) {

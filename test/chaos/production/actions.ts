@@ -96,6 +96,20 @@ const HANDLERS: {
     return true
   },
 
+  async 'export-stack'({ site, team, app, oracle }) {
+    const dir = `/srv/export-${team.stack}`
+    await site.run(site.laptop, `rm -rf ${dir}`)
+    const { code, stdout } = await team.skein(`stack export --no-images ${team.stack} ${dir}`)
+    if (code !== 0) return false
+    const config = `cd ${dir} && SKEIN_HIDDEN_VALUE=x docker compose config -q`
+    const checked = await site.attempt(site.laptop, config)
+    const isLocated = new RegExp(` h\\d.* ${app.name}(-\\d+)?:/`).test(stdout)
+    const evidence = `skein stack export printed: ${stdout}${checked.stderr}`
+    if (checked.code !== 0 || (app.storage !== 'none' && !isLocated))
+      oracle.report({ check: 'export-without-data', app, evidence })
+    return true
+  },
+
   async 'search-logs'(context) {
     const { site, team, app, oracle } = context
     await perform({ do: 'restart', app: app.id, via: 'cli' }, context)

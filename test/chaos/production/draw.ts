@@ -44,6 +44,7 @@ const PARAMETERS: {
   'run-locally': () => ({}),
   'run-command': () => ({}),
   'search-logs': () => ({}),
+  'export-stack': () => ({}),
   'ship-bad-version': (app, choose) =>
     app.program === 'web' && {
       flaw: choose('crash', 'wrong-port', hasProjectFiles(app) ? 'bad-settings' : 'crash'),

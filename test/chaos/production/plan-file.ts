@@ -50,6 +50,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'run-locally': {},
   'run-command': {},
   'search-logs': {},
+  'export-stack': {},
   'ship-bad-version': { flaw: ['crash', 'wrong-port', 'bad-settings'], unnoticedSeconds: 'number' },
   'release-bug': {
     bug: ['crash', 'late-crash', 'errors'],

@@ -68,6 +68,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'run-locally' }
   | { readonly do: 'run-command' }
   | { readonly do: 'search-logs' }
+  | { readonly do: 'export-stack' }
   | { readonly do: 'ship-bad-version'; readonly flaw: Flaw; readonly unnoticedSeconds: number }
   | {
       readonly do: 'release-bug'

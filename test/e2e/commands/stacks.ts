@@ -78,6 +78,10 @@ export const STACKS: readonly CommandScenario[] = [
     await c.ok('shop', /^shop$/m)
     await c.fails('nope', /nope/)
   }),
+  scenario('stack export', async c => {
+    await c.ok(`--no-images shop ${c.path('exported')}`, /Exported shop to /)
+    await c.fails(`shop ${c.path('exported')}`, /is not empty/)
+  }),
   scenario('stack start', async c => {
     await c.ok('shop', /shop_c: 1 of 1/)
     await c.fails('nope', /nope/)

@@ -72,6 +72,7 @@ export const ENGINE_CALLS: readonly DockerCall[] = [
   standIn('DELETE /images/{id+}', 200, image),
   standIn('POST /images/prune', 200),
   real('GET /_skein/images/unused', 200),
+  real('GET /_skein/bundles/{id+}', 404, { id: `${BASE}/${'0'.repeat(64)}` }),
   standIn('POST /build/prune', 200),
 
   real('GET /volumes', 200),

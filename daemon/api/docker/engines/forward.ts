@@ -58,7 +58,7 @@ export function protocolOf({ headers }: Pick<DockerApiCall, 'headers'>): string 
   return protocol === 'h2c' || protocol === 'websocket' ? protocol : 'tcp'
 }
 
-function streamed({ status, headers, output, input }: EngineHttpResponse): HttpResponse {
+export function streamed({ status, headers, output, input }: EngineHttpResponse): HttpResponse {
   const passed = Object.entries(headers).filter(([name]) => !OWN_HEADERS.has(name))
   return { status, headers: Object.fromEntries(passed), stream: output, input }
 }

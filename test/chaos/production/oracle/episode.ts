@@ -87,6 +87,7 @@ export const CHECKS = {
   'restore-failed': 'data is kept',
   'logs-lost': 'data is kept',
   'command-without-data': 'data is kept',
+  'export-without-data': 'data is kept',
   'container-stopped': 'healthy work is left alone',
   'migration-disturbed': 'healthy work is left alone',
   'members-stopped': 'healthy work is left alone',

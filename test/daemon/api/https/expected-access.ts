@@ -129,6 +129,7 @@ export const ROUTE_ACCESS = byEntry({
     GET /containers/{id+}/archive, HEAD /containers/{id+}/archive, PUT /containers/{id+}/archive
     GET /containers/{id+}/export, GET /containers/{id+}/attach/ws
     POST /_skein/containers/{id+}/port-forward`,
+  secrets: 'GET /_skein/bundles/{id+}',
   host: 'POST /networks/host/connect',
   images: `
     POST /build, POST /build/cancel, POST /build/prune, POST /session, POST /grpc, POST /commit

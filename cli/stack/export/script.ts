@@ -1,0 +1,50 @@
+// The script that prepares the node for an exported project. It does what a Compose file cannot.
+import type { FileOwner } from '../../../runtime/private-files.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import type { StandaloneProject } from '../../../services/compose/standalone/project.ts'
+import type { MissingContent } from './write.ts'
+
+export function prepareScript(
+  { stack, files, images, externalNetworks }: StandaloneProject,
+  owners: ReadonlyMap<string, FileOwner>,
+  missing: MissingContent,
+): string {
+  const supplied = [...files.supplied.values()]
+  const all = [...owners, ...supplied.map(({ path, owner }) => [path, owner] as const)]
+  const filter = shellQuote(`label=${STACK_LABEL}=${stack}`)
+  const lines = [
+    '#!/bin/sh',
+    '# Run this as root on the node, before "docker compose up". It is safe to repeat.',
+    'set -eu',
+    'cd "$(dirname "$0")"',
+    'fail() { printf "%s\\n" "$*" >&2; exit 1; }',
+    '',
+    `running=$(docker ps -q --filter ${filter})`,
+    `[ -z "$running" ] || fail ${shellQuote(`Skein still runs containers of ${stack}, which would write to the same data. Run: skein stack rm ${stack}`)}`,
+    ...[...missing].map(
+      ([path, what]) =>
+        `[ -e ${shellQuote(path)} ] || fail ${shellQuote(`${path} is missing: ${what}`)}`,
+    ),
+    '',
+    '[ ! -d files ] || chown -hR 0:0 files',
+    ...all
+      .filter(([path, { uid, gid }]) => uid !== 0 || gid !== 0 || files.supplied.has(path))
+      .map(([path, { uid, gid }]) => `chown -h ${uid}:${gid} ${shellQuote(path)}`),
+    ...supplied.map(
+      ({ path, owner }) => `chmod ${(owner.mode & 0o777).toString(8)} ${shellQuote(path)}`,
+    ),
+    // An image's ID depends on the kind of image store.
+    ...images.flatMap(({ path, tag }) => [
+      `loaded=$(docker load -q -i ${path})`,
+      `docker tag "\${loaded##* }" ${shellQuote(tag)}`,
+    ]),
+    ...externalNetworks
+      .map(shellQuote)
+      .map(
+        name => `docker network inspect ${name} >/dev/null 2>&1 || docker network create ${name}`,
+      ),
+    'echo "Ready for: docker compose up -d"',
+  ]
+  return `${lines.join('\n')}\n`
+}
