@@ -2,6 +2,7 @@
 import { type ContainerSpec, MountType, type Service } from '../../../proto/index.ts'
 import { mountedImageSpec, referenceOf, versionOf } from '../../docker/images/version.ts'
 import { builtImagesOf } from '../../model/built-images.ts'
+import { withStepImages } from '../../model/pre-start.ts'
 import { repositoryOf } from '../../spec/image.ts'
 
 /** An image that no registry provides. */
@@ -21,15 +22,15 @@ export function withExactImages(
   service: Service,
   built: Map<string, ExportedImage>,
 ): ContainerSpec {
+  const copied = (name: string, id: string): string => {
+    const short = id.replace('sha256:', '').replaceAll(/\W/g, '').slice(0, 12)
+    const tag = `${repositoryOf(name)}:export-${short}`
+    built.set(tag, { id, name, tag, path: `images/${short}.tar` })
+    return tag
+  }
   const exactName = (name: string): string => {
     const build = builtImagesOf(container, service).find(each => each.name === name)
-    if (build) {
-      const { id } = build.version
-      const short = id.replace('sha256:', '').replaceAll(/\W/g, '').slice(0, 12)
-      const tag = `${repositoryOf(name)}:export-${short}`
-      built.set(tag, { id, name, tag, path: `images/${short}.tar` })
-      return tag
-    }
+    if (build) return copied(name, build.version.id)
     const spec = mountedImageSpec(container, name)
     const recorded = service.images.find(({ reference }) => reference === referenceOf(spec))
     const digest = versionOf(spec).digest || recorded?.version?.digest
@@ -37,7 +38,10 @@ export function withExactImages(
   }
   const image = exactName(container.image)
   return {
-    ...container,
+    ...withStepImages(container, step => {
+      const { id = '', digest = '' } = step.version ?? {}
+      return id !== '' && digest === '' ? { ...step, name: copied(step.name, id) } : step
+    }),
     image,
     pull: { registryAuth: '', policy: built.has(image) ? 'never' : '' },
     mounts: container.mounts.map(mount =>

@@ -55,6 +55,7 @@ services:
     command: sleep 100000
     stop_signal: SIGKILL
     volumes: ["./uploads:/uploads"]
+    pre_start: [{ image: shop-web, command: touch /uploads/prepared }]
   report:
     image: skein/tools:1
     command: echo report
@@ -136,6 +137,7 @@ t.test('a stack leaves Skein as the manual describes', { timeout: LIMIT_MS }, as
         await sh('skein stack start shop')
       },
       'Skein stops': async () => {
+        await sh('rm shop/uploads/prepared')
         for (const host of [h2, h1]) await cluster.stopDaemon(host)
         for (const host of [h1, h2])
           t.equal(await sh('docker ps -q', host), '', 'no writer is left')
@@ -148,7 +150,8 @@ t.test('a stack leaves Skein as the manual describes', { timeout: LIMIT_MS }, as
   t.equal(await read('worker', 'cat /state/id'), 'first')
   t.equal(await read('worker-2', 'cat /state/id'), 'second')
   t.equal(await read('files', 'cat /moved/note'), 'after the move')
-  t.equal(await read('local', 'cat /uploads/logo'), 'uploaded')
+  t.equal(await read('local', 'cat /uploads/logo /uploads/prepared'), 'uploaded')
+  t.notMatch(await sh('cat shop-compose/compose.yaml'), /image: shop-\w+$/m, 'builds are pinned')
   t.equal(
     await read('db', 'cd /run/secrets; stat -c "%u %a" password; cat password'),
     '1000 400\ncorrect-horse',
