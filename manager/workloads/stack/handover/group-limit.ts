@@ -22,7 +22,7 @@ export interface GroupExcess {
   readonly group: string
   /** How many members would be down. */
   readonly count: number
-  readonly cause: keyof typeof CAUSES
+  readonly kind: keyof typeof CAUSES
 }
 
 /** Each completes "the successor needs something from the old holder". */
@@ -48,7 +48,7 @@ export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExces
   const count = running.length + Number(isMember)
   const exceeds = (isDependent || (isSwap && isMember)) && count > group.maxUnavailable
   return exceeds
-    ? { group: group.name, count, cause: isDependent ? 'dependency' : 'swap' }
+    ? { group: group.name, count, kind: isDependent ? 'dependency' : 'swap' }
     : undefined
 }
 
@@ -68,7 +68,7 @@ export function outageExcess(tx: ReadTx, old: Service, next: Service): GroupExce
   )
   const limit = Math.max(group.maxUnavailable, gapLimit(watchConfig(old)))
   const wait = groupWait(group, down, stopping, limit)
-  return wait && { group: group.name, count: down.length + 1, cause: 'outage' }
+  return wait && { group: group.name, count: down.length + 1, kind: 'outage' }
 }
 
 /** Whether the successor can bind its host ports on nodes that the old holder does not use. */
@@ -87,10 +87,10 @@ export function fitsBeside(tx: ReadTx, old: Service, next: Service): boolean {
 }
 
 export function excessText(old: Service, what: string, excess: GroupExcess): string {
-  const { group, count, cause } = excess
+  const { group, count, kind } = excess
   const remedy =
-    cause === 'dependency'
+    kind === 'dependency'
       ? `to update ${nameOf(old)} first, run: skein service promote ${nameOf(old)}`
       : `only if the application keeps its quorum, run: skein service update --label-add skein.group.max-unavailable=${count} ${nameOf(old)}`
-  return `it needs ${what} from ${nameOf(old)}${CAUSES[cause]}, so ${count} members of group ${group} would be down; ${remedy}`
+  return `it needs ${what} from ${nameOf(old)}${CAUSES[kind]}, so ${count} members of group ${group} would be down; ${remedy}`
 }

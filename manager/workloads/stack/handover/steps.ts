@@ -82,7 +82,7 @@ function markBlocked(
   if (!isBlocked) return
   plan.add({ kind: 'service', name: nameOf(next), blocked: excessText(old, what, excess) })
   const blocked = `group ${excess.group} cannot spare it while ${nameOf(next)} is down`
-  if (excess.cause === 'outage') plan.add({ kind: 'service', name: nameOf(old), blocked })
+  if (excess.kind === 'outage') plan.add({ kind: 'service', name: nameOf(old), blocked })
 }
 
 /** A pruned service that an earlier deploy has left serving stops once its successor is prepared. */
