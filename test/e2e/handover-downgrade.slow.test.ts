@@ -48,7 +48,7 @@ async function respondent(port: number): Promise<string> {
 
 const serviceNames = async (): Promise<string> =>
   (await cluster.rows(manager, 'service', 'ls'))
-    .map(({ Name }) => Name)
+    .map(({ Name }) => String(Name))
     .sort()
     .join(' ')
 
