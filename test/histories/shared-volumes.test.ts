@@ -66,3 +66,23 @@ volumes: { html: {} }`,
   t.equal(settled.exit, 0, settled.output)
   t.match((await cluster.deploy(copies(1, 2), '--dry-run')).output, /data: volume app_html on n3\n/)
 })
+
+t.test('the plan says that replicas on one volume cannot all bind a host port', async t => {
+  const web = (replicas: number, ports = '') => ({
+    'compose.yml': `services:
+  web: { image: "web:1", volumes: ["html:/html"], ports: [${ports}], deploy: { replicas: ${replicas} } }
+volumes: { html: {} }`,
+  })
+  const withPort = web(2, '{ target: 80, published: 8080, mode: host }')
+  for (const [history, isBlocked] of [
+    [[1, 2], true],
+    [[1], false],
+    [[2], false],
+  ] as const) {
+    const cluster = await aCluster(t)
+    for (const replicas of history) await cluster.deploy(web(replicas))
+    const { exit, output } = await cluster.deploy(withPort)
+    const isAnnounced = /only one of them can bind host port 8080/.test(output)
+    t.same([exit !== 0, isAnnounced], [isBlocked, isBlocked], `after ${history.join(' and ')}`)
+  }
+})

@@ -3,6 +3,7 @@
 import { v1, FixKind, type FixStep, type Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
+import { boundPorts } from '../../../../services/model/host-ports.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
@@ -16,6 +17,7 @@ import { type DataGroupMember, memberOf } from './member.ts'
 import { allowsBesidesVolumes, type PlacedVolume } from './split.ts'
 import { make } from '../../../../proto/codec.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
+import { equal } from '../../../../runtime/equal.ts'
 import { isHeldForBackup, isHeldForRollback } from '../../../data/volumes/home.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { isDesired } from '../../../../services/model/task.ts'
@@ -72,12 +74,25 @@ class DataForecast {
         reasons.set(first, `${rivalry}, so only one of them can start`)
       }
     const unresolved = new Set(stuck.filter(member => !this.#resolve(member)))
-    return new Map(
-      [...reasons].map(([member, reason]) => [
-        member.name,
-        `${reason}; ${this.#remedyOf(member, unresolved.has(member))}`,
-      ]),
-    )
+    const texts = new Map<string, string>()
+    for (const member of this.#members) {
+      const reason = reasons.get(member)
+      const text = reason
+        ? `${reason}; ${this.#remedyOf(member, unresolved.has(member))}`
+        : this.#crowdingOf(member)
+      if (text) texts.set(member.name, text)
+    }
+    return texts
+  }
+
+  /** Replicas that share a volume run on its node, where only one of them can bind a host port. */
+  #crowdingOf(member: DataGroupMember): string | undefined {
+    const [port] = boundPorts(member.model)
+    if (!port || member.replicas < 2 || member.isJob) return undefined
+    const second = this.#placedVolumes({ ...member, model: { ...member.model, slot: 2 } })
+    const shared = this.#placedVolumes(member).find(first => second.some(it => equal(it, first)))
+    if (!shared) return undefined
+    return `its replicas share ${shared.name} on ${this.#view.referenceTo(shared.nodeId)}, where only one of them can bind host port ${port}; publish the port without "mode: host", or run one replica`
   }
 
   /** A service that has only one possible node takes its new volumes there, which ties others. */
