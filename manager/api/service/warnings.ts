@@ -30,6 +30,7 @@ import { storedOwner } from '../../state/owner.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { unfencedWarnings } from '../../data/unfenced.ts'
+import { formatNanoCpus } from '../../../services/resource/parse.ts'
 import { tagWarnings } from '../../../services/spec/tag-warnings.ts'
 
 /**
@@ -63,7 +64,8 @@ export function clusterWarnings(tx: ReadTx, service: Service): readonly string[]
     )
   }
   const eligible = tx.list('node').filter(isEligible)
-  warnings.push(...platformWarnings(spec, eligible), ...memoryWarnings(spec, eligible))
+  for (const warn of [platformWarnings, memoryWarnings, cpuWarnings])
+    warnings.push(...warn(spec, eligible))
   for (const { spread } of placement?.preferences ?? [])
     if (parseLabelDescriptor(spread) === undefined && !EACH_NODE.has(spread.toLowerCase()))
       warnings.push(
@@ -117,6 +119,16 @@ function memoryWarnings({ task }: ServiceSpec, nodes: readonly Node[]): readonly
   const more = others.length > 0 ? ` and ${pluralize(others.length, 'other node')}` : ''
   return [
     `the memory limit is not enforced on ${first.description?.hostname}${more}, where the kernel's memory cgroup is disabled; run "skein doctor" there for the remedy`,
+  ]
+}
+
+/** A limit that only the smaller nodes lower is normal in a cluster with different sizes. */
+function cpuWarnings({ task }: ServiceSpec, nodes: readonly Node[]): readonly string[] {
+  const limit = task?.resources?.limits?.nanoCpus ?? 0
+  const most = nodes.reduce((max, it) => Math.max(max, it.description?.resources?.nanoCpus ?? 0), 0)
+  if (most === 0 || limit <= most) return []
+  return [
+    `the limit of ${formatNanoCpus(limit)} CPUs is lowered to the cores of each task's node, which are at most ${formatNanoCpus(most)}`,
   ]
 }
 
