@@ -87,8 +87,8 @@ export function addServiceEffects(
     ]
     const routes = old ? [] : (staged.spec?.routes ?? [])
     const details = routes.map(route => `serves ${routeId(route)}`)
-    const keepsTasks =
-      staged.movingPorts.length > 0 && effects.order === Order.NO_RESTART && !isUnbuilt
+    // The running tasks may have the new spec already, as when a failed update is taken back.
+    const keepsTasks = effects.order === Order.NO_RESTART && !isUnbuilt
     plan.add({ ...subject, effects, marks, details, ...(keepsTasks && { replacesTasks: false }) })
   }
   addYieldingEffects(tx, comparison, plan)
@@ -136,10 +136,15 @@ function updateEffects(
   const isReplaced = replacesTasks(old.spec, spec) || outdatedTasks(tx, service).length > 0
   if (!isReplaced) return make(v1.ServiceEffects, { data })
   const isSameName = imageOf(old.spec) === imageOf(spec)
+  const update =
+    modeChangeOrder(tx, old, service, group) ??
+    (isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group))
+  const onFailure = failureOutcome(tx, service)
+  // A service that returns to the revision that is serving needs no other to fall back to.
+  const isServing = update.order === Order.NO_RESTART && onFailure === OnFailure.NO_WORKING_REVISION
   return make(v1.ServiceEffects, {
-    ...(modeChangeOrder(tx, old, service, group) ??
-      (isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group))),
-    onFailure: failureOutcome(tx, service),
+    ...update,
+    ...(!isServing && { onFailure }),
     updatedTag: isSameName && !hasSameImage(old.spec.task, spec.task) ? imageOf(spec) : '',
     data,
   })
