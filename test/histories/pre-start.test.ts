@@ -1,10 +1,15 @@
 // Goal: `pre_start` steps run in order, once per revision, on the service's data, and a failure
 // leaves the previous revision running.
 // Method: deploy with the real CLI to simulated nodes, and record which containers start.
+import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { stringify } from 'yaml'
+import { DatabaseGuard } from '../../agent/executor/docker/database-guard.ts'
+import { ABSENT } from '../../agent/executor/types.ts'
+import { writersOf } from '../../agent/task/database-users.ts'
 import { make } from '../../proto/codec.ts'
 import { NodeRole, type Task, TaskState, v1 } from '../../proto/index.ts'
+import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { hidden } from '../../services/fields/field.ts'
 import { SERVICE_SPEC } from '../../services/fields/specs.ts'
 import { isActive } from '../../services/model/task.ts'
@@ -131,6 +136,35 @@ t.test("a step uses the first replica's volumes, and the deploy says so", async 
   t.same(step?.storage?.inheritedVolumes, first?.storage?.inheritedVolumes)
   const each = await cluster.deploy(file({ pre_start: [{ command: 'a', per_replica: true }] }))
   t.match(each, { exit: 1, output: /per_replica: not supported, as in Docker Compose/ })
+})
+
+t.test("a running database's files are read-only for a step, unless it is forced", async t => {
+  const { cluster, take, serving } = await observedCluster(t)
+  const root = t.testdir({ app_files: { 'postmaster.opts': '', PG_VERSION: '17' } })
+  // Simulated nodes have no engine, so the agent's guard is applied to the task that they get.
+  const isReadOnly = async (step: object): Promise<boolean | undefined> => {
+    const running = serving()
+    await cluster.deploy(file({ volumes: ['files:/files'], pre_start: [step] }))
+    const { spec, nodeId } = take().find(task => task.serviceName === 'app_web-before')!
+    const node = cluster.store.view(tx => tx.resolve('node', nodeId))
+    const others = running
+      .filter(task => task.nodeId === nodeId)
+      .map(task => ({ task, seen: ABSENT, heldLocations: [] }))
+    const guard = new DatabaseGuard({
+      adapter: {
+        inspectImage: async () => ({ Config: {} }),
+        inspectVolume: async (path: string) => ({ path, driver: 'local', options: {}, labels: {} }),
+      },
+      hostPaths: { locate: async (path: string) => join(root, path) },
+      pinDirectory: systemPinDirectory,
+      writersOf: (location: string) => writersOf(location, node, others),
+    } as never)
+    await guard.decide(spec!.container!, 'image')
+    return guard.apply(spec!.container!).mounts[0]?.readOnly
+  }
+  t.equal(await isReadOnly({ command: 'first' }), false, 'no task runs yet')
+  t.equal(await isReadOnly({ command: 'second' }), true)
+  t.equal(await isReadOnly({ command: 'third', 'x-skein': { force: true } }), false)
 })
 
 t.test('jobs and global services have steps too', async t => {
