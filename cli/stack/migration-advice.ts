@@ -1,6 +1,10 @@
 // Adds the option that continues a deploy to the errors of its migrations and hooks.
-import { RolloutCode, type Service } from '../../proto/index.ts'
-import { IGNORE_ERRORS_FLAG, migrationNames } from '../../services/model/migrations.ts'
+import type { Service } from '../../proto/index.ts'
+import {
+  hasHookExited,
+  IGNORE_ERRORS_FLAG,
+  migrationNames,
+} from '../../services/model/migrations.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import type { Api } from '../connection.ts'
 import { Exit, Failure } from '../failure.ts'
@@ -39,5 +43,5 @@ async function hasFailedHook({ control }: Api, { id, spec }: Service): Promise<b
   // The deploy's own error matters more than one from this query.
   const response = await control.getService({ id }).catch(() => undefined)
   const { reason, reports = [] } = response?.service?.rollout ?? {}
-  return [reason, ...reports].some(each => each?.code === RolloutCode.HOOK_FAILED)
+  return [reason, ...reports].some(hasHookExited)
 }

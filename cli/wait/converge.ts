@@ -14,7 +14,13 @@ import { Exit } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { type SlotProgressLine, lineOf, noteOf } from './lines.ts'
 import { type WaitHistory, updateWaitHistory } from './memory.ts'
-import { type WaitGoal, type WaitOutcome, type EvaluatedSnapshot, outcomeOf } from './outcome.ts'
+import {
+  type WaitGoal,
+  type WaitOutcome,
+  type EvaluatedSnapshot,
+  outcomeOf,
+  unschedulableHookJob,
+} from './outcome.ts'
 import { type ServiceSnapshot, type SlotView, isUnplaceable, slotsOf } from './view.ts'
 import { withoutUnplaced } from '../../services/model/autoscale.ts'
 
@@ -38,6 +44,8 @@ export interface ConvergenceProgress {
    * explanation for it.
    */
   readonly stuck: Task | undefined
+  /** Set if a hook has been unschedulable for as long. Its task is not one of the service's. */
+  readonly hasStuckHook?: boolean
   readonly outcome: WaitOutcome
 }
 
@@ -64,7 +72,9 @@ export function checkConvergence(
   const missing = slots.filter(slot => !slot.isDone)
   const isSteady = missing.length === 0 && !isUpdating(service) && !isPaused(service)
   const begun = begunSlots(service, missing, snapshot)
+  const hasStuckHook = unschedulableHookJob(service) !== undefined
   const isBlocked =
+    hasStuckHook ||
     awaitsEligibleNode(service, snapshot.tasks, byId(snapshot.nodes)) ||
     (begun.length > 0 && begun.every(slot => !slot.isSurplus && isUnplaceable(service, slot)))
   const isStuck = isBlocked && !isFreeingResources(snapshot)
@@ -94,6 +104,7 @@ export function checkConvergence(
         : noteOf(service, tasks, missing, slots),
       lines: slots.map(slot => lineOf(service, slot, names)),
       stuck: stuckMs >= UNPLACEABLE_MS ? begun[0]?.current[0] : undefined,
+      ...(hasStuckHook && stuckMs >= UNPLACEABLE_MS && { hasStuckHook }),
       outcome,
     },
   }

@@ -1,5 +1,7 @@
 // Determines whether the CLI can stop waiting for a service, and with what result.
 import {
+  type Rollout,
+  RolloutCode,
   RolloutPhase,
   RolloutStage,
   RolloutVerdict,
@@ -91,6 +93,8 @@ export type WaitOutcome =
       /** Whether the managers will keep starting replacement tasks. */
       readonly isRetried?: boolean
       readonly verdict?: WaitVerdict
+      /** The job that ran the hook, if a hook is the cause. */
+      readonly hookJob?: string | undefined
     }
 
 /** A snapshot of a service's state, together with the values derived from it. */
@@ -166,7 +170,7 @@ function hasOpenRun(service: Service): boolean {
  */
 function ofRollout(
   goal: WaitGoal,
-  { service, tasks, isSteady }: EvaluatedSnapshot,
+  { service, tasks, isSteady, stuckMs }: EvaluatedSnapshot,
 ): WaitOutcome | undefined {
   const { rollout } = service
   if (rollout === null || goal.action === 'rollback') return undefined
@@ -178,7 +182,11 @@ function ofRollout(
     reason,
     task: undefined,
     logLines,
+    hookJob: failedHookJob(rollout),
   })
+  const stuckJob = unschedulableHookJob(service)
+  if (stuckJob && !goal.isAttended && stuckMs >= UNPLACEABLE_END_MS)
+    return failed(Exit.UNPLACEABLE, `the task of ${stuckJob} cannot be scheduled`)
   if (phase === RolloutPhase.ROLLOUT_STOPPED) return failed(Exit.FAILED, `${name}: ${message}`)
   // As with a regular update, wait for the nodes to confirm that the new tasks keep running.
   const isUnconfirmed = (task: Task): boolean =>
@@ -190,6 +198,17 @@ function ofRollout(
   if (!rollout.failed || !isSteady || goal.action === 'keep') return undefined
   const isReverted = verdict === RolloutVerdict.ROLLOUT_REVERTED
   return failed(isReverted ? Exit.ROLLED_BACK : Exit.FAILED, `${name}: ${message}`)
+}
+
+/** Returns the name of the job of the current hook, if no node can run it. */
+export function unschedulableHookJob({ rollout }: Service): string | undefined {
+  const isStuck = rollout && isRolloutInProgress(rollout) && rollout.reason?.unschedulable
+  return isStuck ? rollout.reason?.name : undefined
+}
+
+function failedHookJob({ reason, reports }: Rollout): string | undefined {
+  const codes: readonly RolloutCode[] = [RolloutCode.HOOK_FAILED, RolloutCode.HOOK_TIMED_OUT]
+  return [reason, ...reports].find(each => each && codes.includes(each.code))?.name
 }
 
 function ofUpdate(

@@ -204,7 +204,7 @@ function timedOut(
   passedMs: number,
   waits: readonly string[],
 ): Failure {
-  const isStuck = last?.stuck !== undefined
+  const isStuck = last?.stuck !== undefined || last?.hasStuckHook === true
   const missing = (last?.lines ?? []).filter(line => line.mark !== 'good').slice(0, 5)
   const count = last === undefined ? '' : ` (${last.running} of ${last.wanted})`
   const isWatched = last?.outcome.kind === 'waiting' && last.outcome.isWatched
@@ -227,7 +227,7 @@ async function failed(
   canUndo: boolean,
 ): Promise<Failure> {
   if (progress.outcome.kind !== 'failed') throw new Error('expected a failed outcome')
-  const { exit, reason, task, logLines = [], verdict } = progress.outcome
+  const { exit, reason, task, logLines = [], verdict, hookJob } = progress.outcome
   if (exit === Exit.UNPLACEABLE) {
     const explanation = task === undefined ? undefined : await explain(api, task)
     const fallback = task?.status?.error || progress.note
@@ -243,7 +243,9 @@ async function failed(
     })
   }
   const why = task === undefined ? lastLines(logLines) : taskWhy(task, names)
-  const next = nextSteps(name, exit, task, verdict?.isFirstRevision)
+  const next = hookJob
+    ? [`skein logs ${hookJob}`, `skein service ps --no-trunc ${hookJob}`]
+    : nextSteps(name, exit, task, verdict?.isFirstRevision)
   if (!verdict) return new Failure(reason, { exit, why, next })
   const { failure, serving = '', inspect } = verdict
   const details = {

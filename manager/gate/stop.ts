@@ -35,6 +35,8 @@ export interface TaskStop<Cause extends StopCause = StopCause> {
   readonly removes?: boolean
   /** Set if the slot's next task has to wait for this one: the reason that users see. */
   readonly stopFirst?: string | undefined
+  /** How long the container may keep running, if it turns out to have started. */
+  readonly finishWithinMs?: number
 }
 
 export interface PlannedStop extends TaskStop {
@@ -128,9 +130,11 @@ function shutDown(task: Task, stop: TaskStop, context: StopContext): Task {
 /** Returns null if there is nothing to wait for and nothing to record. */
 function leavingOf(
   task: Task,
-  { cause, stopFirst }: TaskStop,
+  { cause, stopFirst, finishWithinMs }: TaskStop,
   { nowMs, spec = null, isLost, isFallback }: StopContext,
 ): Leaving | null {
+  if (finishWithinMs && observedState(task) >= TaskState.ASSIGNED)
+    return make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs, waitMs: finishWithinMs })
   const serves = observedState(task) === TaskState.RUNNING && !isLost
   const isListed = serves && task.networks.length > 0
   // Nothing takes over while a volume is copied, so a drain wait would only prolong the downtime.

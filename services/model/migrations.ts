@@ -1,6 +1,7 @@
 // Recognizes a stack's migrations, which nothing automatic may interrupt.
 import {
   RolloutCode,
+  type RolloutReason,
   type ServiceOutcome,
   type Service,
   DependencyCondition,
@@ -56,7 +57,12 @@ export function isMigrationFailure(
   { name, reason }: Pick<ServiceOutcome, 'name' | 'reason'>,
   specs: readonly ServiceSpec[],
 ): boolean {
-  return reason?.code === RolloutCode.HOOK_FAILED || (!!reason && migrationNames(specs).has(name))
+  return hasHookExited(reason) || (!!reason && migrationNames(specs).has(name))
+}
+
+/** Whether a hook has exited with an error, which is the only failure that a deploy can ignore. */
+export function hasHookExited(reason: RolloutReason | null | undefined): boolean {
+  return reason?.code === RolloutCode.HOOK_FAILED && reason.exitCode !== 0
 }
 
 /** A prepared task that was told to start may be running before its node reports that. */

@@ -51,8 +51,25 @@ export function observedState(task: Task): TaskState {
 }
 
 /** Whether the task has exited with an error that its deploy was told to ignore. */
-export function isIgnoredFailure({ ignoresFailure, status }: Task): boolean {
-  return ignoresFailure && status?.state === TaskState.FAILED && !!status.container?.exitCode
+export function isIgnoredFailure(task: Task): boolean {
+  return task.ignoresFailure && observedState(task) === TaskState.FAILED && exitCodeOf(task) !== 0
+}
+
+/** The reasons with which a task fails if the engine cannot start its container. */
+const START_FAILURES: ReadonlySet<string> = new Set([
+  'image',
+  'other-platform',
+  'create',
+  'start',
+  'mount',
+  'network',
+  'port',
+  'in-use',
+])
+
+/** Returns 0 if the command never ran, although the engine then records a code such as 128. */
+export function exitCodeOf({ status }: Task): number {
+  return START_FAILURES.has(status?.reason ?? '') ? 0 : (status?.container?.exitCode ?? 0)
 }
 
 /** Whether the task's work counts as done, so that it is not retried and its dependents may run. */

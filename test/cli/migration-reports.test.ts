@@ -78,7 +78,7 @@ t.test('the error of a migration or hook lists the option that ignores it', asyn
     exit: Exit,
     code = RolloutCode.REASON_TEXT,
   ): Promise<boolean> => {
-    const service = make(v1.Service, { rollout: { reason: { code } } })
+    const service = make(v1.Service, { rollout: { reason: { code, exitCode: 1 } } })
     const api = { control: { getService: async () => ({ service }) } }
     return hasFailedMigration(api as never, services, new Map([[name, new Failure('', { exit })]]))
   }

@@ -11,7 +11,7 @@ import {
 } from '../../proto/index.ts'
 import { PREVIOUS_FORMAT } from '../../proto/log-format.ts'
 import { type Duplex, duplexPair } from '../../runtime/duplex.ts'
-import { isStandalone } from '../../services/model/task.ts'
+import { isJobTask, isStandalone } from '../../services/model/task.ts'
 import type { World } from './world.ts'
 
 const HEARTBEAT_MS = 1_000
@@ -175,7 +175,9 @@ export class FakeAgent {
    */
   #stop(task: Task): void {
     const { leaving } = task
-    if (leaving === null) this.report(task, TaskState.SHUTDOWN)
+    const hasStarted = (this.#reported.get(task.id) ?? TaskState.ASSIGNED) >= TaskState.READY
+    if (leaving === null || (leaving.waitMs > 0 && !hasStarted && isJobTask(task)))
+      this.report(task, TaskState.SHUTDOWN)
     else if (leaving.withdrawnAtMs > 0)
       this.world.clock.after(leaving.waitMs, () => this.report(task, TaskState.SHUTDOWN))
   }

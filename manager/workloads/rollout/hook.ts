@@ -21,6 +21,7 @@ import { displayName, nameOf, nodeName } from '../../../services/model/object-na
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { HOOK_LIMIT_MS } from '../../../services/model/rollout.ts'
 import {
+  exitCodeOf,
   isIgnoredFailure,
   isRunnable,
   isTerminal,
@@ -28,7 +29,9 @@ import {
 } from '../../../services/model/task.ts'
 import type { RolloutStep } from './machine.ts'
 import type { ServiceTasks } from './input.ts'
-import { ignoredErrorText } from '../../../services/model/migrations.ts'
+import { ignoredErrorText, isExecuting } from '../../../services/model/migrations.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { isUnschedulable } from '../orchestrator/slots.ts'
 
 export type HookKind = 'before' | 'after'
 
@@ -139,6 +142,7 @@ export function hookResult(
 ): RolloutStep & { readonly stop?: readonly Task[] } {
   const { service, tasks } = job
   const { command } = hook
+  const name = displayName(service)
   const startedAtMs = service.rollout?.startedAtMs ?? 0
   const own = tasks.filter(task => task.jobIteration === (service.jobStatus?.iteration ?? 0))
   const ended = own.find(task => isTerminal(observedState(task)))
@@ -148,12 +152,12 @@ export function hookResult(
     return { kind: 'pass', reason: reasonOf(RolloutCode.HOOK_SUCCEEDED, { command, durationMs }) }
   }
   if (ended && isIgnoredFailure(ended)) {
-    const detail = `${displayName(service)} ${ignoredErrorText(ended)}`
+    const detail = `${name} ${ignoredErrorText(ended)}`
     return { kind: 'pass', reason: reasonOf(RolloutCode.REASON_TEXT, { detail }) }
   }
   if (ended) {
     const { container, error, message = '' } = ended.status ?? {}
-    const fields = { command, exitCode: container?.exitCode ?? 0, detail: error || message }
+    const fields = { name, command, exitCode: exitCodeOf(ended), detail: error || message }
     const reason = reasonOf(RolloutCode.HOOK_FAILED, fields)
     return { kind: 'fail', reason, logLines: container?.lastLogLines }
   }
@@ -161,11 +165,28 @@ export function hookResult(
   const detail = obstacle || (own[0]?.status?.error ?? '')
   const deadlineMs = startedAtMs + durationMs
   if (nowMs < deadlineMs) {
-    const fields = { name: displayName(service), detail, deadlineMs }
+    const fields = { name, detail, deadlineMs, ...(own.some(isStuck) && { unschedulable: true }) }
     return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_RUNNING, fields), dueAtMs: deadlineMs }
   }
-  const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { command, durationMs, detail })
+  const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { name, command, durationMs, detail })
   return { kind: 'fail', reason, stop: own.filter(isRunnable) }
+}
+
+/** A task that joins another service's namespaces is scheduled soon after that service is. */
+function isStuck(task: Task): boolean {
+  return isUnschedulable(task) && task.explanation?.rootCause !== 'joined-service'
+}
+
+/**
+ * Returns the tasks of a hook's job that have not started, if their revision no longer needs them.
+ * @param owner the service whose hook the job runs
+ */
+export function obsoleteTasks({ service, tasks }: ServiceTasks, owner: Service): readonly Task[] {
+  const { open, number } = rolloutOf(owner)
+  // A DNS hook's job has an owner too, but belongs to no rollout.
+  const isPhase = [hookName(owner, 'before'), hookName(owner, 'after')].includes(nameOf(service))
+  if (!isPhase || (open && service.rollout?.number === number)) return []
+  return tasks.filter(task => isRunnable(task) && !isExecuting(task))
 }
 
 export function hookLimitMs({ timeoutMs }: RolloutHook): number {

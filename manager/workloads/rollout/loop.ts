@@ -4,7 +4,11 @@ import { detach } from '../../../runtime/detach.ts'
 import { newId } from '../../../runtime/random.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { isCanarySlot, isRolloutInProgress } from '../../../services/model/rollout.ts'
+import {
+  HOOK_LIMIT_MS,
+  isCanarySlot,
+  isRolloutInProgress,
+} from '../../../services/model/rollout.ts'
 import { isTerminal, isDesired, observedState } from '../../../services/model/task.ts'
 import { queryNode } from '../../nodes/query-node.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
@@ -19,6 +23,7 @@ import type { StoreChange, ReadTx, Tx } from '../../state/store/types.ts'
 import { saveService } from '../revisions/history.ts'
 import { deleteService } from '../../state/delete-service.ts'
 import { type RolloutChanges, advance } from './advance.ts'
+import { obsoleteTasks } from './hook.ts'
 import { withinLimit } from './size.ts'
 import { isBaked } from './canary.ts'
 import { compareConnections, type ConnectionComparison } from './connections.ts'
@@ -72,13 +77,14 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'service') {
       const { before, after } = change
+      const wasOpen = open.size > 0
       if (after) note(after)
       else {
         open.delete(before?.id ?? '')
         if (jobs.delete(before?.id ?? '')) return open.size > 0
         return jobs.size > 0 || open.size > 0
       }
-      return open.size > 0
+      return open.size > 0 || (wasOpen && jobs.size > 0)
     }
     if (change.kind === 'node')
       return (
@@ -96,6 +102,8 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
       ended.add(before.serviceId)
       return true
     }
+    // A hook's task may be created after its rollout has ended.
+    if (!before && jobs.has(after?.serviceId ?? '')) return true
     if (open.size === 0) return false
     if (before?.status?.error !== after?.status?.error) return true
     if (before?.status?.container?.health !== after?.status?.container?.health) return true
@@ -108,7 +116,9 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
       const service = tx.get('service', id)
       const { hookOf = '' } = service?.rollout ?? {}
       if (!service || hookOf !== '') {
-        if (!tx.get('service', hookOf)) deleteService(tx, id)
+        const owner = tx.get('service', hookOf)
+        if (!owner) deleteService(tx, id)
+        else if (service) cancelObsolete(tx, service, owner, clock.now())
         return undefined
       }
       const plan = advance({
@@ -245,6 +255,16 @@ function write(
         ),
       )
   }
+}
+
+/**
+ * Stops a superseded hook that has not started. Its node may have started it since its last report,
+ * so such a container gets a hook's time limit to finish.
+ */
+function cancelObsolete(tx: Tx, job: Service, owner: Service, nowMs: number): void {
+  const stop = { cause: 'request', finishWithinMs: HOOK_LIMIT_MS } as const
+  for (const task of obsoleteTasks(withTasks(tx, job), owner))
+    tx.update('task', stopTask(task, stop, { nowMs }))
 }
 
 /** Whether the change ends the canary phase. */
