@@ -77,6 +77,11 @@ export function hasCompleted(task: Task): boolean {
   return observedState(task) === TaskState.COMPLETE || isIgnoredFailure(task)
 }
 
+/** Whether the allocator or the scheduler has tried to place the task, and has said why it cannot. */
+export function isUnschedulable(task: Task): boolean {
+  return observedState(task) < TaskState.ASSIGNED && Boolean(task.status?.error)
+}
+
 /** Whether the state is final: the container will never run (again). */
 export function isTerminal(state: TaskState): boolean {
   return state >= TaskState.COMPLETE

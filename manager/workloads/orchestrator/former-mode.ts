@@ -16,6 +16,7 @@ import {
   isJobTask,
   isRunnable,
   isSameSlot,
+  isUnschedulable,
   observedState,
   taskLabel,
 } from '../../../services/model/task.ts'
@@ -24,7 +25,7 @@ import { isWrittenOff, unstoppableWait } from '../../gate/handover.ts'
 import type { PlanDraft } from './draft.ts'
 import type { ReconcileInput } from './plan.ts'
 import { fitsOnlyInstead } from './slot/room.ts'
-import { isStopped, isUnschedulable, mayBeRunning } from './slots.ts'
+import { isStopped, mayBeRunning } from './slots.ts'
 import { onDrainedNode, onLostNode } from './task-node.ts'
 import { migrationWait, isMigrating, reportWait } from './update/wait.ts'
 import { desiredReplicas, isBetweenRuns } from '../../../services/model/service.ts'

@@ -68,11 +68,6 @@ export function mayBeRunning(task: Task): boolean {
   return isDesired(task) && task.desiredState > TaskState.READY && holdsResources(task)
 }
 
-/** Whether the allocator or the scheduler has tried to place the task, and has said why it cannot. */
-export function isUnschedulable(task: Task): boolean {
-  return observedState(task) < TaskState.ASSIGNED && Boolean(task.status?.error)
-}
-
 export function isRunning(task: Task): boolean {
   return observedState(task) === TaskState.RUNNING
 }

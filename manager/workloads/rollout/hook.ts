@@ -25,13 +25,13 @@ import {
   isIgnoredFailure,
   isRunnable,
   isTerminal,
+  isUnschedulable,
   observedState,
 } from '../../../services/model/task.ts'
 import type { RolloutStep } from './machine.ts'
 import type { ServiceTasks } from './input.ts'
 import { ignoredErrorText, isExecuting } from '../../../services/model/migrations.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { isUnschedulable } from '../orchestrator/slots.ts'
 
 export type HookKind = 'before' | 'after'
 

@@ -5,11 +5,12 @@ import {
   createdAtMs,
   holdsResources,
   isDesired,
+  isUnschedulable,
   observedState,
 } from '../../../../services/model/task.ts'
 import { isWrittenOff } from '../../../gate/handover.ts'
 import { isFromFuture, type PlanDraft } from '../draft.ts'
-import { isUnschedulable, type TaskSlot } from '../slots.ts'
+import { type TaskSlot } from '../slots.ts'
 
 /** How long the scheduler has to place a successor before anything is stopped to make room. */
 const CAPACITY_WAIT_MS = 5_000

@@ -6,23 +6,17 @@ import { isMonitored } from '../../../../services/model/monitor.ts'
 import { hasOldFiles } from '../../../../services/model/outdated.ts'
 import { isFailure, lastHolder, mayRestart } from '../../../../services/model/restart.ts'
 import {
-  hasCompleted,
   appliedAtMs,
   createdAtMs,
+  hasCompleted,
   isRunnable,
+  isUnschedulable,
   observedState,
 } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
-import {
-  isRunning,
-  isStopped,
-  isUnschedulable,
-  mayBeRunning,
-  type TaskSlot,
-  wanted,
-} from '../slots.ts'
+import { isRunning, isStopped, mayBeRunning, type TaskSlot, wanted } from '../slots.ts'
 import { isInGap } from './gaps.ts'
 import { isExcused } from './blame.ts'
 import { hasWaited } from '../slot/room.ts'

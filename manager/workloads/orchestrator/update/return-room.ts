@@ -6,7 +6,8 @@ import { demandOf } from '../../../../services/resource/demand.ts'
 import { commonResources, fits } from '../../../../services/resource/resource.ts'
 import type { PlanDraft } from '../draft.ts'
 import { fitsNowhere, hasWaited } from '../slot/room.ts'
-import { isRunning, isUnschedulable, type TaskSlot, wanted } from '../slots.ts'
+import { isRunning, type TaskSlot, wanted } from '../slots.ts'
+import { isUnschedulable } from '../../../../services/model/task.ts'
 import { isLastResort } from '../../../../services/model/working-revision.ts'
 
 /** Gives a returning task that fits nowhere the CPU and memory reservations that its slot has. */
