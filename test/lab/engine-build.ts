@@ -1,6 +1,6 @@
 // Selects each host's Docker Engine: either the one installed on this machine, or one from a Debian
 // suite that is unpacked in the lab root directory.
-import { existsSync, mkdirSync, symlinkSync } from 'node:fs'
+import { linkSync, lstatSync, mkdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { condaPackage } from './conda.ts'
 import { LabError } from './errors.ts'
@@ -123,12 +123,19 @@ export async function clientBuild(log: (line: string) => void): Promise<ClientBu
     'docker-buildx': join(directory, '../libexec/docker/cli-plugins/docker-buildx'),
     'docker-compose': await composeProgram(log),
   }
-  const missing = (): [string, string][] =>
-    Object.entries(programs).filter(([name]) => !existsSync(join(plugins, name)))
-  if (missing().length > 0)
+  // These are hard links, because the sandbox of a Git link cannot follow a link out of /usr.
+  const outdated = (): [string, string][] =>
+    Object.entries(programs).filter(
+      ([name, program]) =>
+        lstatSync(join(plugins, name), { throwIfNoEntry: false })?.ino !== statSync(program).ino,
+    )
+  if (outdated().length > 0)
     await withInstallLock(async () => {
       mkdirSync(plugins, { recursive: true })
-      for (const [name, program] of missing()) symlinkSync(program, join(plugins, name))
+      for (const [name, program] of outdated()) {
+        rmSync(join(plugins, name), { force: true })
+        linkSync(program, join(plugins, name))
+      }
     })
   return { path: [plugins, directory], plugins }
 }
