@@ -24,7 +24,7 @@ import { waitForFiles } from './seed/reverts.ts'
 import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
 import { isWatchOpen } from '../../services/model/working-revision.ts'
 import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
-import { printPlanWarnings } from './warnings.ts'
+import { printDataLeftBehind, printPlanWarnings } from './warnings.ts'
 
 const IS_UP = 'is up'
 
@@ -120,6 +120,7 @@ export async function showDeploy(
   if (late.size > 0) throwLast(context, await conclude(late))
   const state =
     flags.detach === true ? 'is being deployed' : await stateOf(api, name, revision ?? 0, services)
+  printDataLeftBehind(context, name, response)
   context.stdout.write(
     `${name} ${state}. ${pluralize(services.length - kept.size, 'service')} changed, ${kept.size} unchanged.\n`,
   )

@@ -2,6 +2,7 @@ import type { DeployStackResponse } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { planWarnings, standingCountText } from '../../services/format/plan.ts'
 import type { CommandContext } from '../context.ts'
+import { markedStepTexts } from '../../services/model/step-marks.ts'
 
 /**
  * Prints compose file warnings. A warning that applies to several services is printed once, with a
@@ -32,5 +33,19 @@ export function printPlanWarnings(
   if (standing.length > 0)
     context.stderr.write(
       `Not shown: ${standingCountText(standing.length)}; to list them, deploy with --dry-run --all-warnings\n`,
+    )
+}
+
+/** Repeats the data that a deploy has left behind, because its plan may have scrolled away. */
+export function printDataLeftBehind(
+  { stderr }: CommandContext,
+  stack: string,
+  { steps, revision = 0 }: DeployStackResponse,
+): void {
+  const texts = markedStepTexts(steps, { failOnDataLeftBehind: true })
+  for (const text of texts) stderr.write(`Warning: ${text}\n`)
+  if (texts.length > 0 && revision > 1)
+    stderr.write(
+      `If that was not intended, correct the file and deploy again, or run: skein stack rollback ${stack}\n`,
     )
 }

@@ -32,6 +32,7 @@ import { waitText } from '../../services/model/wait.ts'
 import { serviceWaits, watchWait } from '../../services/status/waits.ts'
 import { byId } from '../../runtime/collections.ts'
 import { startOrderWait } from '../../services/model/stack-order.ts'
+import { rollbackCommand } from '../../services/model/rollback-command.ts'
 
 /**
  * Maximum delay between convergence checks. Some outcomes, such as a timeout or the end of the
@@ -100,6 +101,7 @@ export async function waitForService(
         const note = waits || (order ? waitText(order) : '')
         last = note === '' ? seen.progress : { ...seen.progress, note }
         display.show(service.id, last)
+        options.companions?.noteHealth(name, last.outcome.kind === 'failed', clock.monotonic())
         if (last.outcome.kind === 'done') {
           const tookMs = clock.monotonic() - startMs
           options.companions?.up(service.id, clock.monotonic(), lastStartMs(snapshot))
@@ -132,9 +134,9 @@ export async function waitForService(
         if (last.outcome.kind === 'failed' && !mayRecover) {
           options.companions?.failed(service.id, last.outcome.exit)
           const canUndo = options.action === 'update' && Boolean(snapshot.service?.previousSpec)
-          throw await failed(api, last, names, name, canUndo)
+          throw await failed(api, last, names, now ?? service, canUndo)
         }
-        const isWaiting = now !== undefined && awaitsOthers(now)
+        const isWaiting = now !== undefined && awaitsOthers(now, options, clock.monotonic())
         const exit = options.companions?.waits(service.id, isWaiting)
         if (exit === Exit.DONE) {
           display.print(`${name} ${waits}`)
@@ -223,9 +225,10 @@ async function failed(
   api: Api,
   progress: ConvergenceProgress,
   names: NodeNameLookup,
-  name: string,
+  service: Service,
   canUndo: boolean,
 ): Promise<Failure> {
+  const [name, rollback] = [displayName(service), rollbackCommand(service)]
   if (progress.outcome.kind !== 'failed') throw new Error('expected a failed outcome')
   const { exit, reason, task, logLines = [], verdict, hookJob } = progress.outcome
   if (exit === Exit.UNPLACEABLE) {
@@ -237,7 +240,7 @@ async function failed(
       next: [
         `skein why ${name}`,
         canUndo
-          ? `to undo the change: skein service rollback ${name}`
+          ? `to undo the change: ${rollback}`
           : `to remove the service: skein service rm ${name}`,
       ],
     })
@@ -245,7 +248,7 @@ async function failed(
   const why = task === undefined ? lastLines(logLines) : taskWhy(task, names)
   const next = hookJob
     ? [`skein logs ${hookJob}`, `skein service ps --no-trunc ${hookJob}`]
-    : nextSteps(name, exit, task, verdict?.isFirstRevision)
+    : nextSteps(name, exit, task, verdict?.isFirstRevision ? undefined : rollback)
   if (!verdict) return new Failure(reason, { exit, why, next })
   const { failure, serving = '', inspect } = verdict
   const details = {
@@ -274,18 +277,19 @@ function lastLines(log: readonly string[]): readonly string[] {
     : ['last log lines:', ...errorExcerpt(log, 10).map(line => `  ${line}`)]
 }
 
+/** @param rollback the command that undoes the update, if there is an earlier revision */
 export function nextSteps(
   name: string,
   exit: Exit,
   task: Task | undefined,
-  isFirstRevision = false,
+  rollback?: string,
 ): readonly string[] {
   const inspect = inspectionStep(name, task)
   if (exit === Exit.PAUSED || exit === Exit.ROLLBACK_FAILED) {
     return [
       inspect,
       `skein service resume ${name}`,
-      ...(isFirstRevision ? [] : [`skein service rollback ${name}`]),
+      ...(rollback ? [rollback] : []),
       `or update the service again: skein service update … ${name}`,
     ]
   }
@@ -320,9 +324,11 @@ async function explain(api: Api, task: Task): Promise<Explanation | undefined> {
 }
 
 /** Whether the service cannot get further for as long as another one has failed. */
-function awaitsOthers(service: Service): boolean {
+function awaitsOthers(service: Service, { companions }: WaitOptions, nowMs: number): boolean {
+  const { reason, subject = '' } = updateWait(service) ?? {}
   return (
     service.rollout?.phase === RolloutPhase.ROLLOUT_WAITING ||
-    updateWait(service)?.reason === WaitReason.WAIT_JOINT_STOP
+    reason === WaitReason.WAIT_JOINT_STOP ||
+    (reason === WaitReason.WAIT_GROUP && companions?.isFailingMember(subject, nowMs) === true)
   )
 }

@@ -1,6 +1,9 @@
 import { RECOVERY_MS } from '../../services/model/monitor.ts'
 import { Exit } from '../failure.ts'
 
+/** How long the managers get to fail the rest of a group, which explains more than a wait does. */
+const PEER_VERDICT_MS = 5_000
+
 /**
  * Tracks a group of services that the CLI waits for together. One service may keep failing until
  * another service that it needs is up. Services with `depends_on` start later, and never start if
@@ -11,6 +14,8 @@ export class ServiceWaitGroup {
   readonly #starting: Set<string>
   /** Services that are waiting for their dependencies. */
   readonly #waiting = new Set<string>()
+  /** Since when each service has been failing, by name. */
+  readonly #failingSinceMs = new Map<string, number>()
   #lastUpMs: number | undefined
   /** When the newest task of the services that are up was started, in the cluster's time. */
   #lastStartMs = 0
@@ -39,6 +44,18 @@ export class ServiceWaitGroup {
   failed(id: string, exit: Exit): void {
     this.#starting.delete(id)
     this.#exit = exit
+  }
+
+  noteHealth(name: string, isFailing: boolean, nowMs: number): void {
+    if (!isFailing) this.#failingSinceMs.delete(name)
+    else if (!this.#failingSinceMs.has(name)) this.#failingSinceMs.set(name, nowMs)
+  }
+
+  /** Whether a member of a group, such as `db.1`, belongs to a service that keeps failing. */
+  isFailingMember(taskName: string, nowMs: number): boolean {
+    return [...this.#failingSinceMs].some(
+      ([name, sinceMs]) => taskName.startsWith(`${name}.`) && nowMs - sinceMs >= PEER_VERDICT_MS,
+    )
   }
 
   /**

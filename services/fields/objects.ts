@@ -135,7 +135,7 @@ export const SERVICE = message<P.Service>({
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
   ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases movingPorts yieldedVersion'),
-  ...status('reservedStackNames dockerRequest'),
+  ...status('reservedStackNames dockerRequest filesChangedAtMs'),
   movingRoutes: list(
     message<P.MovingRoute>({
       ...status('successorId handedOver lastVersion splitFromId'),

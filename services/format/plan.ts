@@ -29,6 +29,7 @@ export const FAILURE_NAMES = [
   'migration-runs',
   'continues',
   'handed-over',
+  'files-changed',
 ] as const
 
 const ORDERS: Readonly<Record<(typeof ORDER_NAMES)[number], string>> = {
@@ -51,6 +52,8 @@ const FAILURES: Readonly<Record<(typeof FAILURE_NAMES)[number], string>> = {
   'migration-runs': 'a failure is not undone once the migration has run',
   continues: 'a failure is not undone (failure_action: continue)',
   'handed-over': 'a failure may not be undone once another service has taken over',
+  'files-changed':
+    'a failure is not undone (only a rollback of the stack restores the changed files)',
 }
 
 /** Returns the text that follows the name of a step's object. */

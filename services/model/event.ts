@@ -94,6 +94,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'stack-stop': 'stopped with its stack',
   'stack-start': 'started with its stack',
   'volume-lost': 'lost an anonymous volume',
+  'data-unmounted': 'no longer mounts its data',
   assign: 'placed',
   running: 'started',
   complete: 'finished',

@@ -1,16 +1,15 @@
 // Describes which revision serves after an update has failed, judging by the tasks that run.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
-import { shellQuote } from '../../runtime/text.ts'
 import { pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
-import { displayName } from './object-names.ts'
 import { isDirty } from './outdated.ts'
 import { rolloutOf } from './rollout-record.ts'
 import { byAge, isDesired, isSameSlot, isServing, observedState } from './task.ts'
 import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
+import { rollbackCommand } from './rollback-command.ts'
 
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
@@ -72,8 +71,7 @@ export function rollbackRisk(service: Service, tasks: readonly Task[]): string {
 }
 
 export function rollbackAdvice(service: Service): string {
-  const name = shellQuote(displayName(service))
-  return `if ${workingName(service)} can use the data, run: skein service rollback ${name}`
+  return `if ${workingName(service)} can use the data, run: ${rollbackCommand(service)}`
 }
 
 /** Returns the task that made the update fail or, once that is deleted, the latest like it. */

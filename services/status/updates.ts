@@ -23,6 +23,7 @@ import { isSlowToStart, unreadyCause } from './starts.ts'
 import { waitCause, waitText } from '../model/wait.ts'
 import { retirementWait, updateWait } from '../model/stored-waits.ts'
 import { phaseWait } from './waits.ts'
+import { rollbackCommand } from '../model/rollback-command.ts'
 
 /** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
 export const ROLLED_BACK_MS = 3_600_000
@@ -47,14 +48,16 @@ export function pauseFinding(service: Service, tasks: readonly Task[]): Finding 
   const paused = `that was paused because ${rolloutOf(service).pause?.failure ?? 'tasks failed'}`
   const output = [pauseText(service), ...outputOf(failedTask(service, tasks))]
   const retry = `find the cause with: skein why ${name}; then update the service again, or run:`
-  if (isLastResort(service))
-    return { code, message: `has a rollback ${paused}`, remedy: `${retry} ${resume}`, output }
+  if (isLastResort(service)) {
+    const remedy = `${retry} ${service.filesChangedAtMs ? rollbackCommand(service) : resume}`
+    return { code, message: `has a rollback ${paused}`, remedy, output }
+  }
   const message = `has ${isRollback(service) ? 'a rollback' : 'an update'} ${paused}; ${servingRevisions(service, tasks)}`
   if (service.watch && !service.watch.workingVersion)
     return { code, message: `has a revision ${paused}`, remedy: `${retry} ${resume}`, output }
   const obstacle = rollbackRisk(service, tasks)
   return obstacle === ''
-    ? { code, message, remedy: `${retry} skein service rollback ${name}`, output }
+    ? { code, message, remedy: `${retry} ${rollbackCommand(service)}`, output }
     : { code, message: `${message}; ${obstacle}`, remedy: dataRemedy(service), output }
 }
 
@@ -67,7 +70,7 @@ export function withPausedUpdate(
   if (isRollback(service) || !service.previousSpec) return crash
   const rollback = tasks.some(writesData)
     ? rollbackAdvice(service)
-    : `to undo the update, run: skein service rollback ${quotedName(service)}`
+    : `to undo the update, run: ${rollbackCommand(service)}`
   return {
     ...crash,
     message: `${crash.message}, and its update is paused`,

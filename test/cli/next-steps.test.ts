@@ -52,9 +52,9 @@ t.test('logs are suggested only for a task that had a container', async t => {
 })
 
 t.test('a rollback is suggested only if there is an earlier revision', async t => {
-  const steps = (isFirst: boolean) => nextSteps('web', Exit.PAUSED, undefined, isFirst).join('\n')
-  t.match(steps(false), 'service rollback')
-  t.notMatch(steps(true), 'service rollback')
+  const steps = (undo?: string) => nextSteps('web', Exit.PAUSED, undefined, undo).join('\n')
+  t.match(steps('skein service rollback web'), 'service rollback')
+  t.notMatch(steps(), 'service rollback')
 })
 
 t.test('a failed installation reports the host instead of the shell script', async t => {

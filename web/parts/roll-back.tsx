@@ -4,6 +4,7 @@ import { rollBack } from '../live/edit.ts'
 import type { ServiceView } from '../model/service.ts'
 import { Action } from './action.tsx'
 import { DeployNotice } from './deploy-notice.tsx'
+import { rollbackCommand } from '../../services/model/rollback-command.ts'
 
 export function RollBack({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
   if (!service.hasPrevious) return null
@@ -19,6 +20,12 @@ export function RollBack({ service, name }: Pick<ServiceView, 'service' | 'name'
       }}
     >
       <p>This restores the service’s settings from before the last change.</p>
+      {service.filesChangedAtMs ? (
+        <p>
+          The last deploy also changed files in its volumes. To restore those too, roll the stack
+          back instead: <code>{rollbackCommand(service)}</code>
+        </p>
+      ) : null}
       <DeployNotice objects={[service]} />
     </Action>
   )

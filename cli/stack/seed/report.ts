@@ -86,6 +86,6 @@ export function withChangedFiles(error: unknown, stack: string, files: readonly 
       ...error.why,
       `this deploy also changed ${describeFiles(files)}, which only a rollback of the stack restores`,
     ],
-    next: [`skein stack rollback ${stack}`, ...error.next],
+    next: [...new Set([`skein stack rollback ${stack}`, ...error.next])],
   })
 }

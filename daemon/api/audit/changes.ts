@@ -24,6 +24,7 @@ const SKIPPED = new Set([
   'watch',
   'rollbackVersion',
   'dockerRequest',
+  'filesChangedAtMs',
 ])
 /** Bytes reserved for the "and N more" item of a truncated field list. */
 const MORE_BYTES = 20

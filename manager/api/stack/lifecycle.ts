@@ -27,6 +27,7 @@ import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { storeLateRevisions } from '../service/revision.ts'
+import { rollbackCommand } from '../../../services/model/rollback-command.ts'
 
 interface StackRequest {
   readonly name: string
@@ -83,7 +84,7 @@ export async function stopStack(
   })
   const warnings = updating.map(
     each =>
-      `service ${nameOf(each)} has an unfinished update, so all of its tasks will start with the new version; to prevent that, run: skein service rollback ${nameOf(each)}`,
+      `service ${nameOf(each)} has an unfinished update, so all of its tasks will start with the new version; to prevent that, run: ${rollbackCommand(each)}`,
   )
   for (const each of commands)
     warnings.push(`one-off command ${each} keeps running; to end it, run: skein service rm ${each}`)
@@ -139,7 +140,7 @@ function requireRestartable(service: Service): void {
   const { open, restart } = rolloutOf(service)
   if (!restart && hasFailedRevision(service))
     throw failedPrecondition(
-      `service ${name} has a failed update; first undo it (skein service rollback ${name}) or try it again (skein service resume ${name})`,
+      `service ${name} has a failed update; first undo it (${rollbackCommand(service)}) or try it again (skein service resume ${name})`,
     )
   if (!restart && (open || isUpdating(service) || isPaused(service) || isRolloutHeld(service)))
     throw failedPrecondition(

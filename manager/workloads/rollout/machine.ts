@@ -84,8 +84,21 @@ export function transition(service: Service, event: RolloutEvent, nowMs: number)
   const record = recordOf(next.rollout)
   if (!next.spec && equal(record.rollout, rollout)) return service
   const scaling = next.spec ? carriedScaling(service, next.spec) : service.scaling
-  const result = { ...service, ...next, ...record, scaling }
+  const result = withFileChange(service, { ...service, ...next, ...record, scaling }, event, nowMs)
   return { ...result, ...watchAfter(service, result, nowMs), ...runsAfter(service, result, nowMs) }
+}
+
+/** Files that have failed remain in place for the next attempt, whatever its spec. */
+function withFileChange(
+  before: Service,
+  after: Service,
+  { kind }: RolloutEvent,
+  nowMs: number,
+): Service {
+  const { filesChangedAtMs, ...withoutChange } = after
+  if (!filesChangedAtMs || hasFailedRevision(after)) return after
+  if (hasFailedRevision(before)) return { ...after, filesChangedAtMs: nowMs }
+  return kind === 'begin' || kind === 'supersede' ? withoutChange : after
 }
 
 /** Begins or ends a job's runs when a change to or from a job mode is released or reverted. */

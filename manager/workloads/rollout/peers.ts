@@ -9,17 +9,22 @@ import type { ReadTx } from '../../state/store/types.ts'
 
 /** Returns the name of a service of the same group whose update has failed during this one. */
 export function failedPeer(tx: ReadTx, service: Service): string | undefined {
-  const { id, watch } = service
-  if (!watch || !mayBeInGroup(service)) return undefined
+  const [id, startedAtMs] = [service.id, releaseStartMs(service)]
+  if (!startedAtMs || !mayBeInGroup(service)) return undefined
   const peers = groupOf(tx.list('service'), id, tx.list('volume'))?.services ?? []
-  const failed = peers.find(peer => peer.id !== id && failedAttemptMs(peer) >= watch.startedAtMs)
+  const failed = peers.find(peer => peer.id !== id && failedAttemptMs(peer) >= startedAtMs)
   return failed && nameOf(failed)
 }
 
 /** Returns when the service's failed update or its rollback began, or -1 if it has not failed. */
 function failedAttemptMs(service: Service): number {
   const { pause, updateReason, updateStartedAtMs } = rolloutOf(service)
-  if (hasFailedRevision(service)) return pause?.name ? -1 : (service.watch?.startedAtMs ?? -1)
+  if (hasFailedRevision(service)) return pause?.name ? -1 : (releaseStartMs(service) ?? -1)
   const isUndone = updateReason?.code === RolloutCode.ROLLED_BACK_BY_FAILURE && !updateReason.name
   return isUndone ? updateStartedAtMs : -1
+}
+
+/** A change of files alone is a release too, but it has no working revision and so no watch. */
+function releaseStartMs(service: Service): number | undefined {
+  return service.watch?.startedAtMs ?? (service.filesChangedAtMs || undefined)
 }

@@ -24,6 +24,7 @@ import { stopTogether } from '../../../gate/stop.ts'
 import { workingService } from '../../../../services/model/working-revision.ts'
 import { dataVolumeNames } from '../mounted.ts'
 import { isMoving } from '../../../../services/model/task-shutdown.ts'
+import { rollbackCommand } from '../../../../services/model/rollback-command.ts'
 
 export interface Successors {
   /** Tasks for which no replacement has been requested yet. */
@@ -66,8 +67,9 @@ function awaitsUpdate(tx: ReadTx, move: VolumeMove, users: readonly Task[]): str
     const revisions = [service, workingService(service) ?? service]
     return revisions.every(revision => isDirty(each, revision, tx.get('node', each.nodeId)))
   })
-  return task && !move.restore
-    ? `${taskName(task)} would restart with the revision of a paused update; resume it, or run: skein service rollback ${task.serviceName}`
+  const service = task && tx.get('service', task.serviceId)
+  return task && service && !move.restore
+    ? `${taskName(task)} would restart with the revision of a paused update; resume it, or run: ${rollbackCommand(service)}`
     : ''
 }
 

@@ -39,7 +39,7 @@ import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type EventContext } from './causes.ts'
 import { emitMarkEvents } from './data-marks.ts'
 import { emitLinkEvents } from './git.ts'
-import { emitUnusedVolumes, lostVolumes } from './lost-volumes.ts'
+import { emitUnusedVolumes, lostVolumes, unmountedData } from './lost-volumes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
 import { decisionReason } from '../../../../services/model/autoscale-text.ts'
@@ -180,6 +180,8 @@ function emitServiceEvents(
   if (before.meta?.specVersion !== after.meta?.specVersion) {
     const [old, size] = [sizeOf(before), sizeOf(after)]
     to.tell(subject, 'update', old === size ? {} : { from: old, to: size })
+    for (const detail of unmountedData(before, after))
+      to.tell(subject, 'data-unmounted', { detail })
   }
   const scaled = after.scaling?.decisions.at(-1)
   if (scaled && scaled.lastVersion === before.meta?.version) {

@@ -1,10 +1,11 @@
-import type { Service, Task } from '../../../../proto/index.ts'
+import { MountType, type Service, type Task } from '../../../../proto/index.ts'
 import { reportedVolumeChanges } from '../../../../services/model/image-volumes.ts'
 import { hasExplicitMount, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import { type EventSink, subjectOf } from './sink.ts'
+import { isSystemPath, isVolatile, normalPath } from '../../../../services/model/host-path.ts'
 
 /** Describes each anonymous volume that a slot has had to replace with a new one. */
 export function lostVolumes(
@@ -25,6 +26,18 @@ export function lostVolumes(
           `${nameOf(after)}.${slot || nodeId} started on ${nodeNameOf(facts, now.nodeId)} without the data in ${target}: anonymous volume ${name} ${fate} ${nodeNameOf(facts, nodeId)}`,
       )
       .toSorted()
+  })
+}
+
+/** Describes the named volumes and host paths that a service wrote to, and no longer mounts. */
+export function unmountedData(before: Service, after: Service): readonly string[] {
+  const kept = after.spec?.task?.container?.mounts.map(({ source }) => normalPath(source)) ?? []
+  return (before.spec?.task?.container?.mounts ?? []).flatMap(mount => {
+    const { source, target } = mount
+    if (mount.readOnly || source === '' || kept.includes(normalPath(source))) return []
+    const isVolume = mount.type === MountType.VOLUME
+    if (!isVolume && (isSystemPath(source) || isVolatile(source))) return []
+    return `${isVolume ? 'volume' : 'path'} ${source} is no longer mounted at ${target}, so the service continues without the data that is there`
   })
 }
 

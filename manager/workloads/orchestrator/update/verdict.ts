@@ -40,14 +40,16 @@ export function revisionFailure(
   if (updateConfig?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return undefined
   const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
-  if (!service.watch || service.watch.ended || !mayFailRevision(service)) return undefined
+  if (!mayFailRevision(service)) return undefined
+  if (!service.watch) return isUpdating(service) ? peerFailure(draft) : undefined
+  if (service.watch.ended) return undefined
   const { failedSuccessor } = service.watch
   if (failedSuccessor)
     return { taskId: '', failure: `${failedSuccessor} failed after taking over its route` }
   const endMs = watchEndMs(service) ?? Infinity
   if (nowMs >= endMs && !isUnproven(draft)) return undefined
-  const name = keepsOldMember(draft) ? draft.situation.failedPeer : undefined
-  if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
+  const shared = peerFailure(draft)
+  if (shared) return shared
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
   if (servesErrors(service))
     return {
@@ -60,6 +62,12 @@ export function revisionFailure(
         progress.map(({ slot }) => slot),
       )
     : undefined
+}
+
+function peerFailure(draft: PlanDraft): RevisionFailure | undefined {
+  const name = draft.situation.failedPeer
+  if (!name || !keepsOldMember(draft)) return undefined
+  return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
 }
 
 function keepsOldMember(draft: PlanDraft): boolean {

@@ -26,6 +26,7 @@ export function failureOutcome(tx: ReadTx, service: Service): ServiceEffects['on
   const { spec, watch } = service
   if (!spec || isJob(spec) || isLastResort(service)) return OnFailure.NO_WORKING_REVISION
   if (!mayFailRevision(service)) return OnFailure.CONTINUES
+  if (service.filesChangedAtMs && !service.workingSpec) return OnFailure.FILES_CHANGED
   if (rollsBackOnFailure(service, spec.update)) return OnFailure.ROLLS_BACK
   if (!watch || !service.workingSpec) return OnFailure.NO_WORKING_REVISION
   // Each slot as it will be once the new revision runs there.

@@ -56,14 +56,17 @@ export class StackServiceUpdates {
     // discards a revision that is still waiting to be rolled out, including any forced update in
     // that revision.
     const running = (this.#declared.isRollback && effectiveService(stored).spec) || stored.spec
+    const changesFiles = changedFileTargets(this.#tx, this.#declared, stored).length > 0
     const task = requested.task && {
       ...requested.task,
-      forceUpdate:
-        changedFileTargets(this.#tx, this.#declared, stored).length > 0
-          ? nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
-          : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
+      forceUpdate: changesFiles
+        ? nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
+        : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
     }
     const next = this.changed(stored, { ...requested, task }, updatedWithoutRestart)
+    // A rollback of the stack has restored the files, so it must not be advised again.
+    if (next && changesFiles)
+      return { ...next, filesChangedAtMs: this.#declared.isRollback ? 0 : this.#declared.nowMs }
     const runsAgain =
       (next && this.#repeatsUndoneRun(stored, next)) ||
       repeatsFailedMigration(this.#tx, this.#declared, next ?? stored)

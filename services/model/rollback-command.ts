@@ -1,0 +1,13 @@
+// The command that undoes a service's latest update. The console imports this.
+import type { Service } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { STACK_LABEL } from './compose-project.ts'
+import { displayName } from './object-names.ts'
+
+/** Files that a deploy has changed in a volume belong to the stack's revision, not to a spec. */
+export function rollbackCommand(service: Service): string {
+  const stack = service.filesChangedAtMs && service.spec?.annotations?.labels[STACK_LABEL]
+  return stack
+    ? `skein stack rollback ${shellQuote(stack)}`
+    : `skein service rollback ${shellQuote(displayName(service))}`
+}
