@@ -2,9 +2,10 @@ import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
 import { tryParseJson } from '../../runtime/json.ts'
+import { isMountOf } from '../../services/model/host-path.ts'
 import type { MountBody } from '../executor/docker/body.ts'
 import { SERVICE_ID, SERVICE_NAME, SUBPATHS, ONE_OFF } from '../executor/docker/labels.ts'
-import { isMountOf, watchMounts } from './mount-events.ts'
+import { watchMounts } from './mount-events.ts'
 
 /** A volume in the node's engine. */
 export interface LocalEngineVolume {

@@ -1,20 +1,11 @@
 import type { Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
-import { isWithin, normalPath } from '../../services/model/host-path.ts'
+import { isMountOf } from '../../services/model/host-path.ts'
 import { readJsonLines } from '../executor/docker/json-lines.ts'
 
 interface MountEvent {
   readonly Type?: string
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> }
-}
-
-/** @param source a volume name or an absolute path */
-export function isMountOf(
-  mount: { readonly Name?: string | undefined; readonly Source: string },
-  source: string,
-): boolean {
-  if (!source.startsWith('/')) return mount.Name === source
-  return !mount.Name && isWithin(normalPath(mount.Source), source)
 }
 
 /**

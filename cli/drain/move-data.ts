@@ -60,7 +60,7 @@ export async function waitForVolumes(
       stayed.push(`${name}: ${last?.error || 'it was not moved; repeat the command to see why'}`)
       return { result: '' }
     })
-  for (const volume of plan.volumes) {
+  for (const volume of plan.volumes.filter(({ staysBecause }) => !staysBecause)) {
     if (volume.obstacle !== '') stayed.push(`${volume.name}: ${volume.obstacle}`)
     const line = volume.obstacle === '' ? await follow(volume) : ''
     if (line !== '') display.print(line)

@@ -94,3 +94,15 @@ export function normalPath(path: string): string {
   }
   return `/${parts.join('/')}`
 }
+
+/**
+ * Whether an engine's mount is of the volume, or of files within the path.
+ * @param source a volume name or an absolute path
+ */
+export function isMountOf(
+  mount: { readonly Name?: string | undefined; readonly Source: string },
+  source: string,
+): boolean {
+  if (!source.startsWith('/')) return mount.Name === source
+  return !mount.Name && isWithin(normalPath(mount.Source), source)
+}

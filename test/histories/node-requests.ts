@@ -22,6 +22,8 @@ export interface AskedNode {
   readonly registryVersion: string
   readonly imageVolumes: ReadonlyMap<string, readonly string[]>
   readonly builtImages: ReadonlySet<string>
+  /** The containers that are not tasks. If undefined, the engine fails to list them. */
+  readonly outsideContainers: readonly { readonly State: string }[] | undefined
 }
 
 export function answer(node: AskedNode, request: StreamRequest): Frame {
@@ -46,7 +48,11 @@ function engineResponse(node: AskedNode, { pathname, searchParams }: URL): objec
   }
   if (pathname === '/volumes') return { Volumes: [...node.disk.volumes.keys()].map(inspect) }
   if (pathname.startsWith('/volumes/')) return inspect(pathname.slice('/volumes/'.length))
-  if (pathname === '/containers/json') return []
+  if (pathname === '/containers/json') {
+    const { outsideContainers: all } = node
+    if (searchParams.has('filters')) return []
+    return searchParams.has('all') ? all : all?.filter(({ State }) => State === 'running')
+  }
   if (pathname.startsWith('/distribution/')) {
     const digest =
       /sha256:\w{64}/.exec(pathname)?.[0] ?? `sha256:${sha256(pathname + node.registryVersion)}`

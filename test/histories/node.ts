@@ -33,6 +33,7 @@ export class SimulatedNode extends FakeAgent {
   readonly id: string
   readonly disk: Disk
   readonly unanswered: string[] = []
+  outsideContainers: readonly { readonly State: string }[] | undefined = []
   /** Describes each start that a real engine would have refused. */
   readonly faults: string[] = []
   /** How long a container takes to stop. */

@@ -81,8 +81,11 @@ export function command(context: CommandContext): Command {
       await withDisplay(context, flags, async display => {
         const left = countdown(context, flags)
         const { plan } = await api.control.drainNode(request)
-        for (const { name: volume, directory } of plan?.volumes ?? [])
+        for (const warning of plan?.warnings ?? []) display.print(`Warning: ${warning}`)
+        for (const { name: volume, directory, staysBecause } of plan?.volumes ?? []) {
           if (directory) display.print(`volume ${volume}  ${becomesVolumeNote(directory)}`)
+          if (staysBecause) display.print(`volume ${volume}  stays on ${name}: ${staysBecause}`)
+        }
         if (plan && moveData) await waitForVolumes(context, api, display, node, plan, left)
         for (const step of plan?.steps.filter(
           ({ followsVolume }) => !(moveData && followsVolume),
@@ -97,15 +100,16 @@ export function command(context: CommandContext): Command {
 }
 
 function planLines(
-  { steps, volumes }: PlanDrainResponse,
+  { steps, volumes, warnings }: PlanDrainResponse,
   names: NodeNameLookup,
   request: { readonly name: string; readonly reference: string; readonly moveData: boolean },
 ): readonly string[] {
   const { name, reference, moveData } = request
   const lines = steps.map(step => `${step.name}  ${step.text}`)
   if (lines.length === 0) lines.push(`${name} has no tasks`)
-  for (const { name: volume, toNodeId, obstacle, directory } of volumes) {
-    const stays = obstacle ? `cannot be moved: ${obstacle}` : `stays on ${name}`
+  for (const { name: volume, toNodeId, obstacle, directory, staysBecause } of volumes) {
+    const why = staysBecause ? `: ${staysBecause}` : ''
+    const stays = obstacle ? `cannot be moved: ${obstacle}` : `stays on ${name}${why}`
     lines.push(`volume ${volume}  ${toNodeId === '' ? stays : `moves to ${names.of(toNodeId)}`}`)
     if (directory) lines.push(`volume ${volume}  ${becomesVolumeNote(directory)}`)
   }
@@ -113,10 +117,13 @@ function planLines(
     lines.push(`${name} would not be drained, because not all of its volumes can be moved`)
   if (!moveData && volumes.some(({ toNodeId, obstacle }) => toNodeId === '' && obstacle === ''))
     lines.push(`To move the data too, run: skein node drain --move-data ${shellQuote(reference)}`)
-  return lines
+  return [...lines, ...warnings.map(warning => `Warning: ${warning}`)]
 }
 
-function planReport({ steps, volumes }: PlanDrainResponse, names: NodeNameLookup): object {
+function planReport(
+  { steps, volumes, warnings }: PlanDrainResponse,
+  names: NodeNameLookup,
+): object {
   const to = (nodeId: string): string => (nodeId === '' ? '' : names.of(nodeId))
   return {
     Steps: steps.map(({ name, taskId, action, text, toNodeId, blocked }) => ({
@@ -127,11 +134,13 @@ function planReport({ steps, volumes }: PlanDrainResponse, names: NodeNameLookup
       To: to(toNodeId),
       Blocked: blocked,
     })),
-    Volumes: volumes.map(({ name, toNodeId, obstacle, directory }) => ({
+    Volumes: volumes.map(({ name, toNodeId, obstacle, directory, staysBecause }) => ({
       Volume: name,
       To: to(toNodeId),
       Obstacle: obstacle,
       ...(directory && { Directory: directory }),
+      ...(staysBecause && { StaysBecause: staysBecause }),
     })),
+    ...(warnings.length > 0 && { Warnings: warnings }),
   }
 }

@@ -10,6 +10,7 @@ import { newId } from '../../../runtime/random.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
+import { type OutsideUsers, outsideUsers } from '../../data/volumes/outside-users.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
@@ -23,7 +24,10 @@ export async function planDrain(
   deps: ControlDeps,
   request: PlanDrainRequest,
 ): Promise<PlanDrainResponse> {
-  return deps.store.view(tx => planFor(deps, tx, tx.resolve('node', request.id), request).response)
+  const outside = await outsideUsersFor(deps, request)
+  return deps.store.view(
+    tx => planFor(deps, tx, tx.resolve('node', request.id), request, outside).response,
+  )
 }
 
 /**
@@ -36,6 +40,7 @@ export async function drainNode(
   request: DrainNodeRequest,
 ): Promise<DrainNodeResponse> {
   const id = newId(deps.random)
+  const outside = request.cancel ? undefined : await outsideUsersFor(deps, request)
   return deps.store.update(tx => {
     const node = tx.resolve('node', request.id)
     const startedAtMs = deps.clock.now()
@@ -43,7 +48,7 @@ export async function drainNode(
       cancelDrain(deps, tx, node)
       return { plan: null }
     }
-    const { response: plan, groups, drainedNode } = planFor(deps, tx, node, request)
+    const { response: plan, groups, drainedNode } = planFor(deps, tx, node, request, outside)
     beginMoves(tx, groups, { id, fromNodeId: node.id, startedAtMs })
     const volumeIds = groups.flatMap(({ volumes }) => volumes.map(volume => volume.id))
     const queuedIds = groups
@@ -105,11 +110,26 @@ function cancelDrain(deps: ControlDeps, tx: Tx, node: Node): void {
   tx.update('node', { ...node, drain: null })
 }
 
-function planFor(deps: ControlDeps, tx: ReadTx, node: Node, request: PlanDrainRequest): DrainPlan {
+async function outsideUsersFor(
+  deps: ControlDeps,
+  { id, moveData }: PlanDrainRequest,
+): Promise<OutsideUsers | undefined> {
+  if (!moveData) return undefined
+  const node = deps.store.view(tx => tx.resolve('node', id))
+  return outsideUsers(deps, node.id)
+}
+
+function planFor(
+  deps: ControlDeps,
+  tx: ReadTx,
+  node: Node,
+  request: PlanDrainRequest,
+  outside?: OutsideUsers,
+): DrainPlan {
   if (request.moveData && request.discardData)
     throw new StatusError('InvalidArgument', 'a drain cannot both move and discard data')
   const [nowMs, addresses, access] = [deps.clock.now(), deps.addresses?.(), accessOf(deps, tx)]
-  return planNodeDrain({ tx, node, nowMs, addresses, access }, request)
+  return planNodeDrain({ tx, node, nowMs, addresses, access, outsideUsers: outside }, request)
 }
 
 export function accessOf({ permits }: ControlDeps, tx: ReadTx): DrainAccess {

@@ -1,9 +1,15 @@
-import type { MoveVolumeRequest, Node, Volume } from '../../../proto/index.ts'
+import type { MoveVolumeRequest, Node, Volume, VolumeMove } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
+import { namesText } from '../../../services/format/counted.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { tiedMemberWarnings } from '../../../services/model/tied-members.ts'
 import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { recreationWarnings } from '../../data/volumes/container-data.ts'
 import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/request.ts'
+import { outsideUsers } from '../../data/volumes/outside-users.ts'
+import { movingWith } from '../../data/volumes/together.ts'
+import { accessOf } from '../node/drain.ts'
 import { abandonRestore, restoredWith } from '../../data/volumes/restore/end.ts'
 import { homeNodeIds, isRestoreInPlace } from '../../data/volumes/restore/state.ts'
 import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
@@ -52,9 +58,33 @@ export async function moveVolume(
     return first ?? volume
   })
   const { move } = volume
-  if (!move?.force) return { volume, warnings: [] }
-  const warnings = deps.store.view(tx => recreationWarnings(tx, [nameOf(volume)], move.fromNodeId))
-  return { volume, warnings }
+  if (!move) return { volume, warnings: [] }
+  const warnings = deps.store.view(tx => {
+    const access = accessOf(deps, tx)
+    const services = tx.list('service').filter(each => access.allows('view', 'service', each))
+    const moving = [volume, ...movingWith(tx, move)].map(nameOf)
+    return [
+      ...tiedMemberWarnings(services, tx.list('volume'), { moving }),
+      ...(move.force ? recreationWarnings(tx, [nameOf(volume)], move.fromNodeId) : []),
+    ]
+  })
+  return { volume, warnings: [...warnings, ...(await outsideWarnings(deps, volume, move))] }
+}
+
+/** A directory keeps its files after a move, and an engine volume does not. */
+async function outsideWarnings(
+  deps: ControlDeps,
+  volume: Volume,
+  { fromNodeId }: VolumeMove,
+): Promise<readonly string[]> {
+  if (directoryOn(volume, fromNodeId)) return []
+  const users = (await outsideUsers(deps, fromNodeId)).get(volume.id) ?? []
+  if (users.length === 0) return []
+  const name = displayName(volume)
+  const names = deps.store.view(tx => accessOf(deps, tx).viewsAll) ? ` (${namesText(users)})` : ''
+  return [
+    `volume ${name}: containers outside the cluster mount it${names}. The move fails if one is running, and a stopped one will find the volume empty; to cancel, run: skein volume move --cancel ${name}`,
+  ]
 }
 
 /** @throws StatusError FailedPrecondition if the volume is not being moved */

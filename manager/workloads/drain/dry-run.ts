@@ -1,5 +1,6 @@
 import type { Node, Task } from '../../../proto/index.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
+import type { OutsideUsers } from '../../data/volumes/outside-users.ts'
 import type { Kind, ReadTx, StoreObject } from '../../state/store/types.ts'
 import type { ClusterView } from '../scheduler/cluster-view.ts'
 
@@ -24,4 +25,6 @@ export interface ReplacementRun {
 
 export interface DrainDryRun extends ReplacementRun {
   readonly access: DrainAccess
+  /** The volumes that stay because containers outside the cluster may need them. */
+  readonly outsideUsers?: OutsideUsers | undefined
 }

@@ -11,13 +11,20 @@ import {
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { displayName, nameOf } from '../../../services/model/object-names.ts'
+import { tiedMemberWarnings } from '../../../services/model/tied-members.ts'
 import { withAvailability, withDispensable } from '../../data/slot-data.ts'
 import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import type { DrainDryRun } from './dry-run.ts'
 import { displace, placeReplacements, type Displacement } from './replacements.ts'
 import { displacedStep, followerStep } from './steps.ts'
-import { planVolumeMoves, type VolumeGroupPlan, volumesOn, planPreferredMoves } from './volumes.ts'
+import {
+  planVolumeMoves,
+  type VolumeGroupPlan,
+  volumesOn,
+  planPreferredMoves,
+  reasonToStay,
+} from './volumes.ts'
 import { withGroupWaits } from './group-waits.ts'
 
 export interface DrainPlan {
@@ -45,17 +52,22 @@ export function planNodeDrain(
   const volumes = volumesOn(run).map((volume): DrainVolume => {
     const { toNodeId = '', obstacle = '' } = groupOf.get(volume.id) ?? {}
     const directory = toNodeId && directoryOn(volume, run.node.id)
+    const staysBecause = groupOf.has(volume.id) ? '' : reasonToStay(run, volume)
     return {
       volumeId: volume.id,
       name: displayName(volume),
       toNodeId,
       obstacle,
       ...(directory && { directory }),
+      ...(staysBecause && { staysBecause }),
     }
   })
+  const moving = volumesOn(run).filter(({ id }) => groupOf.get(id)?.toNodeId)
+  const services = run.tx.list('service').filter(each => run.access.allows('view', 'service', each))
   const response = {
     steps: withGroupWaits(run, stepsOf(run).toSorted(byName)),
     volumes: volumes.toSorted(byName),
+    warnings: tiedMemberWarnings(services, run.tx.list('volume'), { moving: moving.map(nameOf) }),
   }
   return { response, groups, drainedNode }
 }

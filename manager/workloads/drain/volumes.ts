@@ -1,6 +1,7 @@
 // Plans the moves of the volumes on a node that is about to be drained.
 import { make } from '../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { isDataGivenUp } from '../../data/slot-data.ts'
@@ -41,7 +42,18 @@ export function planVolumeMoves(
   run: DrainDryRun,
   planner: DestinationPlanner,
 ): readonly VolumeGroupPlan[] {
-  return planMoves(run, planner, volumesOn(run), volumes => permissionObstacle(run.access, volumes))
+  const leaving = volumesOn(run).filter(volume => reasonToStay(run, volume) === '')
+  return planMoves(run, planner, leaving, volumes => permissionObstacle(run.access, volumes))
+}
+
+/** Returns why the drain does not try to move the volume, or ''. */
+export function reasonToStay({ outsideUsers, access }: DrainDryRun, { id, move }: Volume): string {
+  const users = outsideUsers?.get(id)
+  if (!users || move) return ''
+  if (users.length === 0)
+    return 'no workload needs it, and the engine did not list the containers that may use it; to move it, repeat the drain'
+  const names = access.viewsAll ? ` (${namesText(users)})` : ''
+  return `only containers outside the cluster use it${names}`
 }
 
 /** Like planVolumeMoves(), for the volumes that the leader moves once the node is drained. */

@@ -100,7 +100,7 @@ function Plan({
   const { steps, volumes } = plan
   return (
     <>
-      {drainWarnings(plan, nodeName(node), moveData).map(warning => (
+      {[...drainWarnings(plan, nodeName(node), moveData), ...plan.warnings].map(warning => (
         <p key={warning} class="notice wait">
           {warning}
         </p>
@@ -110,7 +110,7 @@ function Plan({
       {steps.length + volumes.length > 0 && (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users must be able to scroll it
         <ul class="plan drain-plan" aria-label="Drain preview" tabIndex={0}>
-          {volumes.map(({ volumeId, name, toNodeId, obstacle, directory }) => (
+          {volumes.map(({ volumeId, name, toNodeId, obstacle, directory, staysBecause }) => (
             <li key={volumeId}>
               <Shape look={toNodeId !== '' ? 'running' : obstacle ? 'failed' : 'waiting'} />
               <p>
@@ -120,6 +120,7 @@ function Plan({
                   : obstacle
                     ? `cannot be moved: ${obstacle}`
                     : 'stays on this node'}
+                {staysBecause && `: ${staysBecause}`}
                 {directory && `: ${becomesVolumeNote(directory)}`}
               </p>
             </li>

@@ -4,6 +4,7 @@ import { NodeState, type Volume } from '../../../proto/index.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
+import { tiedMemberWarnings } from '../../../services/model/tied-members.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { mayInAnyStack } from '../../live/permissions.ts'
 import { nodeNameOf, nodes, tables } from '../../live/store.ts'
@@ -142,6 +143,7 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
         The data is copied while tasks keep running. Tasks stop only while the final changes are
         copied.
       </p>
+      <TiedMembers volume={name} />
       {sources.length > 1 && <NodeChoice label="Source node" names={sources} {...fields.from} />}
       <NodeChoice label="Destination node" names={destinations} {...fields.to} />
       <CheckInput
@@ -150,6 +152,19 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
         {...fields.keepSource}
       />
     </Action>
+  )
+}
+
+function TiedMembers({ volume }: { readonly volume: string }) {
+  const [services, volumes] = [tables.service.value.values(), tables.volume.value.values()]
+  return (
+    <>
+      {tiedMemberWarnings([...services], [...volumes], { moving: [volume] }).map(warning => (
+        <p key={warning} class="notice wait">
+          {warning}
+        </p>
+      ))}
+    </>
   )
 }
 

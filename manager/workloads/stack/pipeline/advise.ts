@@ -1,5 +1,6 @@
 // Adds the consequences of the staged changes to the plan. It only reads, and rejects nothing.
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { tiedMemberWarnings } from '../../../../services/model/tied-members.ts'
 import { tagWarnings } from '../../../../services/spec/tag-warnings.ts'
 import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
 import { layoutNotices } from '../../../data/volumes/layout-notices.ts'
@@ -19,6 +20,7 @@ import { describeJointStops } from '../effects/joint-stops.ts'
 import { describeNetworkMoves } from '../networks/steps.ts'
 import { describeTakenAddresses } from '../networks/yielded-addresses.ts'
 import type { StackComparison } from '../model/comparison.ts'
+import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
 
@@ -38,6 +40,9 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   for (const step of groupSteps(tx, declared.name)) plan.add(step)
   if (!declared.isRollback) plan.warn(groupWarnings(tx, declared.name, groups))
   plan.warn(quorumWarnings(tx, earlier))
+  const locations = declared.locations?.map(({ location }) => location) ?? []
+  const services = partsOf(tx, 'service', declared.name)
+  plan.remark(tiedMemberWarnings(services, tx.list('volume'), { locations }))
   for (const [id, old] of before) {
     const texts = autoscaleWarnings(old, tx.get('service', id))
     plan.warn(texts.map(text => `service ${nameOf(old)}: ${text}`))
