@@ -12,6 +12,9 @@ import {
   type Volume,
 } from '../../proto/index.ts'
 
+/** Label on a volume that backs a project path. Its value is the path's name. */
+export const PATH_LABEL = 'io.skein.path'
+
 const EDITS_NOTE = 'if you edit or delete files there, the next deploy does the same in the volume'
 
 /** Returns the named volume that a volume mount or a bind mount refers to. */

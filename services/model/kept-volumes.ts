@@ -1,7 +1,6 @@
 // The anonymous volumes of a long-running service belong to its slots. As in Compose, a slot's next
 // container mounts the volumes of the previous one.
 // @see docs/design/volumes.md#anonymous-volumes
-import { make } from '../../proto/codec.ts'
 import {
   type Mount,
   MountType,
@@ -9,7 +8,6 @@ import {
   type SlotVolumes,
   type Task,
   type TaskSpec,
-  v1,
 } from '../../proto/index.ts'
 import { normalPath } from './host-path.ts'
 import { isSameSlot, isTerminal, observedState } from './task.ts'
@@ -74,20 +72,6 @@ export function unusedVolumesOf(
 
 export function hasKeptVolumes(service: Service): boolean {
   return service.keptVolumes?.slots.some(slot => keptVolumesOf(service, slot)) ?? false
-}
-
-/** Gives a task its slot's volumes, unless its node neither has them nor is receiving them. */
-export function withKeptVolumes(
-  task: Task,
-  service: Service | undefined,
-  nodeId = task.nodeId,
-): Task {
-  if (!service?.keptVolumes) return task
-  const kept = keptVolumesOf(service, task, task.spec)
-  const isThere = task.awaitsMove !== '' || ['', kept?.nodeId].includes(nodeId)
-  const inheritedVolumes = kept && isThere ? kept.volumes : {}
-  const storage = make(v1.TaskStorage, { ...task.storage, keepsVolumes: true, inheritedVolumes })
-  return { ...task, storage }
 }
 
 export function inheritsVolumes({ storage }: Task): boolean {

@@ -3,9 +3,8 @@
 import { posix } from 'node:path'
 import { type MountInit, MountType, type PathLocation, type VolumeSpec } from '../../proto/index.ts'
 import { STACK_LABEL } from '../compose/stack.ts'
+import { PATH_LABEL } from './bound-volume.ts'
 
-/** Label on a volume that backs a project path. Its value is the path's name. */
-export const PATH_LABEL = 'io.skein.path'
 /**
  * Label on a volume that backs a single project file. Its value is the file's name in the volume.
  */

@@ -1,7 +1,6 @@
 import { type Service, WaitReason } from '../../../proto/index.ts'
-import { volumeOfMount } from '../../../services/model/bound-volume.ts'
+import { volumeOfMount, PATH_LABEL } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../services/model/project-path.ts'
 import { isReverting } from '../../../services/model/seed.ts'
 import { type WaitFlags, timeoutOf } from '../../commands/wait.ts'
 import type { Api } from '../../connection.ts'

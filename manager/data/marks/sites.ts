@@ -7,11 +7,10 @@ import {
   v1,
   type Volume,
 } from '../../../proto/index.ts'
-import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { directoryOn, PATH_LABEL } from '../../../services/model/bound-volume.ts'
 import { isVolatile } from '../../../services/model/host-path.ts'
 import { diskMark, isExactMark, lackedData } from '../../../services/model/missing-data.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../services/model/project-path.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import {
   appliedAtMs,

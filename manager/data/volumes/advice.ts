@@ -2,7 +2,7 @@
 import type { Service, ServiceSpec, Volume } from '../../../proto/index.ts'
 import { referenceTo } from '../../../services/model/node.ts'
 import { nodeNameOf, specName } from '../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { lastSlotHome } from './layout-notices.ts'

@@ -2,7 +2,7 @@
 import type { Mount, Service, ServiceSpec, Volume } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
 import { isGlobal, maxReplicas } from '../../../services/model/service.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { dataSlotName, isDesired } from '../../../services/model/task.ts'

@@ -26,7 +26,7 @@ import { type PlacementResult, toAssignedTask } from './place.ts'
 import { TrialRecorder } from './priority/trial-recorder.ts'
 import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
-import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
+import { withKeptVolumes } from '../../../services/model/inherited-volumes.ts'
 import { timeZonePaths } from '../../data/paths/task-paths.ts'
 import {
   type EvictionDecision,

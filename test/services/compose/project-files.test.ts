@@ -21,7 +21,7 @@ import {
   withContainer,
 } from '../../../services/compose/stack.ts'
 import { bundles } from '../../../services/compose/x-skein/carried-files.ts'
-import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { bench, caller } from '../../manager/api/fixture.ts'
 

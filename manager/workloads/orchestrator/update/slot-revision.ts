@@ -1,7 +1,7 @@
 // Decides which slots run the working revision instead of the newest one.
 // @see docs/design/fallback.md#which-revision-a-slot-runs
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
-import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
+import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { hasOldFiles, isDirty } from '../../../../services/model/outdated.ts'
 import { exclusiveReason } from '../../../../services/model/overlap.ts'

@@ -9,9 +9,8 @@ import {
   type Volume,
   v1,
 } from '../../../../proto/index.ts'
-import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
+import { volumeOfMount, PATH_LABEL } from '../../../../services/model/bound-volume.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../../services/model/project-path.ts'
 import { isReverting } from '../../../../services/model/seed.ts'
 import { beginRevert, versionedVolumes } from '../../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'

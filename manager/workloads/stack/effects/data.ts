@@ -11,13 +11,16 @@ import {
 import { isVolatile } from '../../../../services/model/host-path.ts'
 import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../../services/model/project-path.ts'
 import { isServing } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { addTo, groupBy, memoized } from '../../../../runtime/collections.ts'
 import { type DataMount, dataMounts, dataName, holdersOf } from '../../../data/mount-changes.ts'
 import { volumeOfBind } from '../../../data/volumes/directories/mounts.ts'
-import { boundDirectory, volumeOfMount } from '../../../../services/model/bound-volume.ts'
+import {
+  boundDirectory,
+  volumeOfMount,
+  PATH_LABEL,
+} from '../../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /** Lists the volumes and paths that the service writes to. */

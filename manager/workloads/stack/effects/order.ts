@@ -10,7 +10,7 @@ import {
 import { make } from '../../../../proto/codec.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
-import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
+import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { changesMode, desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
 import { joinedService } from '../../../../services/model/joined.ts'

@@ -14,10 +14,11 @@ import {
   boundDirectory,
   directoryOn,
   volumeOfMount,
+  PATH_LABEL,
 } from '../../../../services/model/bound-volume.ts'
 import { isWithin, normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
-import { projectVolume, FILE_LABEL, PATH_LABEL } from '../../../../services/model/project-path.ts'
+import { projectVolume, FILE_LABEL } from '../../../../services/model/project-path.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { partsOf } from '../model/labels.ts'

@@ -17,11 +17,10 @@ import { findMark } from '../../../data/volumes/marks.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
-import { boundDirectory } from '../../../../services/model/bound-volume.ts'
+import { boundDirectory, PATH_LABEL } from '../../../../services/model/bound-volume.ts'
 import {
   FILE_LABEL,
   locationOf,
-  PATH_LABEL,
   pathBelow,
   projectKey,
 } from '../../../../services/model/project-path.ts'
