@@ -167,7 +167,9 @@ docker compose events --since $since --until 0s web | grep -oE 'container (die|k
   ["docker network ls --format '{{.Name}}' | grep shop_"],
   ['docker compose up -d --wait'],
   [`${EXEC} redis-cli -h store get answer`],
-  ['docker compose down -v --rmi all'],
+  // Compose removes tagged and dangling images concurrently, so its messages vary on any engine.
+  ['docker compose --progress quiet down -v --rmi all'],
+  ["docker images --format '{{.Repository}}' | grep -c shop/"],
   ["docker volume ls --format '{{.Name}}' | grep shop_"],
   ["docker network ls --format '{{.Name}}' | grep shop_"],
   ["docker ps -a --format '{{.Names}}' | grep shop"],
