@@ -36,7 +36,9 @@ t.test('a dry run has the warnings of the deploy, and later deploys count the ad
   const cluster = await aCluster(t)
   const warned = async (files: Record<string, string>, ...flags: string[]) => {
     const { output } = await cluster.deploy(files, ...flags)
-    return output.split('\n').filter(line => /^Warning|left behind/.test(line))
+    // Only a real deploy ends by repeating the plan's marks (see volume-typo.test.ts).
+    const lines = output.split('\n').filter(line => !/^Warning: .*: data left behind: /.test(line))
+    return lines.filter(line => /^Warning|left behind/.test(line))
   }
   await cluster.deploy(file('replicas: 1', 'html:/html'))
   await cluster.deploy(file('replicas: 1', '/html'))
