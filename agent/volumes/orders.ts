@@ -17,6 +17,7 @@ import { StatusError } from '../../runtime/errors.ts'
 import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
 import { type BackupDeps, backupVolumes, listBackups } from './backup.ts'
+import { type Barrier, barrierOn } from './barrier.ts'
 import { withDirectories } from './directories.ts'
 import { copyRepository } from './holder/copy.ts'
 import { type HolderDeps, Repositories } from './holder/repositories.ts'
@@ -41,6 +42,14 @@ const REPORT_MS = 1_000
 const STOP_MS = 5_000
 
 type Report = (report: Partial<VolumeReport>) => void
+
+interface OrderContext {
+  readonly open: OpenLink
+  readonly abort: AbortController
+  readonly report: Report
+  /** Set if other nodes take part in the operation. */
+  readonly barrier: Barrier | undefined
+}
 
 /**
  * Executes the managers' requests (orders) to move, back up, restore or seed this node's volumes. A
@@ -94,18 +103,16 @@ export class VolumeOrders {
       const cancel = this.#everySecond(abort.signal, () =>
         send({ volume: make(v1.VolumeReport, { copiedBytes }) }),
       )
+      const barrier = order.together
+        ? barrierOn(this.#deps.clock, stream, abort.signal, report)
+        : undefined
       await withTunnels(this.#deps, async open =>
-        this.#route(await linkedOrder(order, open), open, abort, report),
+        this.#route(await linkedOrder(order, open), { open, abort, report, barrier }),
       ).finally(cancel)
     })
   }
 
-  async #route(
-    order: VolumeOrder,
-    open: OpenLink,
-    abort: AbortController,
-    report: Report,
-  ): Promise<void> {
+  async #route(order: VolumeOrder, { open, abort, report }: OrderContext): Promise<void> {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))

@@ -1,9 +1,10 @@
-// Pauses or stops containers while a backup reads the final changes to their volumes.
+// Pauses or stops containers while a backup or checkpoint reads the final changes to their volumes.
 import { BackupPhase } from '../../proto/index.ts'
 import { abortable } from '../../runtime/abort.ts'
 import { sleep } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import type { Barrier } from './barrier.ts'
 import type { VolumeUser } from './engine-volumes.ts'
 import { claim, ENGINE_MS, recordKey, type SuspensionDeps, whileSuspended } from './suspension.ts'
 
@@ -17,6 +18,9 @@ const POLL_MS = 200
  * a container starting.
  */
 const ATTEMPTS = 3
+/** How long to wait for other nodes to reserve their containers, and then to pause them. */
+const OTHERS_CLAIM_MS = 30_000
+const OTHERS_PAUSE_MS = 10_000
 
 export interface QuiesceOptions {
   /** Volumes whose containers must be paused. */
@@ -32,6 +36,8 @@ export interface QuiesceOptions {
   readonly signal: AbortSignal
   /** Notifies the managers when service tasks must stop and when they may start again. */
   onPhase(phase: BackupPhase): void
+  /** Set if other nodes must read their volumes as of the same instant. */
+  readonly barrier?: Barrier | undefined
 }
 
 export interface QuiescedRead<T> {
@@ -47,7 +53,8 @@ type Attempt<T> = { readonly result: T } | { readonly disturbance: string }
  * Runs `read` while no container can write to the volumes. If a container starts or resumes during
  * the read, the read is retried.
  * @throws StatusError FailedPrecondition if every attempt was interrupted in this way;
- * DeadlineExceeded if a container does not stop or the read times out
+ * DeadlineExceeded if a container does not stop or the read times out; Aborted if all nodes have to
+ * begin again
  */
 export async function whileQuiesced<T>(
   deps: SuspensionDeps,
@@ -55,6 +62,7 @@ export async function whileQuiesced<T>(
   read: () => Promise<T>,
 ): Promise<QuiescedRead<T>> {
   const { clock } = deps
+  if (options.barrier) return whileAllQuiesced(deps, options, options.barrier, read)
   let pausedMs = 0
   for (let attempts = 1; ; attempts++) {
     const release = await claimUsers(deps, options)
@@ -72,6 +80,39 @@ export async function whileQuiesced<T>(
         'FailedPrecondition',
         `could not take a consistent backup after ${ATTEMPTS} attempts: ${attempt.disturbance} while the data was being read`,
       )
+  }
+}
+
+/**
+ * No node pauses until all are ready to, and none resumes until all have paused. Their pauses
+ * therefore share an instant, and each node's data stays as it was at that instant while it is read.
+ */
+async function whileAllQuiesced<T>(
+  deps: SuspensionDeps,
+  options: QuiesceOptions,
+  barrier: Barrier,
+  read: () => Promise<T>,
+): Promise<QuiescedRead<T>> {
+  const { clock } = deps
+  await barrier.pass()
+  const release = await claimUsers(deps, options)
+  try {
+    // Two operations may each hold containers that the other needs on another node.
+    await barrier.pass(OTHERS_CLAIM_MS)
+    const readInPause = async (): Promise<T> => {
+      const pauseLimitMs = options.stop.length > 0 ? WAIT_MS : OTHERS_PAUSE_MS
+      return (await Promise.all([read(), barrier.pass(pauseLimitMs)]))[0]
+    }
+    const sinceMs = clock.monotonic()
+    const attempt = await whileStopped(deps, options, () =>
+      whilePaused(deps, options, () => watched(deps, options, readInPause)),
+    )
+    if (!('result' in attempt))
+      throw new StatusError('Aborted', `${attempt.disturbance} while the data was being read`)
+    if (options.stop.length > 0) options.onPhase(BackupPhase.BACKUP_READ)
+    return { result: attempt.result, pausedMs: Math.ceil(clock.monotonic() - sinceMs) }
+  } finally {
+    release()
   }
 }
 

@@ -181,7 +181,7 @@ const FAILOVER = message<P.FailoverPolicy>(plain('afterMs maxAgeMs'))
 
 export const VOLUME = message<P.Volume>({
   ...status('lastFailover failoverObstacle policyStack marks dataId directory seed'),
-  ...status('failoverProblem awaitsInventory isRecreated outdatedNodeIds'),
+  ...status('failoverProblem awaitsInventory isRecreated outdatedNodeIds restoringStack'),
   failover: FAILOVER,
   ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
   ...status('dataChangedAtMs dataRestored rolledBackAtMs'),
@@ -206,8 +206,19 @@ export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
   spec: STANDALONE_CONTAINER_SPEC,
 })
 
+const CHECKPOINT = message<P.Checkpoint>({
+  ...status('id cause state revision requestedAtMs takenAtMs pausedMs data error'),
+  ...status('replacedBy nextRevision serviceId author'),
+  restore: message<P.CheckpointRestore>({
+    ...status('phase setAsideId targets revision replacedRevision startedAtMs wasStopped'),
+    ...status('problem author message force'),
+    credentialId: secret(''),
+  }),
+})
+
 export const STACK = message<P.Stack>({
-  ...status('id meta spec removing recreatedAtMs leaving atomic sourceId'),
+  ...status('id meta spec removing recreatedAtMs leaving atomic sourceId checkpointSettings'),
+  checkpoints: list(CHECKPOINT),
   formerNames: secret<readonly string[]>([]),
   remarkIds: secret<readonly string[]>([]),
   logins: secret<P.RegistryLogins>(undefined as never),
@@ -225,7 +236,7 @@ export const STACK_SOURCE = message<P.StackSource>({
 export const REVISION = message<P.Revision>({
   ...status('announced'),
   ...status('id meta serviceId stackId number specVersion atMs author message pinned result'),
-  ...status('sourceId commit'),
+  ...status('sourceId commit checkpointId restoredCheckpointId'),
   spec: SERVICE_SPEC,
   stack: message<P.StackContent>({
     ...status('name payloads seedVersions'),

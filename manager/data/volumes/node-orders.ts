@@ -1,5 +1,7 @@
+import { make } from '../../../proto/codec.ts'
 import {
   type StreamFrame,
+  v1,
   type VolumeOffer,
   type VolumeOrder,
   type VolumeReport,
@@ -7,7 +9,7 @@ import {
 import { frameError } from '../../../proto/status.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Duplex } from '../../../runtime/duplex.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
@@ -36,6 +38,57 @@ export async function orderNode(
   const id = newId(deps.random)
   const stream = await deps.openStream(nodeId, { id, kind: 'volume', volume: order })
   return awaitCompletion(deps.clock, stream, signal, onReport)
+}
+
+/**
+ * Sends each node its part of one operation. A node that reaches a barrier waits there until all
+ * the others have reached it too (agent/volumes/barrier.ts). If one node fails, all are cancelled.
+ * @param orders by node ID
+ * @param onBarrier is called when all nodes are waiting at a barrier
+ * @throws NodeError for the first node that fails (see orderNode())
+ */
+export async function orderNodes(
+  deps: AgentStreamDeps,
+  orders: ReadonlyMap<string, VolumeOrder>,
+  signal: AbortSignal,
+  onReport: (nodeId: string, report: VolumeReport) => void,
+  onBarrier: () => void = () => undefined,
+): Promise<void> {
+  const failed = new AbortController()
+  const either = AbortSignal.any([signal, failed.signal])
+  let waiting: (() => void)[] = []
+  const run = async (nodeId: string, order: VolumeOrder): Promise<void> => {
+    const id = newId(deps.random)
+    const volume = { ...order, together: true }
+    const stream = await deps.openStream(nodeId, { id, kind: 'volume', volume })
+    await awaitCompletion(deps.clock, stream, either, report => {
+      const { atBarrier } = report
+      if (!atBarrier) return onReport(nodeId, report)
+      waiting.push(() => stream.send(make(v1.StreamFrame, { openBarrier: atBarrier })))
+      if (waiting.length < orders.size) return
+      const opened = waiting
+      waiting = []
+      onBarrier()
+      for (const open of opened) open()
+    })
+  }
+  await Promise.all(
+    [...orders].map(([nodeId, order]) =>
+      run(nodeId, order).catch((cause: unknown) => failed.abort(new NodeError(nodeId, cause))),
+    ),
+  )
+  failed.signal.throwIfAborted()
+}
+
+/** The failure of one of several nodes. */
+export class NodeError extends StatusError {
+  readonly nodeId: string
+
+  constructor(nodeId: string, cause: unknown) {
+    const { code, message } = toStatusError(cause)
+    super(code, message, { cause })
+    this.nodeId = nodeId
+  }
 }
 
 /**

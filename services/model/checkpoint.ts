@@ -1,0 +1,46 @@
+// Checkpoints of a stack's data, as managers, agents and clients see them.
+// @see docs/design/checkpoints.md
+import { type Checkpoint, type Stack, v1 } from '../../proto/index.ts'
+import { WORKSPACE_PREFIX } from './workspace-volume.ts'
+
+const { Cause, State } = v1.Checkpoint
+
+/** The number of checkpoints that a stack retains, unless its file sets `keep`. */
+export const KEEP_DEFAULT = 2
+export const KEEP_MAX = 10
+
+/** Copies are workspaces, so users can neither see nor mount them. */
+const COPY_PREFIX = `${WORKSPACE_PREFIX}checkpoint-`
+
+/** Returns the name of the engine volume that holds one of a checkpoint's copies. */
+export function copyName(checkpointId: string, index: number): string {
+  return `${COPY_PREFIX}${checkpointId}-${index}`
+}
+
+export function isCopyName(name: string): boolean {
+  return name.startsWith(COPY_PREFIX)
+}
+
+/** Returns the part of the ID that commands print and accept. */
+export function shortCheckpointId(id: string): string {
+  return id.slice(0, 8)
+}
+
+export function isSetAside({ cause }: Checkpoint): boolean {
+  return cause === Cause.SET_ASIDE
+}
+
+/** Whether the checkpoint has all of the stack's data, so that a user can roll back to it. */
+export function isOfWholeStack({ serviceId }: Checkpoint): boolean {
+  return serviceId === ''
+}
+
+/** Whether nodes are working on the checkpoint. */
+export function isBusy({ state, restore }: Checkpoint): boolean {
+  return state === State.TAKING || restore !== null
+}
+
+/** Returns the checkpoint that a rollback with data is restoring, if there is one. */
+export function checkpointInRollback(stack: Stack | undefined): Checkpoint | undefined {
+  return stack?.checkpoints.find(each => each.restore && isOfWholeStack(each))
+}
