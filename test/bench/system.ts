@@ -1,5 +1,5 @@
 import { testedEngines } from '../lab/engine-build.ts'
-import { type Host, Lab } from '../lab/lab.ts'
+import { type Host, Lab, type UpOptions } from '../lab/lab.ts'
 
 /**
  * The interface through which benchmarks drive an orchestrator (Skein or Swarm) in a lab. All hosts
@@ -54,6 +54,7 @@ export async function onLab<T>(
   use: (lab: Lab) => Promise<T>,
   log: (line: string) => void,
   hosts = 3,
+  disk: Pick<UpOptions, 'engineDiskMiB' | 'engineFileSystem'> = {},
 ): Promise<T> {
   await (await Lab.attach(LAB).catch(() => undefined))?.down()
   const lab = await Lab.up({
@@ -63,6 +64,7 @@ export async function onLab<T>(
     subnet: '10.79.0',
     liveRestore: false,
     log,
+    ...disk,
   })
   try {
     return await use(lab)

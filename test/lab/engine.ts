@@ -4,7 +4,8 @@ import { request } from 'node:http'
 import { join } from 'node:path'
 import { LabError } from './errors.ts'
 import { enter, hostEnv, holderOf, spawnInHost, tail } from './holder.ts'
-import type { HostLayout, LabRecord } from './layout.ts'
+import { ensurePackages } from './install.ts'
+import type { FileSystem, HostLayout, LabRecord } from './layout.ts'
 import { type ProcessId, identify, isRunning, signal } from './processes.ts'
 import { run, runOk } from './run.ts'
 import { waitFor } from './wait.ts'
@@ -54,14 +55,31 @@ function engineEnv(host: HostLayout): Record<string, string> {
   return { DOCKER_SERVICE_PREFER_OFFLINE_IMAGE: '1', ...host.engine?.env }
 }
 
+/** XFS and Btrfs have reflinks. XFS needs at least 300 MiB. */
+const FILE_SYSTEMS = {
+  ext4: {
+    tools: 'e2fsprogs',
+    format: 'mke2fs -q -t ext4 -m 0 -O ^has_journal',
+    options: 'loop,nobarrier,noinit_itable',
+  },
+  xfs: { tools: 'xfsprogs', format: 'mkfs.xfs -q -m reflink=1', options: 'loop' },
+  btrfs: { tools: 'btrfs-progs', format: 'mkfs.btrfs -q', options: 'loop,nobarrier' },
+} as const
+
 /**
  * Mounts a disk image on the engine's data directory, and formats it on first use. Only the host
  * sees the mount, and the kernel releases the loop device when the host is powered off.
  */
-export async function mountDisk(host: HostLayout, sizeMiB: number): Promise<void> {
-  const script = `[ -e disk.img ] || mke2fs -q -t ext4 -m 0 -O ^has_journal disk.img ${sizeMiB}M
+export async function mountDisk(
+  host: HostLayout,
+  sizeMiB: number,
+  fileSystem: FileSystem = 'ext4',
+): Promise<void> {
+  const { tools, format, options } = FILE_SYSTEMS[fileSystem]
+  await ensurePackages([tools])
+  const script = `[ -e disk.img ] || { truncate -s ${sizeMiB}M disk.img; ${format} disk.img; }
 mkdir -p data
-mount -o loop,nobarrier,noinit_itable disk.img data`
+mount -o ${options} disk.img data`
   await runOk(enter(host, ['sh', '-ec', script], host.dir))
 }
 

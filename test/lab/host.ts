@@ -209,8 +209,9 @@ export class Host {
     writeFileSync(join(etc, 'hostname'), `${this.name}\n`)
     const { pid } = await holder.powerOn(this.#layout)
     await plugIn(switchLayout(this.#record), this.#layout, pid)
-    const { engineDiskMiB } = this.#record
-    if (this.#layout.engine && engineDiskMiB) await engine.mountDisk(this.#layout, engineDiskMiB)
+    const { engineDiskMiB, engineFileSystem } = this.#record
+    if (this.#layout.engine && engineDiskMiB)
+      await engine.mountDisk(this.#layout, engineDiskMiB, engineFileSystem)
     await this.startEngine()
   }
 

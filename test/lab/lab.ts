@@ -63,9 +63,11 @@ export interface UpOptions {
   readonly vm?: boolean
   /**
    * Size of a separate disk for each engine's data. By default, virtual machines get 8192 MiB and
-   * namespaces use this machine's disk. For namespaces, it requires `images: false`.
+   * namespaces use this machine's disk.
    */
-  readonly engineDiskMiB?: number
+  readonly engineDiskMiB?: number | undefined
+  /** The file system of that disk. Not for virtual machines. @default 'ext4' */
+  readonly engineFileSystem?: layout.FileSystem | undefined
   /** Memory limits in MiB by host name, such as `{ h1: 512 }`. Not for virtual machines. */
   readonly memoryMiB?: Readonly<Record<string, number>> | undefined
   /** Receives a progress message for each step. */
@@ -254,13 +256,15 @@ export class Lab {
         if (archive !== undefined) await machine.loadImages(await archive)
       }),
       ...this.hosts.map(async host => {
-        const isPlanted = archive !== undefined && (await plantImages(host, await archive))
+        // The cache consists of hard links, which cannot reach a separate disk.
+        const usesCache = archive !== undefined && !options.engineDiskMiB
+        const isPlanted = usesCache && (await plantImages(host, await archive))
         await host.start()
         const engine = host.engineTitle === '' ? '' : `engine ${host.engineTitle} `
         log(`${host.name} ${host.address} ${engine}up`)
         if (archive === undefined || isPlanted) return
         await loadImages(host, await archive)
-        await keepImages(host, await archive)
+        if (usesCache) await keepImages(host, await archive)
         log(`${host.name} images loaded`)
       }),
     ])
@@ -337,6 +341,7 @@ async function createRecord(
     client: isFetched || vm ? await clientBuild(log) : undefined,
     storageDriver: await pickStorageDriver(dir),
     engineDiskMiB: options.engineDiskMiB,
+    engineFileSystem: options.engineFileSystem,
     vm,
   }
   writeFileSync(layout.recordFile(name), JSON.stringify(record))

@@ -11,6 +11,8 @@ const MAX_HOSTS = 99
 /** Directory names that are already used in the lab root, and so cannot be lab names. */
 const RESERVED_NAMES = ['cache', 'debian', 'engines']
 
+export type FileSystem = 'ext4' | 'xfs' | 'btrfs'
+
 /**
  * The options that were passed to `up`. They are stored in lab.json so that later processes can
  * attach to the lab.
@@ -31,6 +33,7 @@ export interface LabRecord {
   readonly storageDriver: 'overlay2' | 'vfs'
   /** Set if each engine keeps its data on a separate disk of this size. */
   readonly engineDiskMiB?: number | undefined
+  readonly engineFileSystem?: FileSystem | undefined
   /** Set if the hosts are virtual machines. The client host is always a namespace. */
   readonly vm?: MachineSettings | undefined
 }

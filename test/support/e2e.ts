@@ -2,7 +2,7 @@
 // when the test ends.
 import type { Test } from 'tap'
 import { type EngineName, testedEngines } from '../lab/engine-build.ts'
-import { Lab } from '../lab/lab.ts'
+import { Lab, type UpOptions } from '../lab/lab.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 
 /**
@@ -120,7 +120,7 @@ export function subnetOf(name: string): string {
   return subnet
 }
 
-export interface LabOptions {
+export interface LabOptions extends Pick<UpOptions, 'engineDiskMiB' | 'engineFileSystem'> {
   /** Passed to Lab.up(). */
   readonly liveRestore?: boolean
   /** Engine versions, assigned to the hosts round-robin. @default testedEngines() */
@@ -140,7 +140,7 @@ export async function labFor(
   t: Test,
   name: string,
   hosts = 3,
-  { liveRestore = true, engine = testedEngines(), archive, memoryMiB }: LabOptions = {},
+  { liveRestore = true, engine = testedEngines(), archive, memoryMiB, ...disk }: LabOptions = {},
 ): Promise<Lab> {
   const labName = `e2e-${name}`
   await (await Lab.attach(labName).catch(() => undefined))?.down()
@@ -153,6 +153,8 @@ export async function labFor(
     engine,
     archive,
     memoryMiB,
+    engineDiskMiB: disk.engineDiskMiB,
+    engineFileSystem: disk.engineFileSystem,
     ...place,
   })
   t.comment(`engines: ${lab.hosts.map(host => host.engineTitle).join(', ')}`)
