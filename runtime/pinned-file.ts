@@ -13,6 +13,7 @@ import * as fs from 'node:fs/promises'
  */
 const O_PATH = 0o10_000_000
 const READ_BYTES = 256 * 1024
+const COMPARE_BYTES = 2 * 2 ** 20
 
 export interface FileFacts extends FileOwner {
   readonly kind: 'file' | 'directory' | 'symlink' | 'other'
@@ -163,6 +164,30 @@ export class PinnedFile {
     }
   }
 
+  /**
+   * Gives this regular file the content of `source` by writing only the blocks that differ. Unlike
+   * a full copy, this does not have to wait for the disk if both files are cached.
+   */
+  async patchFrom(source: PinnedFile, signal: AbortSignal): Promise<void> {
+    const [wanted, found] = [Buffer.allocUnsafe(COMPARE_BYTES), Buffer.allocUnsafe(COMPARE_BYTES)]
+    const from = await fs.open(source.#self('file'), 'r')
+    let to: fs.FileHandle | undefined
+    try {
+      to = await fs.open(this.#self('file'), 'r+')
+      await to.truncate(source.facts.size)
+      for (let position = 0; ; ) {
+        signal.throwIfAborted()
+        const { bytesRead: length } = await from.read(wanted, 0, COMPARE_BYTES, position)
+        if (length === 0) return
+        const { bytesRead } = await to.read(found, 0, length, position)
+        const isSame = wanted.compare(found, 0, bytesRead, 0, length) === 0
+        position += isSame ? length : (await to.write(wanted, 0, length, position)).bytesWritten
+      }
+    } finally {
+      await Promise.all([from.close(), to?.close()])
+    }
+  }
+
   /** Sets the mode, owner and modification time of this regular file or directory. */
   async setAttributes({ mode, uid, gid, mtimeUs }: FileAttributes): Promise<void> {
     const self = this.#self(this.facts.kind === 'file' ? 'file' : 'directory')
@@ -225,12 +250,17 @@ export class PinnedFile {
     return fs.rename(this.#at(name), to.#at(toName))
   }
 
+  /** Creates a hard link to an entry of this directory. */
+  link(name: string, to: PinnedFile, toName: string): Promise<void> {
+    return fs.link(this.#at(name), to.#at(toName))
+  }
+
   /**
    * Moves a file or symbolic link from this directory to `toName` in the directory `to`.
    * @returns false if the new name already exists
    */
   async renameNew(name: string, to: PinnedFile, toName: string): Promise<boolean> {
-    const isLinked = await succeeds(fs.link(this.#at(name), to.#at(toName)), 'EEXIST')
+    const isLinked = await succeeds(this.link(name, to, toName), 'EEXIST')
     if (isLinked) await fs.unlink(this.#at(name))
     return isLinked
   }

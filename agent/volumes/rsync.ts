@@ -28,7 +28,7 @@ const THROUGH_AGENT = "sh -c 'exec 5<&0; cat <&5 >&4 & cat <&3; kill $!'"
  * rsync flags that preserve owners, modes, timestamps, links, devices, ACLs and extended
  * attributes, and compare timestamps with nanosecond precision.
  */
-const PRESERVE_FLAGS = ['-aHAX', '--numeric-ids', '--modify-window=-1']
+export const PRESERVE_FLAGS: readonly string[] = ['-aHAX', '--numeric-ids', '--modify-window=-1']
 
 /** rsync's configuration for read-only access to a volume's data and its seed record. */
 export function moduleConfig(path: string): string {

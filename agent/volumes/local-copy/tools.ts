@@ -1,0 +1,43 @@
+// Runs the host tools that list and copy files for a local copy.
+import { StatusError } from '../../../runtime/errors.ts'
+import type { PinDirectory } from '../../../runtime/pinned-file.ts'
+import type { Commands } from '../../tools/commands.ts'
+
+/** Timeout for one tool, which may have to copy a file of several terabytes. */
+const TOOL_MS = 24 * 3_600_000
+
+export interface LocalCopyDeps {
+  readonly commands: Commands
+  readonly pinDirectory: PinDirectory
+}
+
+export interface CopyPass {
+  /** Whether files may change or vanish. If so, the tools run at a low priority. */
+  readonly isInUse: boolean
+  readonly signal: AbortSignal
+}
+
+/**
+ * Runs a shell script and returns its output.
+ * @throws StatusError ResourceExhausted if the disk is full, or Internal with the script's error
+ */
+export async function runScript(
+  { commands }: Pick<LocalCopyDeps, 'commands'>,
+  { isInUse, signal }: CopyPass,
+  [script, ...args]: readonly [string, ...string[]],
+  onOutput?: (chunk: Buffer) => void,
+): Promise<string> {
+  // A cancellation reaches the script's children only if they are in their own process group.
+  const argv = [...(isInUse ? [] : ['setsid', '--wait']), 'sh', '-c', script, 'sh', ...args]
+  const job = { signal, isUrgent: !isInUse, name: 'copying files', onOutput }
+  const { code, stdout, stderr } = await commands.run(argv, undefined, TOOL_MS, job)
+  if (code === 0) return stdout
+  throw copyError(stderr.trim() || `copying files failed with exit code ${code}`)
+}
+
+/** Converts the error output of a tool, or the message of a system error. */
+export function copyError(text: string): StatusError {
+  const full = /no space left on device|disk quota exceeded/i.exec(text)
+  if (full) return new StatusError('ResourceExhausted', `the disk is full: ${full[0]}`)
+  return new StatusError('Internal', text.split('\n')[0] ?? '')
+}
