@@ -20,6 +20,8 @@ import { dataMarker } from './data/marks/loop.ts'
 import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/lifecycle/keeper.ts'
+import { checkpointLoop } from './workloads/checkpoints/loop.ts'
+import { rollbackEndings } from './workloads/stack/undo/finish.ts'
 import { deployOutcomes } from './workloads/stack/outcome/loop.ts'
 import { declaredSettings } from './api/volume/backup/declared-settings.ts'
 import { rollouts } from './workloads/rollout/loop.ts'
@@ -61,6 +63,7 @@ export function leaderLoops(given: LeaderDeps): {
   const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
   const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps)
+  const checkpoints = checkpointLoop(nodeDeps, rollbackEndings(deps, declaredSettings))
   const unlessDrill = (loop: LeaderLoop) => (deps.store.view(isDrill) ? [] : [loop])
   return {
     loops: [
@@ -83,7 +86,8 @@ export function leaderLoops(given: LeaderDeps): {
       oneOffs,
       stackReconciler(nodeDeps),
       deployOutcomes(deps, declaredSettings),
-      volumeInventory(nodeDeps),
+      checkpoints.loop,
+      volumeInventory(nodeDeps, checkpoints.onListed),
       pathSurveyor(nodeDeps),
       fileCopyChecker(nodeDeps),
       directoryVolumes(nodeDeps),

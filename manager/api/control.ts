@@ -28,6 +28,8 @@ import { getObject, listObjects } from './objects.ts'
 import { createConfig, createSecret, removePayload, updatePayload } from './payload.ts'
 import { BundleUploads } from '../nodes/content/uploads.ts'
 import { putBundle } from './stack/bundle.ts'
+import { checkpointStack, listCheckpoints, removeCheckpoint } from './stack/checkpoints.ts'
+import { cancelRollback, rollBackWithData } from './stack/data-rollback.ts'
 import { dryRunStore } from './stack/dry-run.ts'
 import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
@@ -196,8 +198,14 @@ export function controlHandlers(
     listStackRevisions: read(listStackRevisions),
     getStackSource: read(getStackSource),
     pinStackRevision: call(pinStackRevision),
-    rollBackStack: (request, caller) =>
-      serialize((request.dryRun ? dryRun : call)(rollBackStack), request, caller),
+    rollBackStack: (request, caller) => {
+      const handler = request.withData ? rollBackWithData : rollBackStack
+      return serialize((request.dryRun ? dryRun : call)(handler), request, caller)
+    },
+    cancelRollback: serialized(cancelRollback),
+    checkpointStack: serialized(checkpointStack),
+    listCheckpoints: read(listCheckpoints),
+    removeCheckpoint: serialized(removeCheckpoint),
     listStacks: read(listStacks),
     removeStack: serialized(removeStack),
     restartStack: serialized(restartStack),

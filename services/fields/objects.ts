@@ -208,7 +208,7 @@ export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
 
 const CHECKPOINT = message<P.Checkpoint>({
   ...status('id cause state revision requestedAtMs takenAtMs pausedMs data error'),
-  ...status('replacedBy nextRevision serviceId author'),
+  ...status('replacedBy nextRevision serviceId author afterFailure'),
   restore: message<P.CheckpointRestore>({
     ...status('phase setAsideId targets revision replacedRevision startedAtMs wasStopped'),
     ...status('problem author message force'),

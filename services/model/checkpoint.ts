@@ -1,6 +1,6 @@
 // Checkpoints of a stack's data, as managers, agents and clients see them.
 // @see docs/design/checkpoints.md
-import { type Checkpoint, type Stack, v1 } from '../../proto/index.ts'
+import { type Checkpoint, type CheckpointSettings, type Stack, v1 } from '../../proto/index.ts'
 import { WORKSPACE_PREFIX } from './workspace-volume.ts'
 
 const { Cause, State } = v1.Checkpoint
@@ -24,6 +24,13 @@ export function isCopyName(name: string): boolean {
 /** Returns the part of the ID that commands print and accept. */
 export function shortCheckpointId(id: string): string {
   return id.slice(0, 8)
+}
+
+export function settingsText(settings: CheckpointSettings | null | undefined): string {
+  if (!settings?.enabled) return settings ? 'false' : 'unset'
+  const { keep, exclude } = settings
+  const parts = [keep > 0 && `keep ${keep}`, exclude.length > 0 && `without ${exclude.join(', ')}`]
+  return parts.filter(Boolean).join(', ') || 'true'
 }
 
 export function isSetAside({ cause }: Checkpoint): boolean {

@@ -25,6 +25,8 @@ export class Disk {
   readonly volumes = new Map<string, SimulatedVolume>()
   /** The volumes and paths that any container has mounted for writing. */
   readonly writable = new Set<string>()
+  /** What tests have stored, by volume name or host path. Checkpoints copy and exchange it. */
+  readonly contents = new Map<string, string>()
   readonly #paths = new Map<string, PathState>()
   readonly #realRoot: string | undefined
 

@@ -17,6 +17,7 @@ import { taskName } from '../../services/model/task.ts'
 import { aDescription, FakeAgent } from '../manager/fake-agent.ts'
 import type { World } from '../manager/world.ts'
 import type { Disk } from './disk.ts'
+import { SimulatedCheckpoints } from './node-checkpoints.ts'
 import { answer, sha256 } from './node-requests.ts'
 
 export interface NodeOptions {
@@ -32,6 +33,7 @@ export const mountsOf = (task: Task): readonly Mount[] =>
 export class SimulatedNode extends FakeAgent {
   readonly id: string
   readonly disk: Disk
+  readonly checkpoints: SimulatedCheckpoints
   readonly unanswered: string[] = []
   outsideContainers: readonly { readonly State: string }[] | undefined = []
   /** Describes each start that a real engine would have refused. */
@@ -52,6 +54,7 @@ export class SimulatedNode extends FakeAgent {
     super(world, id)
     this.id = id
     this.disk = disk
+    this.checkpoints = new SimulatedCheckpoints(disk)
     this.#options = options
     this.outcome = task => this.#start(task)
     this.details = (task, state) => (state < TaskState.RUNNING ? {} : this.#anonymousVolumes(task))
@@ -128,6 +131,7 @@ export class SimulatedNode extends FakeAgent {
     const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
     const first = make(v1.StreamFrame, { streamId: request.id })
     this.world.dispatcher.attachStream({ nodeId: this.id }, first, theirs)
+    if (request.volume?.kind === 'checkpoint') return this.checkpoints.serve(request, ours)
     ours.send(make(v1.StreamFrame, { ...answer(this, request), streamId: request.id }))
   }
 }

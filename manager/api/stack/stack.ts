@@ -26,6 +26,7 @@ import { findPreviousDeployment } from '../../workloads/stack/data/previous-depl
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/model/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
+import { requireNoRollback } from '../../workloads/checkpoints/records.ts'
 import { declaredAt, revisionAt } from '../../workloads/stack/history/revisions.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/model/labels.ts'
 import { referredBy } from '../../workloads/stack/lifecycle/leaving.ts'
@@ -121,12 +122,14 @@ export async function deployStack(
 
 /**
  * Redeploys an earlier revision of the stack in one transaction.
+ * @param restoredCheckpointId is set to preview a rollback with data
  * @throws StatusError NotFound, or any error from deployStack()
  */
 export async function rollBackStack(
   deps: ControlDeps,
   request: RollBackStackRequest,
   caller: Caller,
+  restoredCheckpointId?: string,
 ): Promise<DeployStackResponse> {
   const { name, revision: number } = request
   const message = requireValidMessage(request.message)
@@ -138,6 +141,7 @@ export async function rollBackStack(
   const response = await applyStack(deps, request, caller, specs, tx => ({
     ...declaredAt(tx, name, number, () => newId(deps.random), about),
     force: request.force === true,
+    restoredCheckpointId,
   }))
   return { ...response, warnings: [...reverted, ...response.warnings] }
 }
@@ -324,11 +328,12 @@ function removeFrom(
     throw new StatusError('NotFound', `stack ${name} not found`)
   }
   requireUnusedByOthers(deps, tx, name, leaving)
+  requireNoRollback(tx, name)
   leaving.push(...beginRemoval(tx, services))
   if (stack) for (const { id: gone } of revisionsOf(tx, stack.id)) tx.delete('revision', gone)
   deleteSources(tx, name)
   for (const volume of volumesWithPolicy(tx, name)) endPolicy(tx, volume)
-  const removing = { removing: true, leaving, sourceId: '' }
+  const removing = { removing: true, leaving, sourceId: '', checkpoints: [] }
   if (stack) tx.update('stack', { ...stack, ...removing })
   else tx.create('stack', { ...unrecorded(name), id, ...removing })
   const forBackups = backupSecrets(tx)

@@ -14,6 +14,7 @@ import { hasPlugin } from '../../../services/model/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { requireNotRestoring } from '../../workloads/checkpoints/records.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { findMark, marksExcept } from '../../data/volumes/marks.ts'
@@ -155,6 +156,7 @@ export async function removeVolume(
   const removed = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
     const name = displayName(volume)
+    requireNotRestoring(tx, name)
     const isLeft = ({ nodeId }: VolumeCopy): boolean => nodeId !== request.nodeId
     const left = request.nodeId === '' ? [] : volume.copies.filter(isLeft)
     const rest = {

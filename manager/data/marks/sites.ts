@@ -171,8 +171,8 @@ export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
   if (isRemote(volume.spec?.driver ?? '', volume.spec?.options ?? {}) || isVolatile(source))
     return undefined
   // The node may be renaming the volume's directory.
-  if (volume.move?.phase === v1.VolumeMove.Phase.SETTLING || hasWrongDataOn(volume, nodeId))
-    return undefined
+  if (volume.move?.phase === v1.VolumeMove.Phase.SETTLING || volume.restoringStack) return undefined
+  if (hasWrongDataOn(volume, nodeId)) return undefined
   const mark = markOn(volume, nodeId)
   if (mark === '' && (volume.move || isAwaitingFirstUse(volume, site))) return undefined
   const isRelative = directoryOn(volume, nodeId) !== undefined && !volume.directory?.backupOnly

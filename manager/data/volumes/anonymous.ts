@@ -53,7 +53,14 @@ export function settleKeptSlot(tx: Tx, volume: Volume, toNodeId: string): void {
 export function obsoleteKeptVolumes(tx: ReadTx): readonly Volume[] {
   const idle = tx
     .list('volume')
-    .filter(each => isKeptVolume(each) && !each.move && !each.backup && each.leftovers.length === 0)
+    .filter(
+      each =>
+        isKeptVolume(each) &&
+        !each.move &&
+        !each.restoringStack &&
+        !each.backup &&
+        each.leftovers.length === 0,
+    )
   if (idle.length === 0) return []
   const used = new Set(
     tx

@@ -139,11 +139,11 @@ export function isHeldForBackup(volume: Volume | undefined): boolean {
 }
 
 /**
- * Whether new tasks must wait for a rollback to restore the volume's files. A move is not held up,
- * because it needs its replacement tasks, and the rollback waits for the move.
+ * Whether new tasks must wait for a rollback to restore the volume's files or data. A move is not
+ * held up, because it needs its replacement tasks, and the rollback waits for the move.
  */
 export function isHeldForRollback(volume: Volume | undefined): boolean {
-  return isReverting(volume?.seed) && !volume?.move
+  return Boolean(volume?.restoringStack) || (isReverting(volume?.seed) && !volume?.move)
 }
 
 function nodesOf(copies: readonly VolumeCopy[]): readonly string[] {

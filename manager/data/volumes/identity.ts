@@ -28,8 +28,12 @@ export function withRestoredData(volume: Volume, nowMs: number): Volume {
     return { ...withOtherData(withBackupsDue(volume, nowMs), dataId, nowMs), dataRestored: true }
   const [latest] = backupsOf(volume).toSorted((a, b) => b.capturedAtMs - a.capturedAtMs)
   if (latest?.snapshot === volume.move?.restore?.snapshot) return { ...volume, dataRestored: true }
-  const after = volume.failover ? withBackupsDue(volume, nowMs) : volume
-  return { ...after, dataRestored: true, rolledBackAtMs: nowMs }
+  return { ...withRolledBackData(volume, nowMs), dataRestored: true }
+}
+
+/** Records that the data has returned to an earlier state, which a failover must not undo. */
+export function withRolledBackData(volume: Volume, nowMs: number): Volume {
+  return { ...(volume.failover ? withBackupsDue(volume, nowMs) : volume), rolledBackAtMs: nowMs }
 }
 
 /** The recorded backups are of the replaced data, so a failover needs a new one. */

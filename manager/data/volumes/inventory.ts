@@ -28,8 +28,12 @@ const LISTING_RATE = { times: 20, windowMs: 2_000, keys: 1 }
 /**
  * Lists the volumes in each node's engine when the node becomes ready and periodically after that,
  * and records any unknown volumes, and those whose driver options are outdated.
+ * @param onListed receives the names of all of a node's volumes
  */
-export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
+export function volumeInventory(
+  deps: NodeLoopDeps,
+  onListed?: (nodeId: string, volumes: readonly string[]) => void,
+): LeaderLoop {
   const { store, clock, random, log } = deps
   /** The time at which each node's volumes will next be listed, in Unix milliseconds. */
   const due = new Map<string, number>()
@@ -65,6 +69,10 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
         checks,
       )
       wait.listed(nodeId)
+      onListed?.(
+        nodeId,
+        listed.map(({ volume }) => volume.Name),
+      )
     } catch (error) {
       if (loop.isStopped) return
       due.set(nodeId, clock.now() + RETRY_MS)

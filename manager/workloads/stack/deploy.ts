@@ -1,9 +1,11 @@
 // A deploy is a single transaction: all of a stack's resources are validated and written together,
 // or not at all. A dry run is the same transaction without its commit.
 // @see docs/design/stacks.md#deploy
+import type { CheckpointPlan } from '../../../proto/index.ts'
 import type { Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './model/declared.ts'
 import { advise } from './pipeline/advise.ts'
+import { planCheckpoint } from './pipeline/checkpoint.ts'
 import { compare } from './pipeline/compare.ts'
 import { normalize } from './pipeline/normalize.ts'
 import { place } from './pipeline/place.ts'
@@ -20,6 +22,7 @@ export interface StackDeployResult extends StackPlan, StandingRemarks {
   readonly services: readonly string[]
   /** The revision number of the deploy, or 0 if no revision was recorded. */
   readonly revision: number
+  readonly checkpoint?: CheckpointPlan
 }
 
 /**
@@ -41,6 +44,8 @@ export function deployInto(
   const withNewFiles = place(tx, comparison, plan)
   advise(tx, comparison, plan)
   const standing = recordRemarks(tx, declared, plan.remarks())
-  const revision = write(tx, comparison, withNewFiles, plan)
-  return { ...plan.build(), ...standing, services: [...comparison.before.keys()], revision }
+  const checkpoint = planCheckpoint(tx, comparison)
+  const revision = write(tx, comparison, { withNewFiles, checkpoint }, plan)
+  const services = [...comparison.before.keys()]
+  return { ...plan.build(), ...standing, ...(checkpoint && { checkpoint }), services, revision }
 }

@@ -62,7 +62,8 @@ export function readySet(
   for (const each of backupSet(tx, volume)) {
     const member = narrowedTo(each, runSettings(each.backup))
     // A volume that is being moved is backed up after the move completes.
-    if (each.move || hasPendingCleanup(each) || busy.has(exclusionKey(tx, member))) return undefined
+    if (each.move || each.restoringStack || hasPendingCleanup(each)) return undefined
+    if (busy.has(exclusionKey(tx, member))) return undefined
     if (each !== volume && runningExtra(each.backup)) return undefined
     members.push(member)
   }

@@ -74,6 +74,8 @@ export function cancelMove(tx: Tx, volume: Volume, nowMs: number, reason = CANCE
 /** Explains that a move or restore of the volume is in progress, and how to cancel it. */
 export function busyReason(volume: Volume): string {
   const name = displayName(volume)
+  if (volume.restoringStack)
+    return `volume ${name} is being restored from a checkpoint of stack ${volume.restoringStack}`
   return volume.move?.restore
     ? `volume ${name} is already being restored; to cancel, run: skein volume restore --cancel ${name}`
     : `volume ${name} is already being moved; to cancel, run: skein volume move --cancel ${name}`
@@ -81,7 +83,7 @@ export function busyReason(volume: Volume): string {
 
 function nodeObstacle(volume: Volume, from: Node, to: Node): string {
   const [name, host] = [displayName(volume), nodeName(to)]
-  if (volume.move) return busyReason(volume)
+  if (volume.move || volume.restoringStack) return busyReason(volume)
   if (volume.spec?.options['device'] !== undefined)
     return `volume ${name} is a mount of a host path or a share; only volumes stored in the Docker Engine's data directory can be moved`
   if (from.id === to.id) return `volume ${name} is already on ${host}`

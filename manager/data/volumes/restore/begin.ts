@@ -60,7 +60,8 @@ export function beginRestore(
 ): readonly Volume[] {
   return volumes.map((volume, at) => {
     const name = nameOf('volume', volume)
-    if (volume.move) throw new StatusError('FailedPrecondition', busyReason(volume))
+    if (volume.move || volume.restoringStack)
+      throw new StatusError('FailedPrecondition', busyReason(volume))
     const obstacle = relocationObstacle(tx, volume, tx.get('node', plan.toNodeId))
     if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)

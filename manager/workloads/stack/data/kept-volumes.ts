@@ -65,7 +65,8 @@ export function deployKeptVolumes(
       : isSupported
         ? [...risksOf(tx, service)]
         : ['is lost with its task until you run skein upgrade --finish and deploy again']
-    if (crossesRenewal && slots.some(slot => !slot.predatesRenewal))
+    const isRestored = declared.restoredCheckpointId !== undefined
+    if (crossesRenewal && !isRestored && slots.some(slot => !slot.predatesRenewal))
       texts.unshift(
         `was renewed after this revision, and the rollback does not bring the old one back. ${REMOUNT_ADVICE}`,
       )

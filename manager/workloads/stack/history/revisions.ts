@@ -49,6 +49,11 @@ export interface RevisionMetadata {
   readonly message: string
 }
 
+type DeployMetadata = RevisionMetadata &
+  Pick<DeclaredStack, 'atomic' | 'commit' | 'isRollback' | 'restoredCheckpointId'> & {
+    readonly checkpointId?: string | undefined
+  }
+
 /**
  * Records the stack's current contents as its newest revision, and deletes the oldest revisions
  * beyond the cluster's limit.
@@ -67,7 +72,9 @@ export function recordStackRevision(
     atomic,
     commit,
     isRollback,
-  }: RevisionMetadata & Pick<DeclaredStack, 'atomic' | 'commit' | 'isRollback'>,
+    checkpointId,
+    restoredCheckpointId,
+  }: DeployMetadata,
   changed?: readonly string[],
 ): { readonly revision: number; readonly warnings: readonly string[] } {
   const [cluster] = tx.list('cluster')
@@ -97,6 +104,8 @@ export function recordStackRevision(
     author,
     message,
     ...(commit && { commit }),
+    ...(checkpointId && { checkpointId }),
+    ...(restoredCheckpointId && { restoredCheckpointId }),
     ...(outcome && { announced: true }),
   }
   const id = revisionId(stack.id, number)
@@ -118,8 +127,9 @@ export function recordStackRevision(
       number,
     )
   const unpinned = [...kept, whole].filter(({ pinned }) => !pinned)
+  const withData = new Set(stack.checkpoints.map(({ revision }) => revision))
   for (const old of unpinned.slice(0, -limit))
-    if (old !== target && old !== proven) tx.delete('revision', old.id)
+    if (old !== target && old !== proven && !withData.has(old.number)) tx.delete('revision', old.id)
   const skips = `stack ${content.name}: revision ${number - 1} has not succeeded, so if this deploy fails, the stack will be rolled back to revision ${target?.number}`
   return { revision: number, warnings: target && target !== kept.at(-1) ? [skips] : [] }
 }

@@ -11,6 +11,7 @@ import { isJob } from '../../../../services/model/service.ts'
 import { isRunnable } from '../../../../services/model/task.ts'
 import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { requireNoRollback } from '../../checkpoints/records.ts'
 import { transition } from '../../rollout/machine.ts'
 import { withResumedRuns } from '../../schedules/runs.ts'
 import { partsOf, stackOf } from '../model/labels.ts'
@@ -45,18 +46,25 @@ export function startableServices(tx: ReadTx, stack: string): readonly Service[]
  */
 export function startServices(tx: Tx, stack: string, nowMs: number): readonly StackStep[] {
   requireNoRemoval(tx, stack)
+  requireNoRollback(tx, stack)
+  const obstacle = startObstacle(tx, stack)
+  if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
   const services = startableServices(tx, stack).filter(({ stopped }) => stopped)
-  for (const { stopped: _, ...service } of services) {
-    requireKeptVolumes(tx, service)
+  for (const { stopped: _, ...service } of services)
     tx.update('service', transition(withResumedRuns(service, nowMs), { kind: 'start' }, nowMs))
-  }
   const step = { kind: 'stack', name: stack, change: StackChange.CHANGE }
   const details = ['stopped → running']
   return services.length === 0 ? [] : [make(v1.StackStep, { ...step, details })]
 }
 
+/** Returns why a stopped service would start without its anonymous volumes, or ''. */
+export function startObstacle(tx: ReadTx, stack: string): string {
+  const services = startableServices(tx, stack).filter(({ stopped }) => stopped)
+  return services.map(service => lostVolumesText(tx, service)).find(Boolean) ?? ''
+}
+
 /** The scheduler gives up the anonymous volumes on a lost node to keep a service up. */
-function requireKeptVolumes(tx: ReadTx, service: Service): void {
+function lostVolumesText(tx: ReadTx, service: Service): string {
   for (const slot of service.keptVolumes?.slots ?? []) {
     const [node, kept] = [tx.get('node', slot.nodeId), keptVolumesOf(service, slot)]
     const isInUse = tx.tasksOfSlot(service.id, slot.slot).some(task => task.leaving?.suspended)
@@ -64,9 +72,7 @@ function requireKeptVolumes(tx: ReadTx, service: Service): void {
     if (!node || !kept || !isInUse || slot.slot === 0) continue
     if (!isLostNode(node) || areKnownEmpty(node, Object.values(kept.volumes))) continue
     if (isDiscarded(node, { serviceId: service.id, slot: slot.slot })) continue
-    throw new StatusError(
-      'FailedPrecondition',
-      `service ${nameOf(service)}: the anonymous volume at ${Object.keys(kept.volumes).join(', ')} is on node ${nodeName(node)}, which is down; make the node available again, or remove the node to start without that data`,
-    )
+    return `service ${nameOf(service)}: the anonymous volume at ${Object.keys(kept.volumes).join(', ')} is on node ${nodeName(node)}, which is down; make the node available again, or remove the node to start without that data`
   }
+  return ''
 }

@@ -1,5 +1,6 @@
 import { make } from '../../../../proto/codec.ts'
 import {
+  type CheckpointSettings,
   type ComposeSource,
   type ConfigSpec,
   type DeclaredVolume,
@@ -13,6 +14,7 @@ import {
 import { StatusError } from '../../../../runtime/errors.ts'
 import { ErrorCollector } from '../../../../runtime/error-collector.ts'
 import { withinSizeLimit } from '../../../../services/compose/source/size.ts'
+import { KEEP_MAX } from '../../../../services/model/checkpoint.ts'
 import { checkObjectName } from '../../../../services/model/names.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { validateConfig } from '../../../../services/spec/validate.ts'
@@ -90,6 +92,10 @@ export interface DeclaredStack {
    * Set for an atomic deploy. An automatic rollback runs with the permissions of this credential.
    */
   readonly atomic?: { readonly credentialId: string }
+  /** Unset for a rollback, which takes no checkpoint and keeps the stack's settings. */
+  readonly checkpoint?: DeclaredCheckpoint
+  /** For a rollback with data, the checkpoint that it restores. */
+  readonly restoredCheckpointId?: string | undefined
   /** The commit that this content comes from, if a Git link deployed it. */
   readonly commit?: string | undefined
   /** Whether the deploy is automatic, so that risky changes are errors instead of warnings. */
@@ -106,6 +112,15 @@ export interface DeclaredStack {
   readonly author: string
 }
 
+export interface DeclaredCheckpoint {
+  readonly settings: CheckpointSettings | undefined
+  /** See DeployStackRequest.checkpoint. */
+  readonly isForced: boolean | undefined
+  /** The checkpoint that the client has taken. A dry run needs none. */
+  readonly id: string | undefined
+  readonly isDryRun: boolean
+}
+
 export interface DeclaredService {
   readonly spec: ServiceSpec
   readonly newId: string
@@ -117,7 +132,7 @@ export function declaredStack(
   { nowMs, author }: { readonly nowMs: number; readonly author: string },
   newId: () => string,
 ): DeclaredStack {
-  const { name, networks, secrets, configs, services, prune } = request
+  const { name, networks, secrets, configs, services, prune, checkpointSettings } = request
   checkObjectName(name, 'stack')
   if (services.length > PARTS_MAX)
     throw invalid(name, `too many services (${services.length}; the limit is ${PARTS_MAX})`)
@@ -131,6 +146,13 @@ export function declaredStack(
     throw invalid(name, `too many relative paths (the limit is ${PARTS_MAX})`)
   if (request.volumes.length > PARTS_MAX)
     throw invalid(name, `too many volumes (the limit is ${PARTS_MAX})`)
+  if ((checkpointSettings?.keep ?? 0) > KEEP_MAX)
+    throw invalid(name, `x-skein.checkpoint.keep must be at most ${KEEP_MAX}`)
+  if ((checkpointSettings?.exclude.length ?? 0) > PARTS_MAX)
+    throw invalid(
+      name,
+      `too many entries in x-skein.checkpoint.exclude (the limit is ${PARTS_MAX})`,
+    )
   checkDistinct(name, 'network', networks)
   checkDistinct(name, 'secret', secrets)
   checkDistinct(name, 'config', configs)
@@ -177,6 +199,12 @@ export function declaredStack(
     renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),
     declaresAtomic: request.declaresAtomic === true,
+    checkpoint: {
+      settings: checkpointSettings ?? undefined,
+      isForced: request.checkpoint ?? undefined,
+      id: request.checkpointId ?? undefined,
+      isDryRun: request.dryRun,
+    },
     nowMs,
     message: requireValidMessage(request.message),
     author,

@@ -10,6 +10,8 @@ import {
   type StackPart,
   v1,
 } from '../../../../proto/index.ts'
+import { settingsText } from '../../../../services/model/checkpoint.ts'
+import { withCheckpointSettings } from './checkpoint.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { displayName, nameOf, specName } from '../../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../../services/model/rollout.ts'
@@ -144,7 +146,13 @@ export class StackParts {
     const known = withLogins(this.#tx, before ?? make(v1.Stack, { id: newId }), services)
     const atomic = this.#declared.declaresAtomic ?? known.atomic
     const recreated = known.removing && { recreatedAtMs: this.#declared.nowMs }
-    const after = { ...known, ...recreated, spec, removing: false, leaving, atomic }
+    const settled = withCheckpointSettings(known, this.#declared)
+    const after = { ...settled, ...recreated, spec, removing: false, leaving, atomic }
+    const [was, is] = [before, after].map(each => settingsText(each?.checkpointSettings))
+    if (before && was !== is) {
+      const details = [`checkpoint: ${was} → ${is}`]
+      this.#plan.add({ kind: 'stack', change: StackChange.CHANGE, name, details })
+    }
     if (before && before.atomic !== atomic) {
       const details = [`atomic: ${!atomic} → ${atomic}`]
       this.#plan.add({ kind: 'stack', change: StackChange.CHANGE, name, details })

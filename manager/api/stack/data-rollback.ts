@@ -1,0 +1,151 @@
+// Handlers that begin and cancel a rollback with data. The checkpoint loop carries it out.
+import { make } from '../../../proto/codec.ts'
+import {
+  type CancelRollbackRequest,
+  type CancelRollbackResponse,
+  type Checkpoint,
+  type DeployStackResponse,
+  type RollBackStackRequest,
+  v1,
+} from '../../../proto/index.ts'
+import type { Caller } from '../../../proto/service.ts'
+import { abortAfter } from '../../../runtime/deadline.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { newId } from '../../../runtime/random.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { checkpointInRollback } from '../../../services/model/checkpoint.ts'
+import { markedStepTexts } from '../../../services/model/step-marks.ts'
+import { orderNode } from '../../data/volumes/node-orders.ts'
+import { pauseLink } from '../../git/stack-changes.ts'
+import { storedOwner } from '../../state/owner.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { requireValidMessage } from '../../workloads/admission/revision.ts'
+import { checkpointOrders, onNodeError } from '../../workloads/checkpoints/orders.ts'
+import { beginRevert, recordAbandoned } from '../../workloads/checkpoints/restore.ts'
+import { restoreTargets } from '../../workloads/checkpoints/targets.ts'
+import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
+import { recordOutcomes } from '../../workloads/stack/outcome/loop.ts'
+import { beginRollback, chooseCheckpoint, restorePlan } from '../../workloads/stack/undo/begin.ts'
+import { resumeStack } from '../../workloads/stack/undo/finish.ts'
+import { authorOf } from '../author.ts'
+import type { ControlDeps } from '../deps.ts'
+import { failedPrecondition } from '../sequence.ts'
+import { requireStack } from './checkpoints.ts'
+import { rollBackStack } from './stack.ts'
+
+/** Shorter than the time after which a follower gives up on a forwarded call. */
+const VERIFY_MS = 10_000
+const CANCELLED = 'the rollback was cancelled'
+
+/**
+ * Checks the revision and the copies. Unless this is a dry run, then stops the stack and stores the
+ * rollback.
+ * @throws StatusError any error from chooseCheckpoint() or rollBackStack()
+ */
+export async function rollBackWithData(
+  deps: ControlDeps,
+  request: RollBackStackRequest,
+  caller: Caller,
+): Promise<DeployStackResponse> {
+  const { name, dryRun } = request
+  const message = requireValidMessage(request.message)
+  const { chosen, plan } = deps.store.view(tx => {
+    const stack = requireStack(tx, name)
+    const chosen = chooseCheckpoint(tx, stack, request)
+    requireRestorePermission(deps, tx, name, chosen)
+    return { chosen, plan: restorePlan(tx, stack, chosen, request) }
+  })
+  const { revision } = plan
+  const code = revision
+    ? await rollBackStack(deps, { ...request, revision, dryRun: true }, caller, chosen.id)
+    : make(v1.DeployStackResponse, { marksSteps: true })
+  await verifyCopies(deps, name, chosen)
+  if (dryRun) return { ...code, checkpoint: plan }
+  const stop = `stack ${name}: all services stop while the data is restored`
+  const marked = [
+    ...(request.failOnInterruption ? [stop] : []),
+    ...markedStepTexts(code.steps, request),
+  ]
+  if (marked.length > 0) throw failedPrecondition(marked.join('\n'))
+
+  const [setAsideId, author, nowMs] = [newId(deps.random), authorOf(caller), deps.clock.now()]
+  await deps.store.update(tx => {
+    const stack = requireStack(tx, name)
+    const checkpoint = chooseCheckpoint(tx, stack, { revision, checkpointId: chosen.id })
+    recordOutcomes(tx, name, nowMs)
+    recordAsFound(tx, stack, { nowMs, author })
+    const credentialId = caller.person?.credentialId ?? ''
+    const about = { credentialId, author, message, startedAtMs: nowMs, force: !!request.force }
+    beginRollback(tx, stack, checkpoint, { ...about, setAsideId, revision })
+    pauseLink(tx, name, 'the stack was rolled back', nowMs)
+  })
+  return { ...code, revision: 0, checkpoint: { ...plan, setAsideId } }
+}
+
+export async function cancelRollback(
+  { store, clock }: ControlDeps,
+  { name }: CancelRollbackRequest,
+): Promise<CancelRollbackResponse> {
+  return store.update(tx => {
+    const stack = requireStack(tx, name)
+    const checkpoint = checkpointInRollback(stack)
+    const restore = checkpoint?.restore
+    if (!restore) throw failedPrecondition(`stack ${name} is not being rolled back with its data`)
+    const restoring = { stack, checkpoint, restore }
+    if (restore.phase === v1.CheckpointRestore.Phase.STOPPING) {
+      recordAbandoned(tx, restoring, CANCELLED)
+      resumeStack(tx, restoring, clock.now())
+    } else if (restore.phase === v1.CheckpointRestore.Phase.EXCHANGING)
+      beginRevert(tx, restoring, CANCELLED)
+    return { checkpointId: checkpoint.id }
+  })
+}
+
+/** The loop writes to the volumes with the leader's permissions, so the caller's are checked here. */
+function requireRestorePermission(
+  { permits }: ControlDeps,
+  tx: ReadTx,
+  stack: string,
+  checkpoint: Checkpoint,
+): void {
+  if (!permits) return
+  for (const { name, volume } of restoreTargets(tx, checkpoint, '')) {
+    const [stored] = tx.byName('volume', volume)
+    const missing = !permits('deploy', stored ? storedOwner(stored) : stack)
+      ? '"deploy" permission for its owner'
+      : boundDirectory(stored) && !permits('host', stack) && '"host" permission'
+    if (missing)
+      throw new StatusError(
+        'PermissionDenied',
+        `permission denied: restoring ${name} requires the ${missing}`,
+      )
+  }
+}
+
+/** A copy that is gone must be noticed before the stack stops. */
+async function verifyCopies(
+  deps: ControlDeps,
+  stack: string,
+  checkpoint: Checkpoint,
+): Promise<void> {
+  const { store, clock, openStream } = deps
+  if (!openStream) return
+  const orders = store.view(tx => {
+    const data = restoreTargets(tx, checkpoint, '').map((target, index) => ({
+      ...target,
+      copy: checkpoint.data[index]?.copy ?? '',
+    }))
+    return checkpointOrders(tx, v1.CheckpointOrder.Step.VERIFY, data)
+  })
+  await abortAfter(clock, VERIFY_MS, limit =>
+    Promise.all(
+      [...orders].map(([nodeId, order]) =>
+        orderNode({ ...deps, openStream }, nodeId, order, limit).catch((cause: unknown) => {
+          const reason = limit.aborted ? new Error('it did not respond in time') : cause
+          const { message } = store.view(tx => onNodeError(tx, nodeId, reason))
+          throw failedPrecondition(`cannot restore the checkpoint of stack ${stack}: ${message}`)
+        }),
+      ),
+    ),
+  )
+}

@@ -1,0 +1,59 @@
+// Builds and sends the nodes' parts of a step.
+import { make } from '../../../proto/codec.ts'
+import {
+  type CheckpointData,
+  type CheckpointOrder,
+  type CheckpointSource,
+  v1,
+  type VolumeOrder,
+} from '../../../proto/index.ts'
+import { groupBy } from '../../../runtime/collections.ts'
+import { StatusError, toStatusError } from '../../../runtime/errors.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
+import { markOn } from '../../data/volumes/marks.ts'
+import { predatesRelease06 } from '../../state/earlier-manager.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+
+/** A volume on a node, and the engine volumes that a step uses for it. */
+export type DataCopies = CheckpointData & Partial<Pick<CheckpointSource, 'aside'>>
+
+/** Returns the orders by node ID. */
+export function checkpointOrders(
+  tx: ReadTx,
+  step: CheckpointOrder['step'],
+  data: readonly DataCopies[],
+): ReadonlyMap<string, VolumeOrder> {
+  const sourceOf = ({ volume, nodeId, copy, aside = '' }: DataCopies): CheckpointSource => {
+    const [stored] = tx.byName('volume', volume)
+    const directory = directoryOn(stored, nodeId) ?? ''
+    const labels = stored?.spec?.annotations?.labels ?? {}
+    return { volume, directory, dataMark: markOn(stored, nodeId), copy, aside, labels }
+  }
+  const byNode = [...groupBy(data, ({ nodeId }) => nodeId)]
+  return new Map(byNode.map(([nodeId, own]) => [nodeId, checkpointOrder(step, own.map(sourceOf))]))
+}
+
+export function checkpointOrder(
+  step: CheckpointOrder['step'],
+  sources: readonly Partial<CheckpointSource>[],
+): VolumeOrder {
+  const checkpoint = make(v1.CheckpointOrder, { step, sources })
+  return { moveId: '', volume: '', kind: 'checkpoint', checkpoint }
+}
+
+/** Returns why a node cannot work with this data now, or ''. */
+export function nodeObstacle(tx: ReadTx, { name, nodeId }: CheckpointData): string {
+  const node = tx.get('node', nodeId)
+  if (!node) return `the node that had ${name} was removed`
+  if (!isEngineUp(node)) return `${name} is on node ${nodeName(node)}, which is not available`
+  return predatesRelease06(node)
+    ? `${name} is on node ${nodeName(node)}, which runs Skein ${node.description?.skeinVersion}; run: skein upgrade`
+    : ''
+}
+
+export function onNodeError(tx: ReadTx, nodeId: string, cause: unknown): StatusError {
+  const { code, message } = toStatusError(cause)
+  return new StatusError(code, `node ${nodeNameOf(tx, nodeId)}: ${message}`, { cause })
+}

@@ -1,0 +1,134 @@
+// Finds the data that a checkpoint would replace, and holds it while it does.
+import { make } from '../../../proto/codec.ts'
+import {
+  type Checkpoint,
+  type CheckpointData,
+  type SlotVolumes,
+  type Stack,
+  type Task,
+  v1,
+  type Volume,
+} from '../../../proto/index.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { mapBackups } from '../../../services/model/backup-destinations.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { isSetAside } from '../../../services/model/checkpoint.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { isStepTask } from '../../../services/model/pre-start.ts'
+import { setAsideName } from '../../../services/model/set-aside.ts'
+import { isSameSlot, taskName } from '../../../services/model/task.ts'
+import { cancelBackups } from '../../data/volumes/backup/requests.ts'
+import { withRolledBackData } from '../../data/volumes/identity.ts'
+import { marksExcept } from '../../data/volumes/marks.ts'
+import { busyReason } from '../../data/volumes/move/request.ts'
+import { hasPendingCleanup, homeNodeIds } from '../../data/volumes/restore/state.ts'
+import { tasksUsingAny } from '../../data/volumes/users.ts'
+import { volumesOfSlot } from '../../state/kept-volume-objects.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { nodeObstacle } from './orders.ts'
+
+/** Returns CheckpointRestore.targets. A slot may have got another anonymous volume since. */
+export function restoreTargets(
+  tx: ReadTx,
+  { data }: Checkpoint,
+  setAsideId: string,
+): readonly CheckpointData[] {
+  return data.map(each => {
+    const volume = slotOf(tx, each)?.volumes[each.target] ?? each.volume
+    return { ...each, volume, copy: setAsideName(volume, setAsideId), bytes: 0 }
+  })
+}
+
+/** Returns why the checkpoint cannot be restored now, or ''. */
+export function restoreObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
+  const targets = restoreTargets(tx, checkpoint, '')
+  const obstacleOf = (target: CheckpointData, index: number): string => {
+    const [volume] = tx.byName('volume', target.volume)
+    const copy = checkpoint.data[index]?.copy ?? ''
+    if (isSetAside(checkpoint) && !tx.byName('volume', copy)[0])
+      return `volume ${copy} has been removed`
+    if (volume?.move) return busyReason(volume)
+    if (volume && hasPendingCleanup(volume))
+      return `${target.name} is still being cleaned up after a move or restore`
+    const user = tasksUsingAny(tx, [target.volume, copy], target.nodeId).find(
+      task => !isOfStack(task, nameOf(stack)) || (task.oneOffSource && !isStepTask(task)),
+    )
+    if (user) return `${taskName(user)} is using ${target.name}; stop it first`
+    return movedReason(tx, target) || nodeObstacle(tx, target)
+  }
+  return targets.map(obstacleOf).find(Boolean) ?? ''
+}
+
+/** Returns '' unless the data has left the node on which it was copied. */
+export function movedReason(tx: ReadTx, data: CheckpointData): string {
+  const [volume] = tx.byName('volume', data.volume)
+  const slot = slotOf(tx, data)
+  const isClaimed = volume?.copies.some(({ unclaimed }) => !unclaimed)
+  const [home, ...others] = slot ? [slot.nodeId] : volume && isClaimed ? homeNodeIds(volume) : []
+  if (home === undefined || [home, ...others].includes(data.nodeId)) return ''
+  const [from, to] = [nodeNameOf(tx, data.nodeId), nodeNameOf(tx, home)]
+  const advice = tx.get('node', data.nodeId)
+    ? `; to move it back, run: skein volume move ${shellQuote(data.volume)} --to ${shellQuote(from)}`
+    : ''
+  return `${data.name} has moved to node ${to}, but its copy is on ${from}${advice}`
+}
+
+export function isOfStack({ serviceLabels }: Task, stack: string): boolean {
+  return serviceLabels[STACK_LABEL] === stack
+}
+
+export function areHeld(tx: ReadTx, targets: readonly CheckpointData[]): boolean {
+  return targets.every(({ volume }) => tx.byName('volume', volume)[0]?.restoringStack)
+}
+
+/** Keeps tasks, moves and backups away from the volumes. Those without a record get one. */
+export function holdVolumes(
+  tx: Tx,
+  stack: string,
+  targets: readonly CheckpointData[],
+  { nowMs, newId }: { readonly nowMs: number; newId(): string },
+): void {
+  for (const target of targets) {
+    const [stored] = tx.byName('volume', target.volume)
+    if (stored) {
+      const idle = mapBackups(stored, backup => cancelBackups(backup, nowMs))
+      tx.update('volume', { ...idle, restoringStack: stack })
+    } else tx.create('volume', { ...recordFor(tx, stack, target, newId()), restoringStack: stack })
+  }
+}
+
+/** @param restoredAtMs when the volumes got other data, if they did */
+export function releaseVolumes(
+  tx: Tx,
+  targets: readonly CheckpointData[],
+  restoredAtMs?: number,
+): void {
+  for (const { volume: name, nodeId } of targets) {
+    const [stored] = tx.byName('volume', name)
+    if (!stored) continue
+    const { restoringStack: _stack, ...volume } = stored
+    tx.update('volume', restoredAtMs ? withExchangedData(volume, nodeId, restoredAtMs) : volume)
+  }
+}
+
+function withExchangedData(volume: Volume, nodeId: string, nowMs: number): Volume {
+  // An engine volume that was missing has been created again, without its mark.
+  const marks = boundDirectory(volume) ? volume.marks : marksExcept(volume, nodeId)
+  return { ...withRolledBackData(volume, nowMs), marks }
+}
+
+function recordFor(tx: ReadTx, stack: string, data: CheckpointData, id: string): Volume {
+  const { volume: name, nodeId, slot, target } = data
+  const [service] = tx.byName('service', data.service)
+  const kept = { slot, nodeId, volumes: { [target]: name }, predatesRenewal: false }
+  const [anonymous] = service ? volumesOfSlot(tx, { ...kept, service }) : []
+  const spec = { annotations: { name, labels: { [STACK_LABEL]: stack } } }
+  const copies = [{ nodeId, unclaimed: true }]
+  return anonymous ?? make(v1.Volume, { id, owner: stack, spec, copies })
+}
+
+function slotOf(tx: ReadTx, data: CheckpointData): SlotVolumes | undefined {
+  const slots = tx.byName('service', data.service)[0]?.keptVolumes?.slots
+  return slots?.find(each => isSameSlot(each, data) && data.target in each.volumes)
+}

@@ -1,0 +1,134 @@
+// Chooses and begins a rollback with data.
+// @see docs/design/checkpoints.md#rolling-back-with-data
+import { make } from '../../../../proto/codec.ts'
+import {
+  type Checkpoint,
+  type CheckpointPlan,
+  type CheckpointRestore,
+  type RollBackStackRequest,
+  type Stack,
+  v1,
+} from '../../../../proto/index.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { shellQuote } from '../../../../runtime/text.ts'
+import { isSetAside, shortCheckpointId } from '../../../../services/model/checkpoint.ts'
+import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
+import { earlierManager } from '../../../state/earlier-manager.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { stackData } from '../../checkpoints/coverage.ts'
+import {
+  changeCheckpoints,
+  newestRevision,
+  requireNoRollback,
+  resolveCheckpoint,
+  withNodeNames,
+} from '../../checkpoints/records.ts'
+import { defaultCheckpoint, takenCheckpoints } from '../../checkpoints/retention.ts'
+import { failed } from '../../checkpoints/take.ts'
+import { restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
+import { servicesOf } from '../../revisions/stacks.ts'
+import { stopServices } from '../lifecycle/stop.ts'
+
+const { State } = v1.Checkpoint
+
+/** Set-aside data never expires, so this bounds the size of a stack's record. */
+const SET_ASIDE_MAX = 16
+
+type RollbackChoice = Pick<RollBackStackRequest, 'revision' | 'checkpointId'>
+
+/** @throws StatusError NotFound if there is none, FailedPrecondition if it cannot be restored now */
+export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoice): Checkpoint {
+  const { revision, checkpointId } = choice
+  const name = nameOf(stack)
+  requireNoRollback(tx, name)
+  const checkpoint = checkpointId
+    ? resolveCheckpoint(stack, checkpointId)
+    : revision
+      ? takenCheckpoints(stack).findLast(each => each.revision === revision)
+      : defaultCheckpoint(tx, stack)
+  if (!checkpoint) throw noCheckpoint(stack, revision)
+  const obstacle =
+    checkpoint.state === State.READY
+      ? stackObstacle(tx, stack, checkpoint) || restoreObstacle(tx, stack, checkpoint)
+      : checkpoint.error || 'it is still being taken'
+  if (obstacle === '') return checkpoint
+  throw new StatusError(
+    'FailedPrecondition',
+    `cannot restore checkpoint ${shortCheckpointId(checkpoint.id)} of stack ${name}: ${obstacle}`,
+  )
+}
+
+function noCheckpoint(stack: Stack, revision: number): StatusError {
+  const name = shellQuote(nameOf(stack))
+  const problem = revision ? `no checkpoint of revision ${revision}` : 'no checkpoint to return to'
+  const advice = stack.checkpoints.some(({ state }) => state === State.READY)
+    ? `choose one with --checkpoint (see: skein stack checkpoints ${name})`
+    : `to roll back only the code, run: skein stack rollback ${name}`
+  return new StatusError('NotFound', `stack ${nameOf(stack)} has ${problem}; ${advice}`)
+}
+
+function stackObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
+  const manager = earlierManager(tx)
+  if (manager) return `manager ${nodeName(manager)} runs an earlier release; run: skein upgrade`
+  if (stack.checkpoints.some(({ restore }) => restore))
+    return "a service's volumes are being restored automatically; try again in a moment"
+  const others = stack.checkpoints.filter(each => isSetAside(each) && each !== checkpoint)
+  return others.length < SET_ASIDE_MAX
+    ? ''
+    : `the data of ${others.length} earlier rollbacks is still set aside; remove some with: skein stack checkpoint --remove ID ${shellQuote(nameOf(stack))}`
+}
+
+export function restorePlan(
+  tx: ReadTx,
+  stack: Stack,
+  checkpoint: Checkpoint,
+  choice: RollbackChoice,
+): CheckpointPlan {
+  const { id, data, takenAtMs } = checkpoint
+  const exclude = stack.checkpointSettings?.exclude ?? []
+  const now = stackData(tx, nameOf(stack), { exclude })
+  const restored = new Set(data.map(({ name }) => name))
+  const added = new Set(now.covered.map(({ name }) => name))
+  const uncovered = [
+    ...now.uncovered,
+    ...[...added].map(name => ({ name, reason: v1.UncoveredData.Reason.ADDED_LATER })),
+  ]
+  const newest = takenCheckpoints(stack).at(-1)
+  const isDefault = !choice.checkpointId && !choice.revision
+  return make(v1.CheckpointPlan, {
+    action: v1.CheckpointPlan.Action.RESTORE,
+    covered: withNodeNames(tx, data),
+    uncovered: uncovered.filter(({ name }) => !restored.has(name)),
+    checkpointId: id,
+    takenAtMs,
+    revision: choice.revision || checkpoint.revision,
+    newerCheckpointId: isDefault && newest && newest.id !== id ? newest.id : '',
+  })
+}
+
+/** Stops the stack and stores the rollback, which the checkpoint loop then carries out. */
+export function beginRollback(
+  tx: Tx,
+  stack: Stack,
+  checkpoint: Checkpoint,
+  request: Omit<
+    CheckpointRestore,
+    'phase' | 'targets' | 'replacedRevision' | 'wasStopped' | 'problem'
+  >,
+): void {
+  const restore = make(v1.CheckpointRestore, {
+    ...request,
+    targets: restoreTargets(tx, checkpoint, request.setAsideId),
+    replacedRevision: newestRevision(tx, stack),
+    wasStopped: servicesOf(tx, nameOf(stack)).some(({ stopped }) => stopped),
+  })
+  stopServices(tx, nameOf(stack))
+  // A copy that one service made for its own update is of data that is about to be replaced.
+  const isStillValid = (each: Checkpoint): boolean => each.serviceId === '' || isSetAside(each)
+  changeCheckpoints(tx, stack.id, all =>
+    all.filter(isStillValid).map(each => {
+      if (each.id === checkpoint.id) return { ...each, restore, error: '' }
+      return each.state === State.TAKING ? failed(each, 'the stack was rolled back') : each
+    }),
+  )
+}

@@ -1,0 +1,74 @@
+// What happens to a stack's code when its rollback with data ends.
+import type { CheckpointData, Service } from '../../../../proto/index.ts'
+import { newId } from '../../../../runtime/random.ts'
+import { shortCheckpointId } from '../../../../services/model/checkpoint.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { isSameSlot } from '../../../../services/model/task.ts'
+import { NO_WATCH } from '../../../../services/model/working-revision.ts'
+import { transactionFor } from '../../../access/caller-store.ts'
+import type { CallerIdentity } from '../../../access/principal.ts'
+import type { LoopDeps } from '../../../loops/loop.ts'
+import type { Tx } from '../../../state/store/types.ts'
+import type { Restoring } from '../../checkpoints/restore.ts'
+import type { RestoreEndings } from '../../checkpoints/restorer.ts'
+import { servicesOf } from '../../revisions/stacks.ts'
+import type { ApplyBackupSettings } from '../data/backup-settings.ts'
+import { deployInto } from '../deploy.ts'
+import { declaredAt } from '../history/revisions.ts'
+import { startObstacle, startServices } from '../lifecycle/stop.ts'
+
+export function rollbackEndings(
+  { clock, random }: LoopDeps,
+  settingsFor: (caller: CallerIdentity, nowMs: number) => ApplyBackupSettings,
+): RestoreEndings {
+  /** Uses the current permissions of the user who began the rollback. */
+  const deploy = (tx: Tx, { stack, checkpoint, restore }: Restoring): number => {
+    const { credentialId, revision, author, force } = restore
+    const caller = credentialId === '' ? {} : { person: { credentialId } }
+    const message =
+      restore.message ||
+      `rollback to revision ${revision} with the data of checkpoint ${shortCheckpointId(checkpoint.id)}`
+    const about = { nowMs: clock.now(), author, message }
+    const declared = {
+      ...declaredAt(tx, nameOf(stack), revision, () => newId(random), about),
+      restoredCheckpointId: checkpoint.id,
+      force,
+    }
+    const settings = settingsFor(caller, about.nowMs)
+    return deployInto(transactionFor(tx, clock, caller), declared, settings).revision
+  }
+  return {
+    restored(tx, restoring) {
+      const name = nameOf(restoring.stack)
+      const { revision, targets } = restoring.restore
+      const created = revision ? deploy(tx, restoring) : 0
+      startServices(tx, name, clock.now())
+      for (const service of servicesOf(tx, name))
+        tx.update('service', { ...withAnonymousVolumes(service, targets), ...NO_WATCH })
+      return created
+    },
+    abandoned: (tx, restoring) => resumeStack(tx, restoring, clock.now()),
+  }
+}
+
+/** Starts a stack that was stopped only for its rollback, unless it would lack data. */
+export function resumeStack(tx: Tx, { stack, restore }: Restoring, nowMs: number): void {
+  const name = nameOf(stack)
+  if (!restore.wasStopped && startObstacle(tx, name) === '') startServices(tx, name, nowMs)
+}
+
+/** A service that the failed release had removed is new, and has no record of its volumes. */
+function withAnonymousVolumes(service: Service, targets: readonly CheckpointData[]): Service {
+  const own = targets.filter(each => each.service === nameOf(service))
+  if (own.length === 0) return service
+  let slots = service.keptVolumes?.slots ?? []
+  for (const { slot, nodeId, target, volume } of own) {
+    const known = slots.find(each => isSameSlot(each, { slot, nodeId }))
+    const volumes = { ...known?.volumes, [target]: volume }
+    slots = [
+      ...slots.filter(each => each !== known),
+      { slot, nodeId, volumes, predatesRenewal: false },
+    ]
+  }
+  return { ...service, keptVolumes: { slots, renewal: 0 } }
+}

@@ -1,0 +1,97 @@
+// A simulated node's part in checkpoints. It copies and exchanges Disk.contents.
+import { type InitOf, make } from '../../proto/codec.ts'
+import {
+  type CheckpointOrder,
+  type CheckpointSource,
+  type StreamFrame,
+  type StreamRequest,
+  v1,
+} from '../../proto/index.ts'
+import { errorFrame } from '../../proto/status.ts'
+import type { Duplex } from '../../runtime/duplex.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { SET_ASIDE_LABEL } from '../../services/model/set-aside.ts'
+import type { Disk } from './disk.ts'
+
+const { Step } = v1.CheckpointOrder
+const BARRIERS = 3
+const COPY_BYTES = 1_000_000
+
+export class SimulatedCheckpoints {
+  /** The names of the steps that the node has been asked for, oldest first. */
+  readonly steps: string[] = []
+  /** Called before each step. It may throw to fail the step. */
+  onStep: (step: string) => void = () => undefined
+  readonly #disk: Disk
+
+  constructor(disk: Disk) {
+    this.#disk = disk
+  }
+
+  serve({ id, volume }: StreamRequest, stream: Duplex<StreamFrame, StreamFrame>): void {
+    const order = volume?.checkpoint
+    if (!order) return
+    const send = (frame: InitOf<typeof v1.StreamFrame>): void =>
+      stream.send(make(v1.StreamFrame, { ...frame, streamId: id }))
+    const finish = (): void => {
+      try {
+        send({ volume: { checkpoint: this.#run(order) }, end: true })
+      } catch (error) {
+        send(errorFrame(error))
+      }
+    }
+    if (!volume.together || order.step !== Step.TAKE) return finish()
+    stream.onMessage(({ openBarrier = 0 }) =>
+      openBarrier < BARRIERS ? send({ volume: { atBarrier: openBarrier + 1 } }) : finish(),
+    )
+    send({ volume: { atBarrier: 1 } })
+  }
+
+  #run({ step, sources }: CheckpointOrder): InitOf<typeof v1.CheckpointReport> {
+    const name = Object.entries(Step).find(([, value]) => value === step)?.[0] ?? ''
+    this.steps.push(name)
+    this.onStep(name)
+    const bytes: Record<string, number> = {}
+    for (const source of sources) {
+      if (step === Step.VERIFY) this.#require(source.copy)
+      else if (step === Step.EXCHANGE) this.#exchange(source)
+      else if (step === Step.REVERT) this.#revert(source)
+      else if (step === Step.REMOVE) this.#remove(source.copy)
+      else if (source.directory || this.#disk.volumes.has(source.volume)) {
+        this.#put(source.copy, source.directory || source.volume)
+        bytes[source.copy] = COPY_BYTES
+      }
+    }
+    return { bytes }
+  }
+
+  #exchange({ volume, directory, copy, aside, labels }: CheckpointSource): void {
+    if (this.#disk.volumes.has(aside)) return
+    this.#require(copy)
+    this.#put(aside, directory || volume, { [SET_ASIDE_LABEL]: volume })
+    this.#put(directory || volume, copy, labels)
+    this.#remove(copy)
+  }
+
+  #revert({ volume, directory, copy, aside }: CheckpointSource): void {
+    if (!this.#disk.volumes.has(aside)) return
+    this.#put(copy, directory || volume)
+    this.#put(directory || volume, aside)
+    this.#remove(aside)
+  }
+
+  #put(to: string, from: string, labels = {}): void {
+    if (!to.startsWith('/')) this.#disk.volume(to, labels).isWritten = true
+    this.#disk.contents.set(to, this.#disk.contents.get(from) ?? '')
+  }
+
+  #remove(volume: string): void {
+    this.#disk.volumes.delete(volume)
+    this.#disk.contents.delete(volume)
+  }
+
+  #require(copy: string): void {
+    if (!this.#disk.volumes.has(copy))
+      throw new StatusError('FailedPrecondition', `the copy ${copy} is missing`)
+  }
+}
