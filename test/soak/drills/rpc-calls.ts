@@ -99,6 +99,7 @@ export const RPC_CALLS: readonly Drill[] = [
   ok('Control.listProblems', {}),
   ok('Control.listRoutes', { checkNodes: true }),
   ok('Control.listStackRevisions', { name: BASE }),
+  ok('Control.listCheckpoints', { name: BASE }),
   ok('Control.getStackSource', { name: BASE }),
   ok('Control.listEvents', () => ({ sinceMs: Date.now() - 1_000, limit: 20 })),
   ok('Control.getRouteTraffic', () => ({})),
@@ -176,6 +177,9 @@ export const RPC_CALLS: readonly Drill[] = [
 
   rejected('Control.acceptData', 'NotFound', unknown),
   rejected('Control.replaceSlot', 'NotFound', unknown),
+  rejected('Control.checkpointStack', 'FailedPrecondition', { name: BASE }),
+  rejected('Control.removeCheckpoint', 'NotFound', { name: BASE, id: 'unknown' }),
+  rejected('Control.cancelRollback', 'FailedPrecondition', { name: BASE }),
   rejected('Control.settleVolume', 'NotFound', unknown),
   rejected('Control.removeBackupDestination', 'NotFound', unknown),
   rejected('Control.cancelVolumeBackup', 'NotFound', unknown),

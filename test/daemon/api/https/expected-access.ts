@@ -52,6 +52,7 @@ export const METHOD_ACCESS = byEntry({
     Control.getSecret, Control.listSecrets, Control.getConfig, Control.listConfigs
     Control.listCertificates, Control.listGitAttempts
     Control.listStacks, Control.listStackRevisions, Control.getStackSource, Control.listVolumes
+    Control.listCheckpoints
     Control.getContainer, Control.listContainers, Control.listEvents, Control.watch`,
   exec: 'Control.createOneOff, Control.startOneOff, Control.waitOneOff',
   logs: 'Logs.subscribe, Control.readAccessLog, Control.getGitLog',
@@ -61,6 +62,7 @@ export const METHOD_ACCESS = byEntry({
     Control.locatePaths, Control.putBundle, Control.renewCertificate
     Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
     Control.restartService, Control.restartStack, Control.stopStack, Control.startStack
+    Control.checkpointStack, Control.removeCheckpoint, Control.cancelRollback
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
