@@ -135,14 +135,17 @@ function isNodeVolume(mount: Mount): boolean {
 }
 
 /** The scheduler's filters read the mounts of the same tasks in every pass. */
-const expandMounts = memoized((task: Task): readonly Mount[] => {
+const expandMounts = memoized((task: Task): readonly Mount[] => mountsOn(task, NO_NODE))
+
+/** Returns the task's mounts with templates expanded for the node. */
+export function mountsOn(task: Task, node: Node): readonly Mount[] {
   try {
-    return expandTask(task, NO_NODE).container?.mounts ?? []
+    return expandTask(task, node).container?.mounts ?? []
   } catch {
     // Return no mounts, because the agent will reject the task with the template error.
     return []
   }
-})
+}
 
 /** Returns the task's mounts with templates expanded. Node fields expand to empty strings. */
 export function expandedMounts(task: Task): readonly Mount[] {

@@ -6,9 +6,8 @@ import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../../services/model/task.ts'
 import { hasFallenBack } from '../../../services/model/working-revision.ts'
-import { expandTask } from '../../../services/template/expand.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { mountedVolumes, serviceVolumes, volumesOfContainer } from './mounted.ts'
+import { mountedVolumes, mountsOn, serviceVolumes, volumesOfContainer } from './mounted.ts'
 
 /** Returns the non-terminated tasks that use the node's copy of the volume. */
 export function tasksUsing(tx: ReadTx, volume: string, nodeId: string): readonly Task[] {
@@ -110,11 +109,7 @@ function declaredNames(task: Task, node: Node | undefined): readonly string[] {
   const names = volumeNames(mounts)
   if (!names.some(name => name.includes('{{'))) return names
   if (!node) return mountedVolumes(task).map(({ name }) => name)
-  try {
-    return volumeNames(expandTask(task, node).container?.mounts ?? [])
-  } catch {
-    return []
-  }
+  return volumeNames(mountsOn(task, node))
 }
 
 const volumeNames = (mounts: readonly Mount[]): readonly string[] =>

@@ -24,8 +24,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { projectKey } from '../../../services/model/project-path.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
-import { expandTask } from '../../../services/template/expand.ts'
-import { serviceVolumes } from '../../data/volumes/mounted.ts'
+import { mountsOn, serviceVolumes } from '../../data/volumes/mounted.ts'
 import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -111,8 +110,8 @@ function writtenVolumes(tx: ReadTx, { id, spec }: Service): readonly WrittenVolu
   const ofTasks = tx.tasksOfService(id).flatMap(task => {
     const node = tx.get('node', task.nodeId)
     const declared = task.spec?.container?.mounts ?? []
-    if (!node || !task.status?.container) return []
-    return (expandTask(task, node).container?.mounts ?? []).flatMap((mount, at) => {
+    if (!node) return []
+    return mountsOn(task, node).flatMap((mount, at) => {
       const source = declared[at]?.source ?? ''
       if (!mounts.some(current => current.source === source)) return []
       const isOfNode = mount.bindVolume === '' && (isOnEachNode || source.includes('.Node'))

@@ -116,7 +116,7 @@ export function recordAbandoned(tx: Tx, restoring: Restoring, error: string): vo
 export function recordExchanged(
   tx: Tx,
   { stack, checkpoint, restore }: Restoring,
-  { nowMs, newId }: { readonly nowMs: number; newId(): string },
+  { nowMs, newId }: { readonly nowMs: number; readonly newId: () => string },
 ): Checkpoint {
   const { setAsideId, targets, startedAtMs, author, replacedRevision } = restore
   releaseVolumes(tx, targets, nowMs)

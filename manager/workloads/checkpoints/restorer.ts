@@ -127,13 +127,13 @@ export class CheckpointRestorer {
       key: `${key}/${nodeId}`,
       subject: { kind: 'stack', id: restoring.stack.id },
       isUrgent: true,
-      run: async ({ signal, write }) => {
+      run: async context => {
         try {
           for (const order of store.view(tx => checkpointOrders(tx, step, data)).values())
-            await orderNode(this.#deps, nodeId, order, signal)
+            await orderNode(this.#deps, nodeId, order, context.signal)
           this.#finished.get(key)?.add(nodeId)
         } catch (error) {
-          await write(tx => {
+          await context.write(tx => {
             const now = current(tx, restoring)
             const problem =
               data.map(each => nodeObstacle(tx, each))[0] || onNodeError(tx, nodeId, error).message

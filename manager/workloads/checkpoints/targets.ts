@@ -87,7 +87,7 @@ export function holdVolumes(
   tx: Tx,
   stack: string,
   targets: readonly CheckpointData[],
-  { nowMs, newId }: { readonly nowMs: number; newId(): string },
+  { nowMs, newId }: { readonly nowMs: number; readonly newId: () => string },
 ): void {
   for (const target of targets) {
     const [stored] = tx.byName('volume', target.volume)
