@@ -108,19 +108,27 @@ export function isOnNetwork(table: string, path: string): boolean {
   return NETWORK_TYPE.test(mountsAround(table, path).at(-1)?.type ?? '')
 }
 
-/** Returns the mounts that contain `path`, outermost first. */
-function mountsAround(table: string, path: string): readonly { point: string; type: string }[] {
-  const mounts: { point: string; type: string }[] = []
-  for (const line of table.split('\n')) {
+/** Parses a table in the format of /proc/self/mountinfo. */
+export function mountsOf(table: string): readonly { point: string; type: string }[] {
+  return table.split('\n').map(line => {
     const [own = '', type = ''] = line.split(' - ')
     const point = (own.split(' ')[4] ?? '').replaceAll(/\\([0-7]{3})/g, (_, octal: string) =>
       String.fromCodePoint(Number.parseInt(octal, 8)),
     )
-    const isAround =
-      point === '/' || point === path || (point !== '' && path.startsWith(`${point}/`))
-    if (isAround) mounts.push({ point, type: type.split(' ')[0] ?? '' })
-  }
-  return mounts.toSorted((a, b) => a.point.length - b.point.length)
+    return { point, type: type.split(' ')[0] ?? '' }
+  })
+}
+
+/** Returns the mounts that contain `path`, outermost first. */
+export function mountsAround(
+  table: string,
+  path: string,
+): readonly { point: string; type: string }[] {
+  const isAround = (point: string): boolean =>
+    point === '/' || point === path || (point !== '' && path.startsWith(`${point}/`))
+  return mountsOf(table)
+    .filter(({ point }) => isAround(point))
+    .toSorted((a, b) => a.point.length - b.point.length)
 }
 
 /**

@@ -31,6 +31,11 @@ export function freeBytesAt(percent: number, disk: DiskSpace, settings: DiskSett
   return ((100 - percent) / 100) * Math.min(disk.sizeBytes, settings.diskBasisGib * GIB)
 }
 
+/** Returns the amount of free space at which disk pressure ends. */
+export function freeBytesWithoutPressure(disk: DiskSpace, settings: DiskSettings): number {
+  return freeBytesAt(settings.diskPressurePercent - HYSTERESIS_PERCENT, disk, settings)
+}
+
 export function isUsedAbove(percent: number, disk: DiskSpace, settings: DiskSettings): boolean {
   return disk.freeBytes < freeBytesAt(percent, disk, settings)
 }

@@ -81,6 +81,8 @@ export class LocalCopy {
   #stamps: Map<string, string> | undefined
   #flush: Flush | undefined
   #hasReflinks: boolean | undefined
+  #bytes = 0
+  #copiedBytes = 0
 
   /** Both paths are absolute. */
   constructor(deps: LocalCopyDeps, source: string, destination: string) {
@@ -88,6 +90,16 @@ export class LocalCopy {
     this.#source = source
     this.#destination = destination
     this.#staging = `${dirname(destination)}/.skein-copying-${basename(destination)}`
+  }
+
+  /** The size of the source's files as of the latest pass, without their holes. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** The size of the files that all passes have copied so far. */
+  get copiedBytes(): number {
+    return this.#copiedBytes
   }
 
   /**
@@ -133,6 +145,7 @@ export class LocalCopy {
     this.#stamps ??= await this.#listDestination(pass)
     const [stamps, hasReflinks] = [this.#stamps, this.#hasReflinks]
     const listed = await listTree(deps, pass, this.#source)
+    this.#bytes = sizeOf(listed)
     const inUseAtS = atS === undefined ? undefined : Number(atS)
     const changes = changesOf(listed, { stamps, flush: this.#flush, hasReflinks, inUseAtS })
     await this.#arrange(pass, changes, stamps)
@@ -176,8 +189,9 @@ export class LocalCopy {
     const jobs = [
       ...(pass.isInUse ? [] : changes.patch).map(entry => (to: FileCopier) => to.patch(entry)),
       ...batchesOf(changes.copy).map(batch => async (to: FileCopier) => {
-        for (const entry of await to.copy(batch, this.#hasReflinks === true))
-          stamps.set(entry.path, stampOf(entry))
+        const created = await to.copy(batch, this.#hasReflinks === true)
+        for (const entry of created) stamps.set(entry.path, stampOf(entry))
+        this.#copiedBytes += sizeOf(created)
       }),
     ]
     const work = async (copier: FileCopier): Promise<void> => {
@@ -213,11 +227,22 @@ export class LocalCopy {
     // Without the prefix, rsync would take a name that begins with "#" for a comment.
     const names = Buffer.from(entries.map(({ path }) => `./${path}\0`).join(''), 'latin1')
     const staging = await this.#deps.pinDirectory(this.#staging)
-    await staging.append('names', names).finally(() => staging.close())
+    try {
+      await staging.append('names', names)
+    } finally {
+      await staging.close()
+    }
     const list = `${this.#staging}/names`
     await runScript(this.#deps, pass, [FINISH, this.#source, this.#destination, list])
     for (const entry of entries) stamps.set(entry.path, stampOf(entry))
   }
+}
+
+function sizeOf(entries: readonly ListedEntry[]): number {
+  let bytes = 0
+  for (const { type, size, allocatedBytes, links } of entries)
+    if (type === 'f') bytes += Math.min(size, allocatedBytes) / Math.max(1, links)
+  return Math.round(bytes)
 }
 
 function batchesOf(files: readonly LinkedFile[]): readonly (readonly LinkedFile[])[] {

@@ -16,8 +16,10 @@ import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
-import { type BackupDeps, backupVolumes, listBackups } from './backup.ts'
+import { backupVolumes, listBackups } from './backup.ts'
 import { type Barrier, barrierOn } from './barrier.ts'
+import { checkpointLanes, checkpointVolumes, runCheckpointStep } from './checkpoint/steps.ts'
+import type { CheckpointDeps } from './checkpoint/take.ts'
 import { withDirectories } from './directories.ts'
 import { copyRepository } from './holder/copy.ts'
 import { type HolderDeps, Repositories } from './holder/repositories.ts'
@@ -54,16 +56,16 @@ interface OrderContext {
 /**
  * Executes the managers' requests (orders) to move, back up, restore or seed this node's volumes. A
  * new request for a volume cancels any earlier one, which must have come from a previous leader.
- * Only backups to different destinations run concurrently.
+ * Only checkpoints, and backups to different destinations, run concurrently.
  */
 export class VolumeOrders {
-  readonly #deps: BackupDeps & HolderDeps
+  readonly #deps: CheckpointDeps & HolderDeps
   readonly #held: Repositories
   readonly #work = new LatestWork()
   readonly #seeder: Seeder
   readonly #rollbacks: RollbackPriority
 
-  constructor(deps: BackupDeps & SeederDeps & HolderDeps) {
+  constructor(deps: CheckpointDeps & SeederDeps & HolderDeps) {
     this.#deps = deps
     this.#held = new Repositories(deps)
     this.#seeder = new Seeder(deps)
@@ -112,7 +114,7 @@ export class VolumeOrders {
     })
   }
 
-  async #route(order: VolumeOrder, { open, abort, report }: OrderContext): Promise<void> {
+  async #route(order: VolumeOrder, { open, abort, report, barrier }: OrderContext): Promise<void> {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
@@ -122,7 +124,12 @@ export class VolumeOrders {
     else if (order.kind === 'copy')
       report(await copyRepository(this.#deps, this.#held, order.copy, open, abort.signal))
     else if (order.kind === 'sweep') report(await this.#held.sweep(order.sweep, abort.signal))
-    else {
+    else if (order.kind === 'checkpoint') {
+      const context = { signal: abort.signal, barrier, report }
+      await this.#runExclusive(order, abort, () =>
+        runCheckpointStep(this.#deps, order.checkpoint, context),
+      )
+    } else {
       const volumes = volumesOf(order)
       const run = (): Promise<void> =>
         this.#runExclusive(order, abort, () => this.#do(order, abort.signal, report))
@@ -142,7 +149,7 @@ export class VolumeOrders {
     if (order.kind === 'revert') this.#rollbacks.claim(volume)
     const report = await this.#seeder.serve(volume, order, () => {
       if (isSeedWrite(order) && this.#work.has(volume))
-        throw new StatusError('Unavailable', `volume ${volume} is being backed up or moved`)
+        throw new StatusError('Unavailable', `volume ${volume} is being backed up, copied or moved`)
     })
     if (order.kind === 'revert' && !report.running) this.#rollbacks.release(volume)
     return report
@@ -161,7 +168,7 @@ export class VolumeOrders {
         throw new StatusError('Cancelled', 'the volume operation was cancelled')
       await work()
     }
-    await this.#work.run(volumes, abort, start, destinationsOf(order))
+    await this.#work.run(volumes, abort, start, lanesOf(order))
   }
 
   async #do(order: VolumeOrder, signal: AbortSignal, report: Report): Promise<void> {
@@ -236,7 +243,12 @@ function destinationsOf(request: VolumeOrder): ReadonlyMap<string, string> {
   )
 }
 
+function lanesOf(order: VolumeOrder): ReadonlyMap<string, string> {
+  return order.kind === 'checkpoint' ? checkpointLanes(order.checkpoint) : destinationsOf(order)
+}
+
 function volumesOf(order: VolumeOrder): readonly string[] {
+  if (order.kind === 'checkpoint') return checkpointVolumes(order.checkpoint)
   return [...new Set([changedVolume(order), ...membersOf(order).map(({ volume }) => volume)])]
 }
 

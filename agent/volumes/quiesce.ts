@@ -78,7 +78,7 @@ export async function whileQuiesced<T>(
     if (attempts === ATTEMPTS)
       throw new StatusError(
         'FailedPrecondition',
-        `could not take a consistent backup after ${ATTEMPTS} attempts: ${attempt.disturbance} while the data was being read`,
+        `could not take a consistent copy after ${ATTEMPTS} attempts: ${attempt.disturbance} while the data was being read`,
       )
   }
 }
@@ -136,7 +136,10 @@ async function claimUsers(
     const release = claim(deps, [...records, ...users.map(({ id }) => id)])
     if (release) return release
     if (clock.monotonic() >= endMs)
-      throw new StatusError('DeadlineExceeded', 'another backup is still pausing the containers')
+      throw new StatusError(
+        'DeadlineExceeded',
+        'another backup or checkpoint is still pausing the containers',
+      )
     await sleep(clock, POLL_MS, signal)
   }
 }
@@ -238,4 +241,4 @@ async function usersOf(
   return [...users.values()]
 }
 
-const cancelled = (): StatusError => new StatusError('Cancelled', 'the backup was cancelled')
+const cancelled = (): StatusError => new StatusError('Cancelled', 'the operation was cancelled')

@@ -88,7 +88,7 @@ export class Replacement {
       await this.#run('rm', '-rf', recordPath(target.path))
       await this.#mark(workspace, CLEARED)
     }
-    if (await this.#exists(workspace.path)) await this.#move(workspace, target)
+    if (await this.#exists(workspace.path)) await moveData(this.#deps, workspace, target)
     return (await this.#aside()) !== undefined
   }
 
@@ -108,14 +108,14 @@ export class Replacement {
       await this.#run('sync', dirname(workspace.path))
     }
     if (aside && target) {
-      if (await this.#hasData(aside)) await this.#move(aside, target)
+      if (await this.#hasData(aside)) await moveData(this.#deps, aside, target)
       else if (await this.#exists(recordPath(aside.path)))
         await this.#run('mv', '-T', recordPath(aside.path), recordPath(target.path))
-      await this.#remove(aside)
+      await removeVolume(this.#deps, aside)
     }
     if (target && NEW_HERE in workspace.labels && !(await this.#hasData(target)))
-      await this.#remove(target)
-    await this.#remove(workspace)
+      await removeVolume(this.#deps, target)
+    await removeVolume(this.#deps, workspace)
   }
 
   /**
@@ -130,7 +130,7 @@ export class Replacement {
     const target = await volumes.inspect(this.#name)
     if (target) {
       await this.#moveAside(target)
-      await this.#remove(target)
+      await removeVolume(this.#deps, target)
     }
     return (await this.#aside()) !== undefined
   }
@@ -141,7 +141,7 @@ export class Replacement {
    */
   async discardReplaced(): Promise<boolean> {
     const aside = await this.#aside()
-    return aside !== undefined && !(await this.#remove(aside))
+    return aside !== undefined && !(await removeVolume(this.#deps, aside))
   }
 
   get #workspace(): string {
@@ -176,7 +176,7 @@ export class Replacement {
       const aside =
         (await volumes.inspect(name)) ?? (await volumes.create({ name, labels, options: {} }))
       if (aside.labels[SET_ASIDE_LABEL] !== this.#name) break
-      if (!(await this.#hasData(aside))) return this.#move(target, aside)
+      if (!(await this.#hasData(aside))) return moveData(this.#deps, target, aside)
     }
     throw new StatusError(
       'FailedPrecondition',
@@ -184,23 +184,10 @@ export class Replacement {
     )
   }
 
-  async #move({ path: from }: LocalEngineVolume, { path: to }: LocalEngineVolume): Promise<void> {
-    await this.#run('sh', '-c', MOVE, 'sh', from, to, recordPath(from), recordPath(to))
-  }
-
   async #clear({ path }: LocalEngineVolume): Promise<void> {
     await this.#run('rm', '-rf', recordPath(path))
     await this.#run('mkdir', '-p', path)
     await this.#run('find', path, '-mindepth', '1', '-delete')
-  }
-
-  /**
-   * Removes a volume. Its directory is recreated first, because the engine cannot remove a volume
-   * whose directory is missing.
-   */
-  async #remove({ name, path }: LocalEngineVolume): Promise<boolean> {
-    await this.#run('mkdir', '-p', path)
-    return this.#deps.volumes.remove(name)
   }
 
   async #mark(workspace: LocalEngineVolume, name: string, text = ''): Promise<void> {
@@ -223,6 +210,29 @@ export class Replacement {
   #run(...argv: readonly string[]): Promise<string> {
     return runTool(this.#deps.commands, LONG_MS, argv)
   }
+}
+
+/** Moves a volume's data and seed record to a volume that has no data. */
+export async function moveData(
+  { commands }: WorkspaceDeps,
+  { path: from }: LocalEngineVolume,
+  { path: to }: LocalEngineVolume,
+): Promise<void> {
+  const paths = [from, to, recordPath(from), recordPath(to)]
+  await runTool(commands, LONG_MS, ['sh', '-c', MOVE, 'sh', ...paths])
+}
+
+/**
+ * Removes a volume. Its directory is recreated first, because the engine cannot remove a volume
+ * whose directory is missing.
+ * @returns false if a container references the volume
+ */
+export async function removeVolume(
+  { commands, volumes }: WorkspaceDeps,
+  { name, path }: LocalEngineVolume,
+): Promise<boolean> {
+  await runTool(commands, LONG_MS, ['mkdir', '-p', path])
+  return volumes.remove(name)
 }
 
 function marker({ path }: LocalEngineVolume, name: string): string {

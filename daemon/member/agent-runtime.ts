@@ -330,6 +330,7 @@ export class AgentRuntime {
       caches,
       hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),
+      diskSettings: config,
       registry: this.#options.registry,
       pinDirectory: systemPinDirectory,
       // This data is stored outside the agent's directory, because that directory is removed when

@@ -31,6 +31,11 @@ const UNUSED_FILE = 'unused-since'
 const RESERVE_SHARE = 0.1
 const RESERVE_MAX_BYTES = 5 * 2 ** 30
 
+/** Returns the space that backups and checkpoints must leave free on a disk of this size. */
+export function reserveOf(totalBytes: number): number {
+  return Math.min(totalBytes * RESERVE_SHARE, RESERVE_MAX_BYTES)
+}
+
 export interface HolderDeps extends ResticCacheDeps {
   readonly links: VolumeLinks
   /** The directory that contains the repositories. */
@@ -243,7 +248,7 @@ export class Repositories {
 
   async #requireSpace(bytes: number): Promise<void> {
     const { freeBytes, totalBytes } = await this.#deps.largeFiles.space(this.#deps.heldDir)
-    const reserve = Math.min(totalBytes * RESERVE_SHARE, RESERVE_MAX_BYTES)
+    const reserve = reserveOf(totalBytes)
     if (freeBytes - bytes >= reserve) return
     const message = `not enough disk space: backups must leave ${Math.round(reserve / 2 ** 20)} MiB free`
     throw new StatusError('ResourceExhausted', message)

@@ -37,7 +37,10 @@ export async function runScript(
 
 /** Converts the error output of a tool, or the message of a system error. */
 export function copyError(text: string): StatusError {
-  const full = /no space left on device|disk quota exceeded/i.exec(text)
-  if (full) return new StatusError('ResourceExhausted', `the disk is full: ${full[0]}`)
-  return new StatusError('Internal', text.split('\n')[0] ?? '')
+  return diskFullError(text) ?? new StatusError('Internal', text.split('\n')[0] ?? '')
+}
+
+export function diskFullError(text: string): StatusError | undefined {
+  const cause = /no space left on device|disk quota exceeded/i.exec(text)?.[0]
+  return cause ? new StatusError('ResourceExhausted', `the disk is full: ${cause}`) : undefined
 }

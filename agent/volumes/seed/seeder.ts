@@ -85,7 +85,7 @@ export class Seeder {
     step.abort.abort(
       new StatusError(
         'Aborted',
-        'seeding was interrupted by a volume move or backup; deploy again',
+        'seeding was interrupted by a volume move, backup or checkpoint; deploy again',
       ),
     )
     await step.settled

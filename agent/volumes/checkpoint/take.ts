@@ -1,0 +1,200 @@
+// Takes this node's part of a checkpoint: the steps TAKE, PREPARE and FINISH.
+import { dirname } from 'node:path'
+import pLimit from 'p-limit'
+import {
+  type CheckpointOrder,
+  type CheckpointSource,
+  v1,
+  type VolumeReport,
+} from '../../../proto/index.ts'
+import { abortable } from '../../../runtime/abort.ts'
+import { type Clock, sleep } from '../../../runtime/clock.ts'
+import { hasCode, messageOf, StatusError } from '../../../runtime/errors.ts'
+import type { BackupDeps } from '../backup.ts'
+import type { Barrier } from '../barrier.ts'
+import { type CopyPass, diskFullError } from '../local-copy/tools.ts'
+import { requireCurrentData } from '../moved.ts'
+import { whileQuiesced } from '../quiesce.ts'
+import { allFinished } from '../suspension.ts'
+import { requireUnused } from '../workspace.ts'
+import { COMPLETE, hasMarker, removeCopies, requireCopyNames, setMarker } from './copies.ts'
+import { findData } from './data.ts'
+import { SourceCopy } from './source-copy.ts'
+import { requireSpace, type SpaceDeps, usedBytes, whileSpaceLasts } from './space.ts'
+
+const { Step } = v1.CheckpointOrder
+/** If the first pass takes longer than this, a second one shortens the pause. */
+const CATCH_UP_MS = 2_000
+/** The time between further passes, while other nodes are still in their first. */
+const WAITING_MS = 5_000
+/** The pause may last this long, or as long as the first pass. */
+const PAUSE_LIMIT_MS = 600_000
+/** The number of sources that the last pass copies concurrently. */
+const CONCURRENT_SOURCES = 4
+
+export type CheckpointDeps = BackupDeps & SpaceDeps
+
+export interface CheckpointContext {
+  readonly signal: AbortSignal
+  readonly barrier: Barrier | undefined
+  readonly report: (report: Partial<VolumeReport>) => void
+}
+
+/**
+ * @param deps in which each source's volume refers to its data (see withDirectories())
+ * @throws StatusError ResourceExhausted if the copies do not fit, after removing them
+ */
+export async function takeCopies(
+  deps: CheckpointDeps,
+  order: CheckpointOrder,
+  context: CheckpointContext,
+): Promise<void> {
+  requireCopyNames(order.sources)
+  const bytes: Record<string, number> = {}
+  const pending: CheckpointSource[] = []
+  for (const source of order.sources) {
+    // The next task may already have run on the data, so a finished copy must stay as it is.
+    const copy = order.step === Step.FINISH ? await deps.volumes.inspect(source.copy) : undefined
+    const pass = { isInUse: false, signal: context.signal }
+    if (copy && (await hasMarker(deps, copy, COMPLETE)))
+      bytes[copy.name] = await usedBytes(deps, pass, copy.path)
+    else pending.push(source)
+  }
+  try {
+    const copies = await openCopies(deps, pending)
+    const pausedMs = await copyAll(deps, { ...order, sources: pending }, copies, context)
+    for (const each of copies) bytes[each.copy.name] = each.bytes
+    context.report({ checkpoint: { bytes, pausedMs } })
+  } catch (error) {
+    const full = hasCode(error, 'ResourceExhausted') ? error : diskFullError(messageOf(error))
+    // If this fails too, the leader has the copies removed later.
+    if (full) await removeCopies(deps, pending).catch(() => undefined)
+    throw full ?? error
+  }
+}
+
+async function openCopies(
+  deps: CheckpointDeps,
+  sources: readonly CheckpointSource[],
+): Promise<readonly SourceCopy[]> {
+  const { volumes } = deps
+  const copies: SourceCopy[] = []
+  for (const source of sources) {
+    const { volume, directory, dataMark, copy: name } = source
+    await requireCurrentData(deps, [volume], directory || volume, dataMark)
+    const data = await findData(deps, source)
+    if (!data) continue
+    const copy =
+      (await volumes.inspect(name)) ?? (await volumes.create({ name, labels: {}, options: {} }))
+    copies.push(new SourceCopy(deps, source, data, copy))
+  }
+  return copies
+}
+
+/** @returns how long the containers were paused */
+async function copyAll(
+  deps: CheckpointDeps,
+  { step, sources }: CheckpointOrder,
+  copies: readonly SourceCopy[],
+  context: CheckpointContext,
+): Promise<number> {
+  const names = sources.map(({ volume }) => volume)
+  const disk = copies[0] && dirname(dirname(copies[0].copy.path))
+  const first = { isInUse: step !== Step.FINISH, signal: context.signal }
+  // Measuring the data would prolong the outage during FINISH, and PREPARE has already done it.
+  let neededBytes = 0
+  for (const each of first.isInUse ? copies : []) neededBytes += await each.neededBytes(first)
+  if (disk) await requireSpace(deps, disk, neededBytes)
+  const requireStopped = (): Promise<unknown> =>
+    Promise.all(names.map(name => requireUnused(deps.volumes, name)))
+  const progress = (): void =>
+    context.report({ copiedBytes: copies.reduce((sum, each) => sum + each.copiedBytes, 0) })
+
+  const pausedMs = await whileSpaceLasts(deps, disk, context.signal, progress, async signal => {
+    if (step === Step.FINISH) await requireStopped()
+    for (const each of copies) await each.begin({ ...first, signal })
+    if (step === Step.PREPARE) {
+      await copyInUse(copies, signal)
+      return 0
+    }
+    let paused = 0
+    if (step === Step.TAKE)
+      paused = await copyWithPause(deps, names, copies, context.barrier, signal)
+    else await copyLastChanges(copies, signal).then(requireStopped)
+    for (const each of copies) await each.sync({ isInUse: false, signal })
+    return paused
+  })
+
+  if (disk) await requireSpace(deps, disk, 0)
+  if (step !== Step.PREPARE)
+    for (const { copy } of copies) await setMarker(deps, copy, COMPLETE, true)
+  return pausedMs
+}
+
+async function copyInUse(copies: readonly SourceCopy[], signal: AbortSignal): Promise<void> {
+  const pass: CopyPass = { isInUse: true, signal }
+  for (const each of copies) await each.update(pass)
+  for (const each of copies) await each.saveProgress(pass)
+}
+
+function copyLastChanges(copies: readonly SourceCopy[], signal: AbortSignal): Promise<unknown> {
+  const limit = pLimit(CONCURRENT_SOURCES)
+  return allFinished(copies.map(each => limit(() => each.update({ isInUse: false, signal }))))
+}
+
+/** @returns how long the containers were paused */
+async function copyWithPause(
+  deps: CheckpointDeps,
+  pause: readonly string[],
+  copies: readonly SourceCopy[],
+  barrier: Barrier | undefined,
+  signal: AbortSignal,
+): Promise<number> {
+  const sinceMs = deps.clock.monotonic()
+  await copyInUse(copies, signal)
+  const elapsedMs = deps.clock.monotonic() - sinceMs
+  const catchUp = (): Promise<void> => copyInUse(copies, signal)
+  if (elapsedMs > CATCH_UP_MS) await catchUp()
+  const options = {
+    pause,
+    stop: [],
+    limitMs: Math.max(PAUSE_LIMIT_MS, elapsedMs),
+    signal,
+    barrier: barrier && catchingUp(deps.clock, barrier, signal, catchUp),
+    onPhase: () => undefined,
+  }
+  const resumed = new AbortController()
+  let copying: Promise<unknown> = Promise.resolve()
+  try {
+    const copy = (): Promise<unknown> =>
+      (copying = copyLastChanges(copies, AbortSignal.any([signal, resumed.signal])))
+    return (await whileQuiesced(deps, options, copy)).pausedMs
+  } finally {
+    // After a failure, the containers resume without waiting for the tools to exit.
+    resumed.abort()
+    await copying.catch(() => undefined)
+  }
+}
+
+/** Repeats `catchUp` at the first barrier, where a node may wait long for one with more data. */
+function catchingUp(
+  clock: Clock,
+  barrier: Barrier,
+  signal: AbortSignal,
+  catchUp: () => Promise<void>,
+): Barrier {
+  const opened = new AbortController()
+  const cancelled = (): StatusError => new StatusError('Cancelled', 'the operation was cancelled')
+  const waiting = AbortSignal.any([signal, opened.signal])
+  return {
+    async pass(limitMs) {
+      // Unlike the barrier's own signal, this one also aborts if the disk runs out of space.
+      const passing = abortable(barrier.pass(limitMs), signal, cancelled)
+      const open = (): void => opened.abort()
+      passing.then(open, open)
+      while (!waiting.aborted)
+        await sleep(clock, WAITING_MS, waiting).then(catchUp, () => undefined)
+      return passing
+    },
+  }
+}
