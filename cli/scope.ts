@@ -68,9 +68,13 @@ export class Scope {
     }
   }
 
-  /** Makes an interrupt call `handler` instead of aborting the scope's operations. */
-  trapInterrupt(handler: () => void): void {
+  /**
+   * Makes an interrupt call `handler` instead of aborting the scope's operations.
+   * @returns a function that removes the handler
+   */
+  trapInterrupt(handler: () => void): () => void {
     this.#trap = handler
+    return () => (this.#trap = undefined)
   }
 
   /** Aborts all open operations and cancels all timers. */

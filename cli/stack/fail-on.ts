@@ -52,9 +52,16 @@ export async function applyUnlessMarked(
   return { response: await apply(dryRun), dryRun }
 }
 
-/** @throws Failure with Exit.MARKED */
-export function requireUnmarked(steps: readonly StackStep[], flags: FailOnFlags): void {
-  const why = markedStepTexts(steps, fatalMarks(flags))
+/**
+ * @param others fatal marks that belong to no step
+ * @throws Failure with Exit.MARKED
+ */
+export function requireUnmarked(
+  steps: readonly StackStep[],
+  flags: FailOnFlags,
+  others: readonly string[] = [],
+): void {
+  const why = [...others, ...markedStepTexts(steps, fatalMarks(flags))]
   if (why.length === 0) return
   throw new Failure('the plan has steps that --fail-on forbids; nothing was changed', {
     why,

@@ -1,4 +1,5 @@
-import { type DeployStackResponse, type Service, StackChange } from '../../proto/index.ts'
+import { type DeployStackResponse, type Service, StackChange, v1 } from '../../proto/index.ts'
+import { checkpointLines, takesCheckpoint } from '../../services/format/checkpoint.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
 import { countdown, failuresOfAll, type WaitFlags } from '../commands/wait.ts'
@@ -12,6 +13,7 @@ import type { ValueFlags } from '../output/values.ts'
 import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
 import { warnOfImageVolumes } from '../wait/image-volumes.ts'
 import type { WaitGoal } from '../wait/outcome.ts'
+import { checkpointReport } from './checkpoint.ts'
 import { type FailOnFlags, requireUnmarked } from './fail-on.ts'
 import { outcomeFailures } from './outcome.ts'
 import { stepLines, stepReports } from './steps.ts'
@@ -49,22 +51,51 @@ export async function showDeploy(
   flags: ApplyFlags,
   advisesIgnoring = false,
 ): Promise<void> {
-  const isDryRun = flags.dryRun === true
-  const { steps, services, atomic, revision } = response
-  printPlanWarnings(context, response, flags)
-  const title = isDryRun ? `Plan for ${name}` : name
-  const hasChanges = steps.some(isChange)
-  if (flags.format === undefined)
-    context.stdout.write(linesText([title, ...stepLines(steps, flags)]))
-  else {
-    const report = { Stack: name, HasChanges: hasChanges, Steps: stepReports(steps) }
-    context.stdout.write(renderObject(report, flags.format))
-  }
-  if (isDryRun) {
-    requireUnmarked(steps, flags)
-    if (flags.exitCode !== true || !hasChanges) return
+  printPlan(context, name, response, flags)
+  if (flags.dryRun !== true)
+    return awaitDeploy(context, api, name, response, flags, advisesIgnoring)
+  requireUnmarked(response.steps, flags)
+  if (flags.exitCode === true && response.steps.some(isChange))
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
+}
+
+export function printPlan(
+  context: CommandContext,
+  name: string,
+  response: DeployStackResponse,
+  flags: ApplyFlags,
+): void {
+  const { steps, checkpoint } = response
+  printPlanWarnings(context, response, flags)
+  if (flags.format !== undefined) {
+    const report = {
+      Stack: name,
+      HasChanges: steps.some(isChange) || checkpoint?.action === v1.CheckpointPlan.Action.RESTORE,
+      Steps: stepReports(steps),
+      ...(checkpoint && { Checkpoint: checkpointReport(checkpoint) }),
+    }
+    return context.stdout.write(renderObject(report, flags.format))
   }
+  context.stdout.write(
+    linesText([
+      flags.dryRun === true ? `Plan for ${name}` : name,
+      ...stepLines(steps, flags, takesCheckpoint(checkpoint)),
+      ...checkpointLines(checkpoint).map((line, at) => (at === 0 ? line : `  ${line}`)),
+    ]),
+  )
+}
+
+/** Waits until the services of a deploy have converged, and prints the result. */
+export async function awaitDeploy(
+  context: CommandContext,
+  api: Api,
+  name: string,
+  response: DeployStackResponse,
+  flags: WaitFlags,
+  advisesIgnoring = false,
+): Promise<void> {
+  const { steps, services, atomic, revision } = response
+  const hasChanges = steps.some(isChange)
   const left = countdown(context, flags)
   if (flags.detach !== true) await waitForFiles(context, api, services, flags)
   const kept = new Set(

@@ -32,13 +32,17 @@ const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'grou
  * Formats the deploy steps for display, with these markers: `+` new, `~` changed, `=` unchanged,
  * `-` removed, `!` no longer declared but kept.
  */
-export function stepLines(steps: readonly StackStep[], flags: ValueFlags = {}): readonly string[] {
+export function stepLines(
+  steps: readonly StackStep[],
+  flags: ValueFlags = {},
+  hasCheckpoint = false,
+): readonly string[] {
   return inOrder(steps).flatMap(step => {
     const text = stepSummary(step)
     const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
     return [
       text === '' ? head : `${head}   ${text}`,
-      ...effectLines(step).map(line => `               ${line}`),
+      ...effectLines(step, hasCheckpoint).map(line => `               ${line}`),
       ...(step.blocked ? [`             ! cannot start: ${step.blocked}`] : []),
       ...step.marks.map(mark => `             ! ${markText(mark)}`),
       ...shownChanges(step.details, flags).map(detail => `               ${detail}`),

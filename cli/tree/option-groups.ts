@@ -33,7 +33,7 @@ const DEPLOY: FlagGroups = {
   [DEFAULT_HEADING]:
     'name file compose-file env-file profile prune dry-run exit-code fail-on all-warnings format',
   'Image options': 'build push resolve-image with-registry-auth',
-  'Rollout options': `atomic ignore-migration-errors message ${WAIT_FLAGS}`,
+  'Rollout options': `atomic checkpoint ignore-migration-errors message ${WAIT_FLAGS}`,
 }
 
 const INIT: FlagGroups = {

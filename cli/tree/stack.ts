@@ -42,6 +42,16 @@ export const STACK: CommandGroup = {
       load: () => import('../commands/stack/rollback.ts'),
     },
     {
+      name: 'checkpoint',
+      summary: "copy a stack's data, so that a rollback can restore it",
+      load: () => import('../commands/stack/checkpoint.ts'),
+    },
+    {
+      name: 'checkpoints',
+      summary: 'list the checkpoints of a stack',
+      load: () => import('../commands/stack/checkpoints.ts'),
+    },
+    {
       name: 'pin',
       summary: 'pin a revision so that it is never pruned from the history',
       load: shared('stack', () => import('../commands/revision/pin.ts')),

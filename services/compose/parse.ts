@@ -21,6 +21,7 @@ import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
 import { backupSecretKeys } from './x-skein/volume-policy.ts'
 import { type ComposeProject, readProject } from './merge/whole-tree.ts'
+import { readCheckpoint } from './x-skein/checkpoint.ts'
 import { checkServicePlaintext, encryptedSettingIn } from './x-skein/ciphertext.ts'
 import { EXTENSION_KEYS } from './x-skein/extensions.ts'
 import { readPathSettings } from './x-skein/paths.ts'
@@ -150,8 +151,14 @@ function readStack(
   const used = new Set(
     [...services.values()].flatMap(spec => (spec.task?.networks ?? []).map(({ target }) => target)),
   )
+  const checkpointSettings = readCheckpoint(root.get('x-skein')?.given('checkpoint'), {
+    context,
+    services,
+    hasInactiveServices: findings.hasInactiveServices,
+  })
   return {
     name: stack,
+    ...(checkpointSettings && { checkpointSettings }),
     ...writtenName(root, stack, options),
     isAtomic:
       root.get('x-skein')?.only(FILE_EXTRA, EXTENSION_KEYS).get('atomic')?.boolean() ?? false,

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import type {
+  CheckpointSettings,
   ConfigSpecInit,
   ContainerSpecInit,
   MountInit,
@@ -139,6 +140,8 @@ export interface Stack {
    * The value of `x-skein.atomic`. If true, a failure in one service rolls back the whole stack.
    */
   readonly isAtomic: boolean
+  /** The value of `x-skein.checkpoint`, if the file has the key. */
+  readonly checkpointSettings?: CheckpointSettings
   readonly services: ReadonlyMap<string, ServiceSpecInit>
   /** The networks used by the stack's services, including the `default` network. */
   readonly networks: ReadonlyMap<string, DeclaredObject<NetworkSpecInit>>

@@ -75,16 +75,22 @@ export function stepSummary(step: StackStep): string {
   }
 }
 
-/** Says what happens to a service, and where its data is. A 0.5 leader reports no effects. */
-export function effectLines({ effects }: StackStep): readonly string[] {
+/**
+ * Says what happens to a service, and where its data is. A 0.5 leader reports no effects.
+ * @param hasCheckpoint whether the deploy takes a checkpoint
+ */
+export function effectLines({ effects }: StackStep, hasCheckpoint = false): readonly string[] {
   if (!effects) return []
   const { orderReason, interrupts, onFailure, updatedTag, data } = effects
   const order = ORDER_NAMES[effects.order]
   const isUpdate = order === 'start-first' || order === 'stop-first' || order === 'by-member'
+  const failure = FAILURE_NAMES[onFailure]
+  const isDueToData = failure === 'data-may-be-migrated' || failure === 'migration-runs'
   const parts = [
     orderReason === '' ? ORDERS[order] : `${ORDERS[order]}, because ${orderReason}`,
     isUpdate && !interrupts ? 'no interruption' : '',
-    FAILURES[FAILURE_NAMES[onFailure]],
+    FAILURES[failure],
+    hasCheckpoint && isDueToData ? 'to undo it, use skein stack rollback --with-data' : '',
   ]
   return [
     parts.filter(Boolean).join('; '),

@@ -99,7 +99,15 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   'stack services': [['List the services of the shop stack', 'shop']],
   'stack history': [['List the revisions of the shop stack', 'shop']],
   'stack diff': [['Compare revisions 3 and 5', 'shop 3 5']],
-  'stack rollback': [['Preview a rollback to revision 3', '--to 3 --dry-run shop']],
+  'stack rollback': [
+    ['Preview a rollback to revision 3', '--to 3 --dry-run shop'],
+    ['Undo a release, and what it has done to the data', '--with-data shop'],
+  ],
+  'stack checkpoint': [
+    ['Copy the data of the shop stack before a risky change', 'shop'],
+    ['Delete a checkpoint', '--remove 3k9x1c7w shop'],
+  ],
+  'stack checkpoints': [['List the checkpoints that a rollback can restore', 'shop']],
   'stack pin': [['Keep revision 3 regardless of the revision limit', 'shop 3']],
   restart: [
     ['Restart all services of the shop stack', 'shop'],

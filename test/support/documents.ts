@@ -10,5 +10,11 @@ import { systemClock } from '../../runtime/clock.ts'
 export const documents = new DocumentQueue(new DocumentProcess(systemClock), new Registry())
 
 export function documentContext(calls: UserCalls, caller: Caller): DocumentContext {
-  return { control: controlOf(calls, caller), run: documents.runnerFor('') }
+  const { signal } = new AbortController()
+  return {
+    control: controlOf(calls, caller),
+    run: documents.runnerFor(''),
+    clock: systemClock,
+    signal,
+  }
 }

@@ -10,6 +10,7 @@ import { canonicalCidr } from '../../../services/net/ranges.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
+import { confirm } from '../../output/confirm.ts'
 import { expiryExit, poll, waitLimitMs } from '../../wait/poll.ts'
 import { getNetwork } from '../get.ts'
 import { changeService } from '../service/change.ts'
@@ -121,15 +122,6 @@ ${indented(lines)}Applications that trust the proxy by its address must also tru
 
 function indented(lines: readonly string[]): string {
   return lines.map(line => `  ${line}\n`).join('')
-}
-
-async function confirm(context: CommandContext, command: string): Promise<void> {
-  const response = await context.ask('Continue? [y/N] ')
-  if (response === undefined)
-    throw new Failure('cannot prompt for confirmation because no terminal is attached', {
-      next: [`to skip the prompt, run: ${command} --yes`],
-    })
-  if (!/^y(es)?$/i.test(response.trim())) throw new Failure('cancelled; nothing was changed')
 }
 
 async function untilRetired(

@@ -15,6 +15,7 @@ import { choice } from '../../flags/values.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
+import { checkpointForDeploy, withDataRollback } from '../../stack/checkpoint.ts'
 import { applyUnlessMarked, failOnOption, fatalMarks } from '../../stack/fail-on.ts'
 import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
 import { fileListing, overrideWarnings } from '../../stack/file-notes.ts'
@@ -28,6 +29,7 @@ export interface DeployFlags extends ApplyFlags, ReadFlags, LocalFlags {
   readonly prune?: boolean
   readonly force?: boolean
   readonly atomic?: boolean
+  readonly checkpoint?: boolean
   readonly resolveImage?: string
   readonly renewAnonVolumes?: boolean
   readonly ignoreMigrationErrors?: boolean
@@ -79,6 +81,11 @@ export function addDeployOptions(command: Command): Command {
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
     )
     .option('--no-atomic', 'if a service fails, leave the other services on the new version')
+    .option(
+      '--checkpoint',
+      "copy the stack's data first, so that a rollback can restore it (default: if x-skein.checkpoint is set, and a new image or hook runs)",
+    )
+    .option('--no-checkpoint', 'deploy without the checkpoint that the file asks for')
     .option(
       '--ignore-migration-errors',
       'continue if a hook, or a service awaited with service_completed_successfully, exits with an error',
@@ -136,7 +143,10 @@ export async function deploy(
   // The output of a build would bury an earlier warning.
   const { response, dryRun } = await applyUnlessMarked(flags, dryRun => {
     changed.length = 0
-    return applyPlan(plan, api.control, { dryRun })
+    return applyPlan(plan, api.control, {
+      dryRun,
+      checkpoint: request => checkpointForDeploy(context, api, request, flags),
+    })
   })
     .catch(withRemarks)
     .finally(() => printWarnings(context, overrideWarnings(context, project)))
@@ -152,9 +162,11 @@ export async function deploy(
     )
   } catch (error) {
     // An atomic deploy restores the files itself, and a first revision cannot be rolled back.
-    throw dryRun || atomic || response.revision === 1
-      ? error
-      : withChangedFiles(error, stack, changed)
+    const failure =
+      dryRun || atomic || response.revision === 1
+        ? error
+        : withChangedFiles(error, stack, [...new Set(changed)])
+    throw response.checkpoint?.checkpointId ? withDataRollback(failure, stack) : failure
   }
 }
 
@@ -163,6 +175,7 @@ function deployOptions({
   force,
   message = '',
   atomic,
+  checkpoint,
   renewAnonVolumes,
   ignoreMigrationErrors,
   resolveImage,
@@ -172,6 +185,7 @@ function deployOptions({
     prune: prune === true,
     message,
     atomic,
+    ...(checkpoint !== undefined && { checkpoint }),
     ...fatalMarks({ failOn }),
     ...(force === true && { force }),
     ...(renewAnonVolumes === true && { renewAnonymousVolumes: true }),

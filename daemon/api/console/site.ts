@@ -134,6 +134,8 @@ export function routesOf({
   const context = ({ signal }: DockerApiCall, caller: Caller): DocumentContext => ({
     control: control(caller),
     run: documents.runnerFor(caller.person?.name ?? '', signal),
+    clock,
+    signal,
   })
   return {
     'GET /': call => pageOf(call, directory),

@@ -1,8 +1,9 @@
 // Plans and deploys a compose file submitted from the console.
 import type { ComposeDeployRequest } from '../../../proto/console.ts'
 import type { DeployStackResponse } from '../../../proto/index.ts'
-import { ignoreCodes } from '../../../runtime/errors.ts'
+import { ignoreCodes, messageOf, StatusError } from '../../../runtime/errors.ts'
 import { applyPlan } from '../../../services/compose/deploy/apply.ts'
+import { takeCheckpoint } from '../../../services/compose/deploy/checkpoint.ts'
 import { planQueries } from '../../../services/compose/deploy/queries.ts'
 import { SOURCE_LABEL } from '../../../services/compose/stack.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -14,12 +15,24 @@ import type { DocumentContext } from './documents/queue.ts'
  * @throws StatusError that lists each error and its position, one per line
  */
 export async function deployText(
-  { control, run }: DocumentContext,
+  { control, run, clock, signal }: DocumentContext,
   body: unknown,
 ): Promise<DeployStackResponse> {
   const input = { ...parseDeployRequest(body), storedNames: await storedNames(control) }
   const { plan, fileWarnings } = await run('planText', input, planQueries(control))
-  const response = await applyPlan(plan, control, input)
+  const response = await applyPlan(plan, control, {
+    dryRun: input.dryRun,
+    checkpoint: request =>
+      takeCheckpoint(control, request, { clock, signal }).then(
+        ({ checkpoint }) => checkpoint.id,
+        (error: unknown) => {
+          throw new StatusError(
+            'FailedPrecondition',
+            `${messageOf(error)}; nothing was changed; to deploy without a checkpoint, run: skein deploy --no-checkpoint`,
+          )
+        },
+      ),
+  })
   return { ...response, warnings: [...fileWarnings, ...response.warnings] }
 }
 

@@ -1,11 +1,14 @@
 // The second half of every deploy: previews or executes a plan (plan.ts). It parses nothing.
 import type { CallsOf } from '../../../proto/handlers.ts'
 import type {
+  CheckpointStackRequest,
   DeployStackRequest,
   DeployStackResponse,
   ServiceSpec,
   StackStep,
 } from '../../../proto/index.ts'
+import { takesCheckpoint } from '../../format/checkpoint.ts'
+import { markedStepTexts } from '../../model/step-marks.ts'
 import { nameOf, specName } from '../../model/object-names.ts'
 import { shortName } from '../../spec/image.ts'
 import { withSourcePositions } from '../request/error-positions.ts'
@@ -16,6 +19,12 @@ import { emptyPathWarnings, withProjectFiles, withSkippedBuilds } from './steps.
 import { stepsOf } from '../../model/pre-start.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
+export interface ApplyOptions {
+  readonly dryRun: boolean
+  /** Calls takeCheckpoint() with the client's progress and advice, and returns the ID. */
+  readonly checkpoint: (request: CheckpointStackRequest) => Promise<string>
+}
+
 /**
  * Executes the plan, and returns its steps and warnings. A dry run returns what would happen, and
  * changes nothing.
@@ -24,7 +33,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 export async function applyPlan(
   plan: DeployPlan,
   control: Pick<CallsOf<'Control'>, 'deployStack' | 'listServices'>,
-  { dryRun }: { readonly dryRun: boolean },
+  { dryRun, checkpoint }: ApplyOptions,
 ): Promise<DeployStackResponse> {
   const { work, bundles } = plan
   const builtImages = Object.fromEntries((await work?.build(dryRun)) ?? [])
@@ -34,29 +43,52 @@ export async function applyPlan(
   const request = withinRequestLimit({ ...resolved, builtImages, remarkIds, pendingBuilds })
   const send = (
     isDryRun: boolean,
-    pendingMounts: readonly string[] = [],
+    more: Partial<DeployStackRequest> = {},
   ): Promise<DeployStackResponse> =>
-    control.deployStack({ ...request, dryRun: isDryRun, pendingMounts }).catch((error: unknown) => {
+    control.deployStack({ ...request, dryRun: isDryRun, ...more }).catch((error: unknown) => {
       throw withSourcePositions(error, plan.places)
     })
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
   const hasSteps = request.services.some(spec => stepsOf(spec).length > 0)
-  const needsPreview = dryRun || hasSteps || work?.hasSeeds || bundles.length > 0
+  const mayCheckpoint = request.checkpoint ?? request.checkpointSettings?.enabled
+  const needsPreview = dryRun || hasSteps || mayCheckpoint || work?.hasSeeds || bundles.length > 0
   const preview = needsPreview ? await send(true) : undefined
-  // A leader that marks no steps of a plan would also drop `pre_start` without noticing.
-  if (hasSteps && !preview?.marksSteps)
+  // A leader that marks no steps of a plan would also drop these without noticing.
+  if ((hasSteps || mayCheckpoint) && !preview?.marksSteps)
     throw new StatusError(
       'FailedPrecondition',
-      'pre_start requires Skein 0.6 or later on every manager; run: skein upgrade',
+      hasSteps
+        ? 'pre_start requires Skein 0.6 or later on every manager; run: skein upgrade'
+        : 'checkpoints require Skein 0.6 or later on every manager; run skein upgrade, or deploy with --no-checkpoint',
     )
+  const takeIfNeeded = async (first: DeployStackResponse): Promise<string | undefined> => {
+    // Changed files can make a migration run again, which only their comparison shows.
+    const isOpen = work?.hasSeeds && !first.checkpoint
+    const compared = isOpen ? await work.seed(first.steps.filter(isPath), true) : undefined
+    const pendingMounts = compared?.changedMounts ?? []
+    const planned = pendingMounts.length > 0 ? await send(true, { pendingMounts }) : first
+    if (!takesCheckpoint(planned.checkpoint)) return undefined
+    const marked = markedStepTexts(planned.steps, request)
+    if (marked.length > 0) throw new StatusError('FailedPrecondition', marked.join('\n'))
+    const volumes = [...new Set(planned.checkpoint?.covered.map(({ volume }) => volume))]
+    const settings = request.checkpointSettings ?? null
+    return checkpoint({ name: request.name, settings, volumes, forDeploy: true })
+  }
+  // It comes before any file is copied, so a deploy that fails here has changed nothing.
+  const checkpointId = preview && mayCheckpoint && !dryRun && (await takeIfNeeded(preview))
   if (!dryRun) for (const { bundle } of bundles) await work?.upload(bundle)
   // The steps for paths come from the dry run. Copying the files creates their volumes, which
   // should still be reported as new.
   const seeded = preview && (await work?.seed(preview.steps.filter(isPath), dryRun))
   // Only the comparison of the files shows which services their changes would restart.
   const planned =
-    dryRun && seeded?.changedMounts.length ? await send(true, seeded.changedMounts) : preview
-  const response = planned && dryRun ? withSkippedBuilds(planned, plan) : await send(false)
+    dryRun && seeded?.changedMounts.length
+      ? await send(true, { pendingMounts: seeded.changedMounts })
+      : preview
+  const response =
+    planned && dryRun
+      ? withSkippedBuilds(planned, plan)
+      : await send(false, checkpointId ? { checkpointId } : {})
   const paths = withProjectFiles(seeded?.steps ?? response.steps.filter(isPath), plan)
   const standingIds = new Set(response.standingRemarkIds)
   const standing = plan.remarks.filter(({ id }) => standingIds.has(id)).map(({ text }) => text)

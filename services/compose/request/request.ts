@@ -28,6 +28,8 @@ export interface RequestOptions extends FatalMarks {
   readonly source?: ComposeSource | null
   /** Whether the deploy is atomic. Defaults to the setting in the file. */
   readonly atomic?: boolean | undefined
+  /** Whether to take a checkpoint, whatever the file says. */
+  readonly checkpoint?: boolean
 }
 
 /**
@@ -43,6 +45,7 @@ export function deployRequest(stack: Stack, options: RequestOptions): DeployStac
     configs: [...stack.configs.values()].map(part),
     volumes: [...stack.volumes.values()].flatMap(volumePart),
     declaresAtomic: stack.isAtomic,
+    ...(stack.checkpointSettings && { checkpointSettings: stack.checkpointSettings }),
     ...options,
     atomic: options.atomic ?? stack.isAtomic,
   })

@@ -139,6 +139,7 @@ function isSameStack(replayed: Stack, deployed: Stack): boolean {
     [...stack.networks],
     [...stack.volumes],
     stack.isAtomic,
+    stack.checkpointSettings,
     (['secrets', 'configs'] as const).map(part =>
       [...stack[part]].map(([key, each]) => (replayed[part].get(key)?.external ? each.name : each)),
     ),

@@ -2,6 +2,7 @@
 // for at most one job of each other user.
 import pLimit, { type LimitFunction } from 'p-limit'
 import type { Registry } from 'prom-client'
+import type { Clock } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { ResourcePool } from '../../../../runtime/resources.ts'
 import type { Control } from '../../docker/backend.ts'
@@ -21,6 +22,9 @@ type RunJob = <K extends keyof DocumentJobs>(
 export interface DocumentContext {
   readonly control: Control
   readonly run: RunJob
+  readonly clock: Clock
+  /** Aborted when the client disconnects. */
+  readonly signal: AbortSignal
 }
 
 interface UserJobs {

@@ -1,0 +1,57 @@
+import { Command } from 'commander'
+import { type Checkpoint, type ListCheckpointsResponse, v1 } from '../../../proto/index.ts'
+import { coveredText } from '../../../services/format/checkpoint.ts'
+import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
+import type { CommandContext } from '../../context.ts'
+import { ago } from '../../output/ago.ts'
+import { type ListField, renderList } from '../../output/list.ts'
+import { timeReport } from '../../output/report.ts'
+import { explainUnsupported, sizeText } from '../../stack/checkpoint.ts'
+import { addListOptions, type ListFlags } from '../list-options.ts'
+
+// The names of the enum values in numeric order.
+const CAUSES = ['request', 'deploy', 'set aside', 'replacement'] as const
+const STATES = ['taking', 'ready', 'failed', 'taking'] as const
+
+export function command(context: CommandContext): Command {
+  return addListOptions(new Command('checkpoints'))
+    .description('List the checkpoints of a stack, newest first')
+    .argument('<stack>')
+    .action(async (name: string, flags: ListFlags) => {
+      const api = await context.connect()
+      const list = await api.control.listCheckpoints({ name }).catch(explainUnsupported)
+      const fields = checkpointFields(list, context.clock.now(), flags)
+      context.stdout.write(renderList(list.checkpoints.toReversed(), fields, flags))
+    })
+}
+
+function checkpointFields(
+  { defaultId, obstacles }: ListCheckpointsResponse,
+  nowMs: number,
+  { trunc }: ListFlags,
+): readonly ListField<Checkpoint>[] {
+  const timeOf = (each: Checkpoint): number => each.takenAtMs || each.requestedAtMs
+  // Set-aside data is moved, so nothing has measured it.
+  const hasSize = (each: Checkpoint): boolean =>
+    each.state === v1.Checkpoint.State.READY && !isSetAside(each)
+  return [
+    { name: 'ID', value: ({ id }) => (trunc ? shortCheckpointId(id) : id) },
+    { name: 'Taken', value: each => ago(timeOf(each), nowMs) },
+    { name: 'TakenAt', hidden: true, value: each => timeReport(timeOf(each)) ?? '' },
+    { name: 'Revision', value: ({ revision }) => String(revision) },
+    { name: 'Cause', value: ({ cause }) => CAUSES[cause] },
+    { name: 'Size', value: each => (hasSize(each) ? sizeText(each) : '') },
+    { name: 'PausedMs', hidden: true, value: ({ pausedMs }) => String(pausedMs) },
+    { name: 'State', value: ({ state, restore }) => (restore ? 'restoring' : STATES[state]) },
+    {
+      name: 'Default',
+      value: ({ id }) => id === defaultId,
+      inTable: ({ id }) => (id === defaultId ? 'yes' : ''),
+    },
+    { name: 'Data', hidden: trunc, value: ({ data }) => coveredText(data) },
+    {
+      name: 'Problem',
+      value: ({ id, restore, error }) => restore?.problem || obstacles[id] || error,
+    },
+  ]
+}

@@ -1,0 +1,163 @@
+// `stack rollback --with-data` previews, confirms and follows a rollback that the leader runs.
+// @see docs/design/checkpoints.md#rolling-back-with-data
+import { make } from '../../proto/codec.ts'
+import {
+  type Checkpoint,
+  type CheckpointPlan,
+  type DeployStackResponse,
+  type RollBackStackRequest,
+  StackChange,
+  v1,
+} from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { STACK_LABEL } from '../../services/compose/stack.ts'
+import { uncoveredText } from '../../services/format/checkpoint.ts'
+import { shortCheckpointId } from '../../services/model/checkpoint.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
+import type { Api } from '../connection.ts'
+import type { CommandContext } from '../context.ts'
+import { Exit, Failure } from '../failure.ts'
+import { ago } from '../output/ago.ts'
+import { confirm } from '../output/confirm.ts'
+import { withDisplay } from '../output/progress.ts'
+import { linesText } from '../output/table.ts'
+import { type OperationState, waitForOperation } from '../wait/operation.ts'
+import { waitLimitMs } from '../wait/poll.ts'
+import { explainUnsupported, unsupported } from './checkpoint.ts'
+import { requireUnmarked } from './fail-on.ts'
+import { type ApplyFlags, awaitDeploy, printPlan } from './show-deploy.ts'
+
+/** What the leader is doing, by CheckpointRestore.Phase. */
+const PHASES = ['stopping the stack', 'restoring the data', 'putting the replaced data back']
+
+export async function rollBackWithData(
+  context: CommandContext,
+  api: Api,
+  request: RollBackStackRequest,
+  flags: ApplyFlags & { readonly yes?: boolean },
+): Promise<void> {
+  const { name } = request
+  const stack = shellQuote(name)
+  const preview = await api.control.rollBackStack({ ...request, withData: true, dryRun: true })
+  const plan = preview.checkpoint
+  // A 0.5 leader would roll back only the code.
+  if (plan?.action !== v1.CheckpointPlan.Action.RESTORE) throw unsupported()
+  printPlan(context, name, preview, { ...flags, dryRun: true })
+  if (flags.format === undefined)
+    context.stdout.write(linesText(restoreLines(name, plan, context.clock.now())))
+  const stop = `stack ${name}: interruption: all services stop while the data is restored`
+  requireUnmarked(preview.steps, flags, request.failOnInterruption ? [stop] : [])
+  if (flags.dryRun && flags.exitCode)
+    throw new Failure('the plan has changes', { exit: Exit.CHANGES })
+  if (flags.dryRun) return
+  const { checkpointId, revision } = plan
+  const chosen = `--checkpoint ${shortCheckpointId(checkpointId)}${request.revision ? ` --to ${revision}` : ''}`
+  if (!flags.yes) await confirm(context, `skein stack rollback ${chosen} ${stack}`)
+
+  const left = countdown(context, flags)
+  const confirmed = { ...request, withData: true, checkpointId, revision }
+  const begun = await api.control.rollBackStack(confirmed)
+  const setAsideId = begun.checkpoint?.setAsideId
+  if (!setAsideId) throw unsupported()
+  const aside = shortCheckpointId(setAsideId)
+  const afterwards = linesText([
+    `The replaced data is set aside as checkpoint ${aside}.`,
+    `  To undo this rollback: skein stack rollback --checkpoint ${aside} ${stack}`,
+    `  To delete that data:   skein stack checkpoint --remove ${aside} ${stack}`,
+  ])
+  if (flags.detach)
+    return context.stdout.write(
+      `${name} is being rolled back. To follow it, run: skein stack checkpoints ${stack}\n`,
+    )
+  const { nextRevision } = await followRestore(context, api, name, checkpointId, left(), all => {
+    const result = all.find(({ id }) => id === setAsideId)
+    if (result) return result
+    const { error = '' } = all.find(({ id }) => id === checkpointId) ?? {}
+    throw new Failure(`the rollback of ${name} was abandoned, and its data is unchanged`, {
+      why: [error || 'the checkpoint was removed'],
+      next: [`skein stack checkpoints ${stack}`],
+    })
+  })
+  try {
+    const deployed = await deployedState(api, name, begun, nextRevision)
+    await awaitDeploy(context, api, name, deployed, { ...flags, ...left() })
+  } finally {
+    context.stdout.write(afterwards)
+  }
+}
+
+export async function cancelDataRollback(
+  context: CommandContext,
+  api: Api,
+  name: string,
+  flags: WaitFlags,
+): Promise<void> {
+  const { checkpointId } = await api.control.cancelRollback({ name }).catch(explainUnsupported)
+  if (!flags.detach) await followRestore(context, api, name, checkpointId, flags, () => true)
+  const state = flags.detach ? 'is being cancelled' : 'was cancelled, and its data is unchanged'
+  context.stdout.write(`The rollback of ${name} ${state}.\n`)
+}
+
+function restoreLines(name: string, plan: CheckpointPlan, nowMs: number): readonly string[] {
+  const { checkpointId, revision, takenAtMs, covered, uncovered, newerCheckpointId } = plan
+  const time = `${new Date(takenAtMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  const newer = shortCheckpointId(newerCheckpointId)
+  return [
+    `This restores ${revision ? `revision ${revision} with ` : ''}the data of checkpoint ${shortCheckpointId(checkpointId)}.`,
+    `It discards everything written since ${time} (${ago(takenAtMs, nowMs).toLowerCase()}) to:`,
+    ...covered.map(each => `  ${each.name} on ${each.nodeName}`),
+    `Not restored: ${uncoveredText(uncovered)}.`,
+    `All services of ${name} stop while the data is restored.`,
+    'The replaced data is set aside until you remove it, and the checkpoint is used up.',
+    ...(newer
+      ? [
+          `Checkpoint ${newer} is newer, but was taken after a release had failed. To restore it instead, add: --checkpoint ${newer}`,
+        ]
+      : []),
+  ]
+}
+
+/** @param conclude receives the stack's checkpoints once the restore has ended */
+function followRestore<Result>(
+  context: CommandContext,
+  { control }: Api,
+  name: string,
+  id: string,
+  flags: WaitFlags,
+  conclude: (checkpoints: readonly Checkpoint[]) => Result,
+): Promise<Result> {
+  const stack = shellQuote(name)
+  const operation = {
+    name,
+    continues: `${name} is still being rolled back with its data`,
+    next: [`skein stack checkpoints ${stack}`, `skein stack rollback --cancel ${stack}`],
+    async poll(): Promise<OperationState<Result>> {
+      const { checkpoints } = await control.listCheckpoints({ name })
+      const restore = checkpoints.find(each => each.id === id)?.restore
+      if (!restore) return { result: conclude(checkpoints) }
+      const note = [PHASES[restore.phase], restore.problem].filter(Boolean).join(': ')
+      return { note, percent: restore.phase === v1.CheckpointRestore.Phase.STOPPING ? 0 : 50 }
+    },
+  }
+  const timeoutMs = waitLimitMs(context, timeoutOf(flags))
+  return withDisplay(context, flags, display =>
+    waitForOperation(context, operation, { display, timeoutMs }),
+  )
+}
+
+/** Builds the response that the deploy at the end of the rollback would have returned. */
+async function deployedState(
+  { control }: Api,
+  name: string,
+  { steps }: DeployStackResponse,
+  revision: number,
+): Promise<DeployStackResponse> {
+  const services = (await control.listServices({})).services.filter(
+    ({ spec, rollout, oneOff, retiring }) =>
+      spec?.annotations?.labels[STACK_LABEL] === name && !rollout?.hookOf && !oneOff && !retiring,
+  )
+  // Every service starts again, so none of them counts as unchanged.
+  const changed = steps.filter(({ change }) => change !== StackChange.KEEP)
+  const response = { steps: changed, services, revision, unsettledRevision: revision }
+  return make(v1.DeployStackResponse, response)
+}

@@ -1,0 +1,75 @@
+// The top-level `x-skein.checkpoint` key.
+// @see docs/design/checkpoints.md
+import { make } from '../../../proto/codec.ts'
+import {
+  type CheckpointSettings,
+  MountType,
+  type ServiceSpecInit,
+  v1,
+} from '../../../proto/index.ts'
+import { KEEP_MAX } from '../../model/checkpoint.ts'
+import { projectPathName } from '../../model/project-path.ts'
+import type { ComposeContext } from '../context.ts'
+import { keys } from '../key-support.ts'
+import { containerPath, projectDirectory, resolvePath } from '../reader/path.ts'
+import type { ComposeReader } from '../reader/reader.ts'
+import { ANONYMOUS_LABEL, mountsOf, serviceName } from '../stack.ts'
+
+export const CHECKPOINT = keys('keep exclude')
+
+/** A file whose services have been read. */
+interface ReadFile {
+  readonly context: ComposeContext
+  readonly services: ReadonlyMap<string, ServiceSpecInit>
+  readonly hasInactiveServices: boolean
+}
+
+export function readCheckpoint(
+  value: ComposeReader | undefined,
+  file: ReadFile,
+): CheckpointSettings | undefined {
+  return value?.attempt(undefined, () => {
+    if (!value.isMap) return make(v1.CheckpointSettings, { enabled: value.boolean() })
+    value.only(CHECKPOINT)
+    const exclude = (value.given('exclude')?.asList() ?? []).flatMap(entry =>
+      entry.attempt([], () => dataNames(entry, file)),
+    )
+    const keep = value.get('keep')?.integer(1, KEEP_MAX) ?? 0
+    return { enabled: true, keep, exclude: [...new Set(exclude)] }
+  })
+}
+
+/** Converts an entry of `exclude` to the name by which the managers identify the data. */
+function dataNames(
+  entry: ComposeReader,
+  { context, services, hasInactiveServices }: ReadFile,
+): readonly string[] {
+  const { stack, options, volumes, hostPaths } = context
+  const text = entry.text()
+  // The data may belong to a service whose profile is inactive, and that must not fail a deploy.
+  const unmatched = (problem: string): readonly string[] => {
+    if (!hasInactiveServices) entry.fail(problem)
+    entry.warn(`ignored because, with the active profiles, ${problem}`)
+    return []
+  }
+  if (/^[./~]/.test(text)) {
+    const name = projectPathName(projectDirectory(options), resolvePath(text, options, entry))
+    if (hostPaths.some(path => path.name === name)) return [name]
+    return unmatched(`no service mounts ${text} from the project directory`)
+  }
+  const [, key = '', target] = /^([^:]+):(\/.*)$/.exec(text) ?? []
+  if (target === undefined)
+    return [
+      volumes.get(text)?.name ??
+        entry.fail(
+          `volume "${text}" is not declared in the top-level "volumes" section; specify a volume, a relative path such as ./cache, or SERVICE:/TARGET for an anonymous volume`,
+        ),
+    ]
+  if (!context.services?.has(key)) return unmatched(`the file has no service "${key}"`)
+  // A target without a mount may be a VOLUME of the image, which the file does not show.
+  const mount = mountsOf(services.get(key)).find(each => each.target === containerPath(target))
+  if (mount?.volumeLabels?.[ANONYMOUS_LABEL] && mount.source) return [mount.source]
+  if (mount && (mount.type !== MountType.VOLUME || mount.source))
+    entry.fail(`${target} is not an anonymous volume of ${key}; specify the mount's source instead`)
+  return [`${serviceName(stack, key)}:${containerPath(target)}`]
+}
