@@ -3,6 +3,7 @@ import { pluralize } from '../../services/format/counted.ts'
 import { imageText } from '../../services/format/image.ts'
 import { writerName } from '../../services/format/writer.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
+import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { DEPLOY_STATES, resultText } from '../../services/model/deploy-outcome.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { changesBetween } from '../../services/spec/revision-changes.ts'
@@ -59,12 +60,12 @@ export function pairOf(
 /**
  * Returns the columns of a revision list.
  * @param kind only services have an image column, and only stacks have an outcome column
- * @param hasCommits whether the table needs a column for the commits of a Git link
+ * @param revisions decide whether the table needs columns for commits and checkpoints
  */
 export function revisionFields(
   noTrunc: boolean,
   kind: 'service' | 'stack',
-  hasCommits = false,
+  revisions: readonly Revision[] = [],
 ): readonly ListField<RevisionRow>[] {
   const fields: readonly ListField<RevisionRow>[] = [
     { name: 'Revision', value: row => String(row.revision.number) },
@@ -85,9 +86,14 @@ export function revisionFields(
     },
     {
       name: 'Commit',
-      hidden: !hasCommits,
+      hidden: !revisions.some(({ commit }) => commit),
       value: ({ revision }) => revision.commit ?? '',
       inTable: ({ revision: { commit = '' } }) => (noTrunc ? commit : shortCommit(commit)),
+    },
+    {
+      name: 'Checkpoint',
+      hidden: !revisions.some(checkpointText),
+      value: ({ revision }) => checkpointText(revision),
     },
     { name: 'Message', value: row => row.revision.message },
     {
@@ -102,8 +108,14 @@ export function revisionFields(
       value: ({ revision: { outcome } }) => (outcome ? DEPLOY_STATES[outcome.state] : ''),
     },
   ]
-  const omitted = kind === 'service' ? ['Outcome', 'Commit'] : ['Image']
+  const omitted = kind === 'service' ? ['Outcome', 'Commit', 'Checkpoint'] : ['Image']
   return fields.filter(({ name }) => !omitted.includes(name))
+}
+
+/** The checkpoint itself may have expired since, or have been used up. */
+function checkpointText({ checkpointId, restoredCheckpointId }: Revision): string {
+  if (restoredCheckpointId) return `restored ${shortCheckpointId(restoredCheckpointId)}`
+  return checkpointId ? `took ${shortCheckpointId(checkpointId)}` : ''
 }
 
 /**

@@ -6,6 +6,7 @@ import { takeCheckpoint } from '../../services/compose/deploy/checkpoint.ts'
 import {
   CHECKPOINT_ACTIONS,
   coveredText,
+  dataRollbackAdvice,
   UNCOVERED_REASONS,
 } from '../../services/format/checkpoint.ts'
 import { humanSize } from '../../services/format/size.ts'
@@ -96,8 +97,7 @@ export function unsupported(): Failure {
 export function withDataRollback(error: unknown, stack: string): unknown {
   if (!(error instanceof Failure) || error.exit === Exit.INTERRUPTED) return error
   const { message, why, next, exit, cause } = error
-  const advice = `to restore the code and the data from before this deploy, run: skein stack rollback --with-data ${shellQuote(stack)}`
-  return new Failure(message, { why, next: [advice, ...next], exit, cause })
+  return new Failure(message, { why, next: [dataRollbackAdvice(stack), ...next], exit, cause })
 }
 
 /** Converts a plan for `--format json`. See docs/reference/json-output.md. */

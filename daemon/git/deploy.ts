@@ -92,6 +92,7 @@ function deployArguments(request: GitDeployRequest): readonly string[] {
     ['--progress=plain', 'deploy', `--name=${request.stack}`, `--message=${request.message}`],
     ['--atomic', '--prune', '--build', '--resolve-image=never', '--detach'],
     ...(request.force ? ['--force'] : []),
+    ...(request.skipsCheckpoint ? ['--no-checkpoint'] : []),
     ...request.files.map(file => `--file=${file}`),
     ...request.profiles.map(profile => `--profile=${profile}`),
     ...(request.registryAuth === '' ? [] : ['--with-registry-auth']),

@@ -8,6 +8,7 @@ import {
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { isUndecided } from '../../services/model/deploy-outcome.ts'
+import { dataRollbackAdvice } from '../../services/format/checkpoint.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { type LeaderOperation, type OperationPlan, OperationRunner } from '../loops/operations.ts'
 import type { LoopWriter } from '../loops/writer.ts'
@@ -141,6 +142,7 @@ function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
   const previous = revisionOf(tx, link, revision.number - 1)
   const message = [
     attempt.message,
+    ...(revision.checkpointId ? [dataRollbackAdvice(nameOf(link))] : []),
     ...migrationErrorLines(link, revision),
     ...keptVariablesLines(tx, link, revision, previous),
   ].join('\n')

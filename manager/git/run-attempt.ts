@@ -209,8 +209,10 @@ export class AttemptRun {
     const settings = { stack: nameOf(this.#link), files, profiles, ageKey, registryAuth, variables }
     const addresses = (): readonly string[] =>
       this.#deps.store.view(tx => addressesOf(tx, settings.stack))
+    const skipped = this.#current()?.noCheckpointCommit
     const request = {
       ...settings,
+      ...(skipped && commit?.startsWith(skipped) && { skipsCheckpoint: true }),
       addresses,
       force: commit !== undefined && this.#current()?.forcedCommit === commit,
       message,

@@ -30,6 +30,7 @@ export interface GitDeployRequest
   extends Pick<GitSecrets, 'ageKey' | 'registryAuth' | 'variables'> {
   /** Whether a user has accepted the commit's risks. */
   readonly force?: boolean
+  readonly skipsCheckpoint?: boolean
   readonly stack: string
   readonly files: readonly string[]
   readonly profiles: readonly string[]

@@ -6,7 +6,7 @@ import { ANNOTATIONS } from './specs.ts'
 export const GIT_LINK = message<P.GitLink>({
   ...status('id meta publicKey credentialId sourceSecretId paused generation head checkError'),
   ...status('failingSinceMs errorGeneration attempt skippedCommit deployedCommit deployedRevision'),
-  ...status('pin forcedCommit ignoreErrorsCommit reports reportError'),
+  ...status('pin forcedCommit ignoreErrorsCommit noCheckpointCommit reports reportError'),
   spec: message<P.GitLinkSpec>({
     annotations: ANNOTATIONS,
     ...plain('url branch files profiles roles everyMs watch status apiUrl hostKeys caPem'),

@@ -6,6 +6,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
@@ -60,6 +61,11 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
 /** Whether a rollback with data can undo the deploy. */
 export function takesCheckpoint(plan: CheckpointPlan | null | undefined): boolean {
   return plan?.action === Action.TAKE && plan.covered.length > 0
+}
+
+/** Returns the next step after the failure of a deploy that has taken a checkpoint. */
+export function dataRollbackAdvice(stack: string): string {
+  return `to restore the last working version with its data, run: skein stack rollback --with-data ${shellQuote(stack)}`
 }
 
 export function coveredText(data: readonly CheckpointData[]): string {

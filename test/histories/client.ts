@@ -15,9 +15,16 @@ export interface CommandResult {
   readonly output: string
 }
 
+interface ClientMachine {
+  readonly disk: Disk
+  readonly api: Api
+  readonly clock: Clock
+  readonly interrupt?: AbortSignal
+}
+
 export async function runCli(
   argv: readonly string[],
-  { disk, api, clock }: { readonly disk: Disk; readonly api: Api; readonly clock: Clock },
+  { disk, api, clock, interrupt }: ClientMachine,
 ): Promise<CommandResult> {
   let output = ''
   const sink = { write: (text: string) => void (output += text), isTty: false, columns: 200 }
@@ -31,7 +38,7 @@ export async function runCli(
     env: { HOME: '/home/user', NO_COLOR: '1', CI: '1' },
     clock,
     random: seededRandom(1),
-    interrupt: new AbortController().signal,
+    interrupt: interrupt ?? new AbortController().signal,
     version: '0.0.0',
     programDir: '',
     readFile: async path => readOn(disk, path),

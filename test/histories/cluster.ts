@@ -36,6 +36,8 @@ export class SimulatedCluster extends World {
   readonly accepted: DeployStackResponse[] = []
   /** The same for dry runs. */
   readonly previewed: DeployStackResponse[] = []
+  /** Aborting this signal is the user's Ctrl-C. */
+  interrupt: AbortSignal = new AbortController().signal
   readonly #time = new VirtualTime(this.clock)
 
   static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
@@ -74,7 +76,8 @@ export class SimulatedCluster extends World {
 
   /** Runs a command. Files must be given by absolute paths below `root`. */
   async skein(...argv: readonly string[]): Promise<CommandResult> {
-    const machine = { disk: this.clientDisk, api: this.api, clock: this.#time.clientClock() }
+    const { clientDisk: disk, api, interrupt } = this
+    const machine = { disk, api, interrupt, clock: this.#time.clientClock() }
     const { exit, output } = await this.#time.during(runCli(argv, machine))
     return { exit, output: output.replaceAll(this.root, '/srv') }
   }

@@ -3,6 +3,7 @@
 import { groupBy } from '../../runtime/collections.ts'
 import * as tables from '../../services/compose/keys.ts'
 import type { KeySupport, ComposeKeyTable } from '../../services/compose/key-support.ts'
+import { CHECKPOINT } from '../../services/compose/x-skein/checkpoint.ts'
 import { EXTENSION_KEYS, EXTENSIONS } from '../../services/compose/x-skein/extensions.ts'
 import {
   VOLUME_BACKUP,
@@ -17,6 +18,7 @@ import { BACKUP_KEEP } from '../../services/compose/x-skein/retention.ts'
 export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   '': tables.FILE,
   'x-skein': tables.FILE_EXTRA,
+  'x-skein.checkpoint': CHECKPOINT,
   'x-skein.paths.PATH': tables.PATH_EXTRA,
   'include[]': tables.INCLUDE,
   'services.NAME': tables.SERVICE,
@@ -152,6 +154,10 @@ Services on the same network can reach each other by service name, \`container_n
 \`network_mode: service:NAME\`, \`pid:\` and \`ipc:\` share a namespace with another service's container, such as a VPN client. The task runs on
 the same node as that container, starts after it, and is replaced together with it. Publish any ports on the other service. If there are
 several replicas, each one joins the container with the same slot number. Other containers can reach the pair by either service name.
+
+## Checkpoints
+The top-level \`x-skein.checkpoint\` is \`true\`, \`false\`, or a mapping with \`keep\` and \`exclude\`. It makes a deploy copy the stack's data
+first, so that you can [undo a release with its data](../workloads/checkpoints.md).
 
 ## Services that exit
 Unlike in \`docker compose\`, a service without \`restart:\` is restarted whenever it exits, even with code 0.

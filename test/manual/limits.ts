@@ -1,8 +1,11 @@
 // Generates docs/reference/limits.md from the limit tables that the managers enforce.
 import { GIT_LIMITS, mebibytes } from '../../daemon/git/limits.ts'
+import { DATA_MAX } from '../../manager/workloads/checkpoints/take.ts'
+import { SET_ASIDE_MAX } from '../../manager/workloads/stack/undo/begin.ts'
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
 import { BUNDLE_LIMITS } from '../../services/model/bundle.ts'
+import { KEEP_MAX } from '../../services/model/checkpoint.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { table } from './table.ts'
 
@@ -35,6 +38,8 @@ updated, scaled, rolled back and moved to another node.
 ${table(['quantity', 'limit'], rows)}
 
 The changes of one \`stack deploy\` are limited to 1.5 MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
+
+A [checkpoint](../workloads/checkpoints.md) covers at most ${DATA_MAX} volumes and paths, counting each node's copy. A stack can \`keep\` ${KEEP_MAX} checkpoints, and the set-aside data of ${SET_ASIDE_MAX} rollbacks.
 
 A stack can run 20 [one-off commands](../workloads/run.md) at a time, and keeps the results of about 20 detached ones.
 

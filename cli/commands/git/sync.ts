@@ -13,6 +13,7 @@ interface SyncFlags extends WaitFlags {
   readonly force?: boolean
   readonly commit?: string
   readonly ignoreMigrationErrors?: boolean
+  readonly checkpoint?: boolean
   readonly cancel?: boolean
 }
 
@@ -34,11 +35,12 @@ export function command(context: CommandContext): Command {
       '--ignore-migration-errors',
       'continue if a migration or hook exits with an error (implied by a --commit that has worked before)',
     )
+    .option('--no-checkpoint', 'deploy without the checkpoint that the Compose file asks for')
     .addOption(
       new Option(
         '--cancel',
         'end the build or image wait of a sync or push, and skip its commit',
-      ).conflicts(['commit', 'force', 'ignoreMigrationErrors']),
+      ).conflicts(['commit', 'force', 'ignoreMigrationErrors', 'checkpoint']),
     )
     .action((stack: string, flags: SyncFlags) =>
       flags.cancel
@@ -60,6 +62,7 @@ async function sync(
     ...(commit !== undefined && { commit }),
     ...(flags.force && { force: true }),
     ...(flags.ignoreMigrationErrors && { ignoreMigrationErrors: true }),
+    ...(flags.checkpoint === false && { noCheckpoint: true }),
   }
   const link = (await api.control.syncGit(request)).status?.link
   if (link && !flags.detach) await waitForAttempt(context, api, link, flags)

@@ -23,7 +23,6 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
       const rows = revisionRows(revisions, nodes, context.clock.now()).map(row =>
         isTable ? { ...row, changes: shownChanges(row.changes, flags) } : row,
       )
-      const hasCommits = revisions.some(({ commit }) => commit)
-      context.stdout.write(renderList(rows, revisionFields(!flags.trunc, kind, hasCommits), flags))
+      context.stdout.write(renderList(rows, revisionFields(!flags.trunc, kind, revisions), flags))
     })
 }

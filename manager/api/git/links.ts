@@ -56,8 +56,13 @@ export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs, calle
   // The user has seen the risks of the rejected commit, but not those of a newer one.
   const forcedCommit = force ? (pin?.commit ?? link.attempt?.commit ?? '') : ''
   const base = withoutPreparation(link, 'superseded by a sync', nowMs)
-  const next = withIgnoredErrors(tx, withPin(base, pin), request)
-  tx.update('link', { ...next, forcedCommit, generation: link.generation + 1 })
+  const { noCheckpointCommit: _earlier, ...next } = withIgnoredErrors(
+    tx,
+    withPin(base, pin),
+    request,
+  )
+  const skipped = request.noCheckpoint && { noCheckpointCommit: pin?.commit ?? link.head }
+  tx.update('link', { ...next, ...skipped, forcedCommit, generation: link.generation + 1 })
 })
 
 export const pauseGit = changing((tx, _link, { stack }, nowMs) => {

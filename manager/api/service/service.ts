@@ -32,6 +32,7 @@ import {
 } from '../../workloads/admission/revision.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { pauseLink, renewPause } from '../../git/stack-changes.ts'
+import { noCheckpointWarnings } from '../../workloads/checkpoints/warnings.ts'
 import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { withMovedRoutes } from '../../workloads/stack/handover/routes.ts'
 import { requireNoRemoval } from '../../workloads/stack/lifecycle/removal.ts'
@@ -167,6 +168,7 @@ export async function updateService(
       ...moves,
       ...reserveNamesAfter(tx, service),
       ...autoscaleWarnings(service, next),
+      ...(requested ? noCheckpointWarnings(tx, service, next) : []),
       ...(request.rollback
         ? pauseLink(tx, stackOf(service), reason, nowMs)
         : renewPause(tx, stackOf(service), nowMs)),

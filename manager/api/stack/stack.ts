@@ -27,6 +27,7 @@ import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/model/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
 import { requireNoRollback } from '../../workloads/checkpoints/records.ts'
+import { setAsideWarnings } from '../../workloads/checkpoints/warnings.ts'
 import { declaredAt, revisionAt } from '../../workloads/stack/history/revisions.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/model/labels.ts'
 import { referredBy } from '../../workloads/stack/lifecycle/leaving.ts'
@@ -305,7 +306,10 @@ export async function removeStack(
 ): Promise<RemoveStackResponse> {
   const id = newId(deps.random)
   const removed = await deps.store.update(tx => {
-    const warnings = pauseLink(tx, request.name, 'the stack was removed', deps.clock.now())
+    const warnings = [
+      ...pauseLink(tx, request.name, 'the stack was removed', deps.clock.now()),
+      ...setAsideWarnings(tx, request.name),
+    ]
     forgetRevisions(tx, request.name)
     return { ...removeFrom(deps, tx, request.name, id), warnings }
   })

@@ -7,6 +7,7 @@ import {
   type CheckpointStackResponse,
   v1,
 } from '../../../proto/index.ts'
+import { abortable } from '../../../runtime/abort.ts'
 import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { hasCode, StatusError } from '../../../runtime/errors.ts'
 
@@ -55,24 +56,19 @@ async function untilFinished(
   id: string,
   { clock, signal }: CheckpointWait,
 ): Promise<Checkpoint | undefined> {
-  let onAbort = (): void => undefined
-  const aborted = new Promise<undefined>(resolve => (onAbort = () => resolve(undefined)))
-  signal.addEventListener('abort', onAbort)
-  try {
-    for (let respondedMs = clock.monotonic(); ; ) {
-      signal.throwIfAborted()
+  const cancelled = (): StatusError => new StatusError('Cancelled', 'the checkpoint was cancelled')
+  for (let respondedMs = clock.monotonic(); ; ) {
+    try {
       const listing = control.listCheckpoints({ name, waitForId: id })
-      const response = await Promise.race([listing, aborted]).catch((error: unknown) => {
-        const isTransient = hasCode(error, 'Unavailable', 'DeadlineExceeded', 'Aborted')
-        if (!isTransient || clock.monotonic() > respondedMs + OUTAGE_MS) throw error
-      })
+      const { checkpoints } = await abortable(listing, signal, cancelled)
+      const found = checkpoints.find(each => each.id === id)
+      if (found?.state !== State.TAKING) return found
+      respondedMs = clock.monotonic()
+    } catch (error) {
       signal.throwIfAborted()
-      const found = response?.checkpoints.find(each => each.id === id)
-      if (response && found?.state !== State.TAKING) return found
-      if (response) respondedMs = clock.monotonic()
-      else await sleep(clock, RETRY_MS, signal)
+      const isTransient = hasCode(error, 'Unavailable', 'DeadlineExceeded', 'Aborted')
+      if (!isTransient || clock.monotonic() > respondedMs + OUTAGE_MS) throw error
+      await sleep(clock, RETRY_MS)
     }
-  } finally {
-    signal.removeEventListener('abort', onAbort)
   }
 }

@@ -17,7 +17,7 @@ const EXPLAINED = new Set(['routes', 'schedule', 'before', 'after'])
 export function lostFeatures(
   replicas: readonly ExportedReplica[],
   { services, networks }: ComposeSections,
-  { volumes }: StackSnapshot,
+  { volumes, checkpoint }: StackSnapshot,
 ): readonly string[] {
   const mounts = replicas.flatMap(({ container }) => container.mounts)
   const mounted = new Set(mounts.map(mount => volumeOfMount(mount)?.name))
@@ -37,6 +37,11 @@ export function lostFeatures(
     ...Object.entries(networks)
       .filter(([, declared]) => Reflect.get(declared ?? {}, 'external'))
       .map(([key]) => `${key}: the network does not reach the services that stay in the cluster.`),
+    ...(checkpoint?.enabled
+      ? [
+          'No checkpoint is taken before an update, so nothing undoes what a release does to the data.',
+        ]
+      : []),
     ...(hasSubpaths ? ['Mounting a part of a volume requires Docker Engine 26 or later.'] : []),
     'Networks are bridges on one host instead of overlay networks. They have no virtual IP addresses, so names also resolve to unhealthy containers.',
     'Nothing replaces an unhealthy container or a lost host. Updates stop a container before they start its replacement, and are not rolled back.',

@@ -2,6 +2,7 @@
 // the exported file unmodified is a no-op.
 import { Document, Scalar, visit } from 'yaml'
 import {
+  type CheckpointSettings,
   type Config,
   DependencyCondition,
   type Network,
@@ -13,6 +14,7 @@ import {
 import { nameOf, specName } from '../../model/object-names.ts'
 import { policyOf } from '../../model/volume-policy.ts'
 import { plainValue } from '../file/plain-value.ts'
+import { writeCheckpoint } from '../x-skein/checkpoint.ts'
 import { writeVolumePolicy } from '../x-skein/volume-policy.ts'
 import { ComposeKeyMap } from './names.ts'
 import { declaredNetwork, declaredVolume } from './objects.ts'
@@ -37,6 +39,8 @@ export interface ComposeExportObjects {
   readonly leaving: ReadonlySet<string>
   /** The value of `x-skein.atomic`. Defaults to false. */
   readonly atomic?: boolean
+  /** The value of `x-skein.checkpoint`, if the stack has one. */
+  readonly checkpoint?: CheckpointSettings | null
 }
 
 /** Generates the text of a compose file for a stack. @param services the stack's services */
@@ -64,7 +68,7 @@ export interface ComposeSections {
 export function composeSections(
   stack: string,
   specs: readonly ServiceSpec[],
-  { networks, secrets, configs, volumes = [], leaving, atomic }: ComposeExportObjects,
+  { networks, secrets, configs, volumes = [], leaving, atomic, checkpoint }: ComposeExportObjects,
 ): ComposeSections {
   const names = new ComposeKeyMap(stack, specs, networks)
   const tasks = specs.flatMap(({ task }) => task ?? [])
@@ -96,7 +100,7 @@ export function composeSections(
   )
   return {
     name: stack,
-    'x-skein': { atomic },
+    'x-skein': { atomic, checkpoint: writeCheckpoint(checkpoint, specs, volumes, names) },
     services: Object.fromEntries(
       specs.map(spec => [names.service(specName(spec)), serviceSection(spec, context)]),
     ),

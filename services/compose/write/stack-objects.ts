@@ -38,5 +38,6 @@ export async function readExportedStack(
   const record = stacks.find(each => nameOf(each.stack) === stack)?.stack
   const leaving = new Set(record?.leaving.map(({ id }) => id))
   const atomic = record?.atomic === true
-  return { stack, services, networks, secrets, configs, volumes, leaving, atomic }
+  const checkpoint = record?.checkpointSettings ?? null
+  return { stack, services, networks, secrets, configs, volumes, leaving, atomic, checkpoint }
 }

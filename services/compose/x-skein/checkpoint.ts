@@ -3,17 +3,25 @@
 import { make } from '../../../proto/codec.ts'
 import {
   type CheckpointSettings,
+  type Mount,
   MountType,
+  type ServiceSpec,
   type ServiceSpecInit,
   v1,
+  type Volume,
 } from '../../../proto/index.ts'
+import { PATH_LABEL, volumeOfMount } from '../../model/bound-volume.ts'
 import { KEEP_MAX } from '../../model/checkpoint.ts'
+import { nameOf, specName } from '../../model/object-names.ts'
 import { projectPathName } from '../../model/project-path.ts'
 import type { ComposeContext } from '../context.ts'
 import { keys } from '../key-support.ts'
 import { containerPath, projectDirectory, resolvePath } from '../reader/path.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { ANONYMOUS_LABEL, mountsOf, serviceName } from '../stack.ts'
+import type { ComposeKeyMap } from '../write/names.ts'
+import { explicit, pruned } from '../write/values.ts'
+import { volumeName } from './volumes.ts'
 
 export const CHECKPOINT = keys('keep exclude')
 
@@ -53,9 +61,12 @@ function dataNames(
     return []
   }
   if (/^[./~]/.test(text)) {
-    const name = projectPathName(projectDirectory(options), resolvePath(text, options, entry))
-    if (hostPaths.some(path => path.name === name)) return [name]
-    return unmatched(`no service mounts ${text} from the project directory`)
+    const path = resolvePath(text, options, entry)
+    const name = projectPathName(projectDirectory(options), path)
+    if (hostPaths.some(each => each.name === name)) return [name]
+    // An exported file has the host path in place of a relative one.
+    const isMounted = [...services.values()].flatMap(mountsOf).some(each => each.source === path)
+    return isMounted ? [path] : unmatched(`no service mounts ${text}`)
   }
   const [, key = '', target] = /^([^:]+):(\/.*)$/.exec(text) ?? []
   if (target === undefined)
@@ -72,4 +83,32 @@ function dataNames(
   if (mount && (mount.type !== MountType.VOLUME || mount.source))
     entry.fail(`${target} is not an anonymous volume of ${key}; specify the mount's source instead`)
   return [`${serviceName(stack, key)}:${containerPath(target)}`]
+}
+
+/** Entries for data that the services no longer mount are left out, because they would be errors. */
+export function writeCheckpoint(
+  settings: CheckpointSettings | null | undefined,
+  specs: readonly ServiceSpec[],
+  volumes: readonly Volume[],
+  names: ComposeKeyMap,
+): unknown {
+  if (!settings?.enabled) return settings ? explicit(false) : undefined
+  const { keep, exclude } = settings
+  const pathOf = (mount: Mount): string | undefined =>
+    volumes.find(each => nameOf(each) === volumeOfMount(mount)?.name)?.spec?.annotations?.labels[
+      PATH_LABEL
+    ]
+  const entries = (name: string): readonly string[] =>
+    specs.flatMap(spec => {
+      const service = specName(spec)
+      if (name.startsWith(`${service}:`)) return names.service(service) + name.slice(service.length)
+      return (spec.task?.container?.mounts ?? []).flatMap(mount => {
+        if (mount.type === MountType.VOLUME)
+          return volumeName(mount) === name ? names.key(name) : []
+        return mount.source === name || pathOf(mount) === name ? mount.source : []
+      })
+    })
+  return (
+    pruned({ keep: keep || undefined, exclude: [...new Set(exclude.flatMap(entries))] }) ?? true
+  )
 }

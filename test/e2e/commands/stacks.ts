@@ -69,6 +69,30 @@ export const STACKS: readonly CommandScenario[] = [
     await c.ok('shop', /Rolling back to revision 4\n.*shop_c: 1 of 1/s)
     await c.fails('--to 1 nope', /nope/)
   }),
+  scenario('stack checkpoint', async c => {
+    const app = {
+      image: 'skein/tools:1',
+      init: true,
+      command: ['sleep', '100000'],
+      volumes: ['data:/data'],
+    }
+    const file = c.file('notes.yml', JSON.stringify({ services: { app }, volumes: { data: {} } }))
+    await c.skein(`stack deploy -c ${file} notes`)
+    await c.ok('notes', /Took checkpoint \w+ of revision 1 .*covered: notes_data on h\d/s)
+    await c.skein('stack rollback --with-data --yes notes')
+    const setAside = (await c.skein('stack checkpoints -q notes')).trim()
+    await c.fails(`--remove ${setAside} notes`, /--yes/)
+    await c.ok(
+      `--remove ${setAside} --yes notes`,
+      /This deletes the data that a rollback set aside/,
+    )
+    await c.fails('shop', /no local data/)
+  }),
+  scenario('stack checkpoints', async c => {
+    await c.ok('notes', /^ID +TAKEN[^\n]*\n$/)
+    await c.skein('stack rm notes')
+    await c.fails('nope', /nope/)
+  }),
   scenario('restart', async c => {
     await c.ok('shop', /shop_c: 1 of 1/)
     await c.ok('shop_a', /shop_a: 1 of 1/)

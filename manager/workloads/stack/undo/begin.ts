@@ -32,7 +32,7 @@ import { stopServices } from '../lifecycle/stop.ts'
 const { State } = v1.Checkpoint
 
 /** Set-aside data never expires, so this bounds the size of a stack's record. */
-const SET_ASIDE_MAX = 16
+export const SET_ASIDE_MAX = 16
 
 type RollbackChoice = Pick<RollBackStackRequest, 'revision' | 'checkpointId'>
 

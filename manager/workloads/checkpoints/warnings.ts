@@ -1,0 +1,33 @@
+// Warnings for changes that bypass or end a stack's checkpoints.
+import type { Service } from '../../../proto/index.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { isSetAside } from '../../../services/model/checkpoint.ts'
+import { hasSameImage } from '../../../services/model/same-tasks.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { stackOf } from '../revisions/stacks.ts'
+
+/** Only a deploy takes the checkpoint that the stack's file asks for. */
+export function noCheckpointWarnings(
+  tx: ReadTx,
+  before: Service,
+  after: Service | undefined,
+): readonly string[] {
+  const name = stackOf(before) ?? ''
+  if (!after || hasSameImage(before.spec?.task, after.spec?.task)) return []
+  if (!tx.byName('stack', name)[0]?.checkpointSettings?.enabled) return []
+  return [
+    `a service update takes no checkpoint, although stack ${name} has x-skein.checkpoint; next time, use skein deploy, or first run: skein stack checkpoint ${shellQuote(name)}`,
+  ]
+}
+
+/** Removing a stack deletes its checkpoints, but not the volumes that a rollback has set aside. */
+export function setAsideWarnings(tx: ReadTx, stack: string): readonly string[] {
+  const data = (tx.byName('stack', stack)[0]?.checkpoints ?? [])
+    .filter(isSetAside)
+    .flatMap(each => each.data)
+  const kept = new Set(data.map(({ copy }) => copy).filter(copy => tx.byName('volume', copy)[0]))
+  if (kept.size === 0) return []
+  return [
+    `the data that rollbacks set aside is kept; to delete it, run: skein volume rm ${[...kept].map(shellQuote).join(' ')}`,
+  ]
+}

@@ -1,0 +1,228 @@
+// Goal: the commands take, list and restore checkpoints, and say what they do beforehand.
+// Method: run the real CLI against simulated nodes.
+import t from 'tap'
+import { Exit } from '../../cli/failure.ts'
+import { TaskState } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { composeText } from '../../services/compose/write/compose-text.ts'
+import { readExportedStack } from '../../services/compose/write/stack-objects.ts'
+import { aShop, type Shop, shopFile, WATCHED_MS } from './checkpoint-fixture.ts'
+import { STACK } from './cluster.ts'
+
+const all = (value: string) => [value, value, value]
+const withKey = (version: number, value = 'true') => ({
+  'compose.yml': `x-skein: { checkpoint: ${value} }\n${shopFile(version)['compose.yml']}`,
+})
+
+function crashOn({ cluster }: Shop, image: string): void {
+  for (const node of cluster.nodes)
+    node.onReport = (task, state) => {
+      if (state === TaskState.RUNNING && task.spec?.container?.image.startsWith(image))
+        cluster.clock.after(500, () => node.report(task, TaskState.FAILED))
+    }
+}
+
+/** Makes a step fail on n2 in a way that the leader retries, until the returned function is called. */
+function stall({ cluster }: Shop, step: string): () => void {
+  const checkpoints = cluster.nodes[1]?.checkpoints
+  if (!checkpoints) throw new Error('the shop needs two nodes')
+  checkpoints.onStep = name => {
+    if (name === step) throw new StatusError('Unavailable', 'the engine is restarting')
+  }
+  return () => (checkpoints.onStep = () => undefined)
+}
+
+/** Returns the arguments of the command that follows `label` in the output. */
+function advised(output: string, label: string): string[] {
+  return new RegExp(`${label} +skein (.*)`).exec(output)?.[1]?.split(' ') ?? []
+}
+
+t.test('the printed commands undo a failed release, and then the rollback', async t => {
+  const shop = await aShop(t)
+  const { cluster } = shop
+  await cluster.run(WATCHED_MS)
+  crashOn(shop, 'site:2')
+  const failed = await cluster.deploy(withKey(2))
+  t.equal(failed.exit, Exit.PAUSED)
+  t.match(failed.output, /Took checkpoint \w{8} of revision 1 \(3MB/)
+  t.match(failed.output, 'on the data; to undo it, use skein stack rollback --with-data')
+  shop.write('two')
+
+  const command = advised(failed.output, 'with its data, run:')
+  const unconfirmed = await cluster.skein(...command)
+  t.match(unconfirmed.output, /discards everything written since .* ago\) to:\n {2}app_db on n2\n/)
+  t.match(unconfirmed, { exit: Exit.FAILED, output: /no terminal/ })
+  t.equal((await cluster.skein(...command, '--dry-run', '--yes')).exit, 0)
+  const marked = await cluster.skein(...command, '--yes', '--fail-on', 'interruption')
+  t.equal(marked.exit, Exit.MARKED)
+  t.same(shop.read(), all('two'), 'nothing has changed yet')
+
+  const undone = await cluster.skein(...advised(unconfirmed.output, 'the prompt, run:'))
+  t.match(undone, { exit: 0, output: 'app is up.' })
+  t.same([shop.read(), shop.images()], [all('one'), ['site:1', 'store:1']])
+  const history = await cluster.skein('stack', 'history', '--format', '{{.Checkpoint}}', STACK)
+  t.match(history.output, /^restored (\w{8})\ntook \1\n\n$/)
+  const removal = await cluster.skein(...advised(undone.output, 'delete that data:'))
+  t.match(removal, { exit: Exit.FAILED, output: /on n2 \(was app_db\).*no terminal/s })
+
+  crashOn(shop, 'none')
+  const redone = await cluster.skein(...advised(undone.output, 'undo this rollback:'), '--yes')
+  t.equal(redone.exit, 0)
+  t.same([shop.read(), shop.images()], [all('two'), ['site:2', 'store:1']])
+  const removed = await cluster.skein('stack', 'rm', STACK)
+  t.match(removed.output, /set aside is kept; to delete it, run: skein volume rm app_db\S+ /)
+})
+
+t.test('an atomic deploy that is rolled back prints the rollback with data', async t => {
+  const shop = await aShop(t)
+  await shop.cluster.run(WATCHED_MS)
+  crashOn(shop, 'site:2')
+  const { exit, output } = await shop.cluster.deploy(shopFile(2), '--atomic', '--checkpoint')
+  t.equal(exit, Exit.ROLLED_BACK)
+  shop.write('two')
+  t.equal((await shop.cluster.skein(...advised(output, 'its data, run:'), '--yes')).exit, 0)
+  t.same([shop.read(), shop.images()], [all('one'), ['site:1', 'store:1']])
+})
+
+t.test('the plan says what a checkpoint covers', async t => {
+  const { cluster } = await aShop(t)
+  const plan = async (files: Record<string, string>, ...flags: string[]) =>
+    (await cluster.deploy(files, '--dry-run', ...flags)).output
+  t.match(await plan(shopFile(2)), /\nNo checkpoint: .*checkpoint: true.*\n$/)
+  t.notMatch(await plan(shopFile(1)), /checkpoint/i)
+  t.notMatch(await plan(withKey(2, 'false')), /No checkpoint/)
+  t.match(await plan(withKey(2), '--no-checkpoint'), /\nNo checkpoint \(--no-checkpoint\).*\n$/)
+  const excluding = withKey(2, '{ keep: 3, exclude: [./uploads, "web:/index"] }')
+  t.match(
+    await plan(excluding),
+    `Checkpoint before the deploy: app_db on n2
+  the containers that mount this data are paused briefly
+  not covered: ./uploads (excluded by the file); app_web:/index (excluded by the file); databases`,
+  )
+  const json = await plan(withKey(2, '{ exclude: [db] }'), '--format', 'json')
+  t.match(JSON.parse(json.trim().split('\n').at(-1) ?? '').Checkpoint, {
+    Action: 'take',
+    Covered: [{ Name: './uploads', Node: 'n1' }],
+    Uncovered: [{ Name: 'app_db', Reason: 'excluded' }],
+  })
+  for (const entry of ['app_db', './upload', 'www:/index', 'db:/db'])
+    t.match(
+      await plan(withKey(2, `{ exclude: ["${entry}"] }`)),
+      /Error: .*compose.yml:1:\d+: x-skein.checkpoint.exclude\[0\]: /,
+      entry,
+    )
+  t.same(
+    cluster.nodes.flatMap(({ checkpoints }) => checkpoints.steps),
+    [],
+    'no copy was made',
+  )
+})
+
+t.test(
+  'the settings survive an export, and a service update says that it ignores them',
+  async t => {
+    const { cluster } = await aShop(t)
+    await cluster.deploy(withKey(1, '{ keep: 3, exclude: [db, ./uploads, "web:/index"] }'))
+    const objects = await cluster.during(readExportedStack(cluster.api.control, STACK))
+    const exported = composeText(STACK, objects.services, objects)
+    const { output } = await cluster.deploy(
+      { 'compose.yml': exported },
+      '--checkpoint',
+      '--dry-run',
+    )
+    t.match(exported, 'keep: 3')
+    t.match(output, 'No checkpoint: the stack has no local data to copy')
+    const update = (...flags: string[]) =>
+      cluster.skein('service', 'update', '-d', ...flags, 'app_web')
+    t.notMatch((await update('--env-add', 'A=1')).output, 'checkpoint')
+    t.match((await update('--image', 'site:2')).output, 'a service update takes no checkpoint')
+  },
+)
+
+t.test('a deploy without its checkpoint changes nothing', async t => {
+  const shop = await aShop(t)
+  const { cluster } = shop
+  const marked = await cluster.deploy(withKey(2), '--fail-on', 'interruption')
+  t.equal(marked.exit, Exit.MARKED)
+  t.same((await shop.list()).checkpoints, [], '--fail-on comes first')
+
+  stall(shop, 'TAKE')
+  const late = await cluster.deploy(withKey(2), '--timeout', '3s')
+  t.match(late, { exit: Exit.TIMEOUT, output: 'the checkpoint was cancelled' })
+  t.same((await shop.list()).checkpoints, [])
+  const interrupt = new AbortController()
+  cluster.interrupt = interrupt.signal
+  cluster.clock.after(3_000, () => interrupt.abort())
+  t.match(await cluster.deploy(withKey(2)), { exit: Exit.INTERRUPTED, output: 'was cancelled' })
+  t.same((await shop.list()).checkpoints, [])
+  cluster.interrupt = new AbortController().signal
+
+  const failed = await cluster.deploy(withKey(2))
+  t.equal(failed.exit, Exit.FAILED)
+  t.match(failed.output, /nothing was changed\n.*n2.*engine is restarting\n.*--no-checkpoint/)
+  t.same([cluster.accepted.length, shop.images()], [1, ['site:1', 'store:1']])
+  t.equal((await cluster.deploy(withKey(2), '--no-checkpoint')).exit, 0)
+  t.same(shop.images(), ['site:2', 'store:1'])
+})
+
+t.test('a deploy waits for its checkpoint while the managers are unavailable', async t => {
+  const { cluster } = await aShop(t)
+  const { control } = cluster.api
+  const { listCheckpoints } = control
+  let failures = 3
+  const flaky: typeof listCheckpoints = request =>
+    failures-- > 0
+      ? Promise.reject(new StatusError('Unavailable', 'no leader'))
+      : listCheckpoints(request)
+  Object.assign(control, { listCheckpoints: flaky })
+  t.match(await cluster.deploy(withKey(2)), { exit: 0, output: 'Took checkpoint' })
+})
+
+t.test('a leader of 0.5 neither deploys without the checkpoint nor restores only code', async t => {
+  const { cluster } = await aShop(t)
+  await cluster.deploy(shopFile(2))
+  const { control } = cluster.api
+  const { deployStack, rollBackStack } = control
+  const earlier: Pick<typeof control, 'deployStack' | 'rollBackStack'> = {
+    deployStack: async ({ checkpointSettings: _ignored, ...request }) => ({
+      ...(await deployStack(request)),
+      marksSteps: false,
+    }),
+    rollBackStack: request => rollBackStack({ ...request, withData: false }),
+  }
+  Object.assign(control, earlier)
+  const rejected = { exit: Exit.FAILED, output: 'checkpoints require Skein 0.6' }
+  t.match(await cluster.deploy(withKey(3)), rejected)
+  t.match(await cluster.skein('stack', 'rollback', '--with-data', '--to=1', '-y', STACK), rejected)
+  const history = await cluster.skein('stack', 'history', '-q', STACK)
+  t.equal(history.output, '2\n1\n')
+})
+
+t.test(
+  'a checkpoint on request is listed, survives a cancelled rollback, and is removed',
+  async t => {
+    const shop = await aShop(t)
+    const stack = (...args: string[]) => shop.cluster.skein('stack', ...args, STACK)
+    const taken = await stack('checkpoint')
+    t.match(taken.output, 'covered: app_db on n2; ./uploads on n1; app_web:/index on n1\n')
+    const listed = JSON.parse((await stack('checkpoints', '--format', 'json')).output)
+    t.match(listed, { Revision: '1', Cause: 'request', Size: '3MB', State: 'ready', Default: true })
+    shop.write('two')
+
+    const resume = stall(shop, 'EXCHANGE')
+    const waiting = await stack('rollback', '--checkpoint', listed.ID, '--yes', '--timeout', '20s')
+    t.match(waiting, { exit: Exit.TIMEOUT, output: /engine is restarting.*rollback --cancel app/s })
+    t.match((await stack('checkpoints')).output, /restoring .*engine is restarting/)
+    t.match(await stack('rollback', '--cancel'), { exit: 0, output: 'its data is unchanged' })
+    resume()
+    await shop.settle()
+    t.same([shop.read(), shop.images()], [all('two'), ['site:1', 'store:1']])
+
+    t.match(await stack('checkpoint', '--remove', 'nope'), {
+      exit: 1,
+      output: 'no checkpoint nope',
+    })
+    t.equal((await stack('checkpoint', '--remove', listed.ID)).exit, 0)
+    t.equal((await stack('checkpoints', '-q')).output, '')
+  },
+)
