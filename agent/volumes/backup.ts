@@ -1,31 +1,21 @@
 // The steps of a volume backup. The volumes of a backup set go through each step together, so their
 // containers are paused only once, and no volume is considered backed up until all have been
 // verified.
-import type {
-  BackupMember,
-  BackupOrder,
-  BackupPhase,
-  KnownRepository,
-  VolumeBackup,
-  VolumeReport,
-} from '../../proto/index.ts'
-import { hasCode, StatusError, toStatusError } from '../../runtime/errors.ts'
+import type { BackupMember, BackupOrder, BackupPhase, VolumeReport } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
 import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
-import type { LocalEngineVolume } from './engine-volumes.ts'
+import { captureVolumes } from './capture/capture.ts'
+import { forEach, type OpenRepository, type Source } from './capture/source.ts'
 import { requireCurrentData } from './moved.ts'
-import { whileQuiesced } from './quiesce.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, withDataIds } from './restic/history.ts'
-import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
 import { Restic } from './restic/restic.ts'
 import { isOfOtherCluster, ROOT_IDS_TAG, tagValue, TORN_TAG } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
-import { allFinished, type SuspensionDeps } from './suspension.ts'
+import type { SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
-import { mayBeTorn, rereadMs } from './torn-read.ts'
-import { pausesIfNeeded } from '../../services/model/backup-mode.ts'
 
 /**
  * Tag for a backup whose root directory includes the volume's seed record, which lists the files
@@ -37,19 +27,6 @@ export const SEEDED_TAG = 'seeded'
  * together.
  */
 export const SET_TAG = 'set='
-/**
- * Minimum timeout for the final backup pass. The timeout is this value or LAST_PASS_FACTOR times
- * the duration of the first pass, whichever is longer.
- */
-const LAST_PASS_MS = 600_000
-const LAST_PASS_FACTOR = 3
-/** Limit for a pause that the user did not request. */
-const AUTO_PAUSE_MS = 20_000
-/** After such a pause has failed, the next one waits for this time and this many intervals. */
-const PAUSE_RETRY_MS = 6 * 3_600_000
-const PAUSE_RETRY_INTERVALS = 10
-/** Number of volumes that the final backup pass reads concurrently. */
-const CONCURRENT_READS = 4
 
 export interface BackupDeps extends TransferDeps, SuspensionDeps {
   readonly hostPaths: HostPaths
@@ -63,35 +40,10 @@ export interface BackupSet {
   readonly members: readonly BackupMember[]
 }
 
-/** A volume whose backup repository has been opened. */
-interface OpenRepository {
-  readonly volume: string
-  readonly order: BackupOrder
-  readonly backup: VolumeBackup
-  readonly data: LocalEngineVolume
-  readonly restic: Restic
-  readonly knownRepositories: readonly KnownRepository[]
-}
-
-interface Read extends OpenRepository {
-  readonly options: ReadOptions
-  readonly reading: UnverifiedSnapshot
-  readonly firstPassMs: number
-}
-
 interface Accepted {
   readonly volume: string
   readonly report: Partial<VolumeReport>
   readonly prune: () => Promise<void>
-}
-
-interface Capture {
-  readonly reads: readonly Read[]
-  /** The backup includes all writes made before this monotonic time. */
-  readonly atMs: number
-  readonly pausedMs: number
-  /** Set if the first pass is kept although a database changed during it. */
-  readonly fallback?: Pick<VolumeReport, 'torn' | 'nextPauseAtMs'>
 }
 
 /**
@@ -131,10 +83,9 @@ async function runSteps(
   const opened = await forEach(members, member => open(deps, acquire, member, signal))
   const capture = await withCommandOutput(deps, members, signal, async () => {
     await forEach(opened, ({ volume, order }) => runBefore(deps, volume, order, signal))
-    const atMs = clock.monotonic()
     const set = { id, atMs: clock.now() }
-    const live = await forEach(opened, each => readLive(deps, each, set))
-    return readFinalPass(deps, { reads: live, atMs, pausedMs: 0 }, set.atMs, signal, onPhase)
+    const sources = await forEach(opened, each => sourceOf(deps, each, set))
+    return captureVolumes(deps, sources, { signal, onPhase })
   })
   const damage = new Map<string, string>()
   await forEach(capture.reads, async ({ volume, restic, reading }) =>
@@ -170,125 +121,23 @@ async function open(
   // The address of a repository on another node changes with each backup.
   const cache = await acquire(link ? `${link.nodeId}/${link.volumeId}` : backup.repository)
   const restic = new Restic(deps, { repository: backup.repository, environment, cache }, signal)
-  return { volume, order, backup, data, restic, knownRepositories: await restic.open(backup) }
+  const knownRepositories = await restic.open(backup)
+  return { volume, order, backup, data, restic, cache, knownRepositories }
 }
 
-async function readLive(
+/** Adds the options with which each pass reads the volume. */
+async function sourceOf(
   deps: BackupDeps,
   opened: OpenRepository,
   set: { readonly id: string; readonly atMs: number },
-): Promise<Read> {
-  const { volume, data, restic } = opened
-  const { path, isHostPath } = data
-  await data.refresh?.()
-  const tags = [`volume=${volume}`, `${SET_TAG}${set.id}`, ...historyTags(opened.order, set.atMs)]
-  const siblings = !isHostPath && (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
-  if (siblings.length > 0) tags.push(SEEDED_TAG)
-  if (opened.order.rootIds) tags.push(`${ROOT_IDS_TAG}${opened.order.rootIds}`)
-  const options = { tags, siblings, readAll: opened.order.readAll === true }
-  const sinceMs = deps.clock.monotonic()
-  const reading = await restic.read(path, options)
-  return { ...opened, options, reading, firstPassMs: deps.clock.monotonic() - sinceMs }
-}
-
-/**
- * Runs the final backup pass. The first pass read almost all of the data while the containers were
- * running, so they only need to be suspended while the changes are read, not while they are
- * uploaded.
- */
-async function readFinalPass(
-  deps: BackupDeps,
-  live: Capture,
-  startedAtMs: number,
-  signal: AbortSignal,
-  onPhase: (phase: BackupPhase) => void,
-): Promise<Capture> {
-  const { clock } = deps
-  const stop = live.reads.flatMap(({ volume, backup }) => (backup.stop ? volume : []))
-  const pause = live.reads.flatMap(({ volume, backup }) =>
-    (backup.pause && !backup.stop) || pausesIfNeeded(backup) ? volume : [],
-  )
-  const isRequested = live.reads.some(({ backup }) => backup.pause || backup.stop)
-  if (!isRequested) {
-    const isTorn = async ({ backup, data }: Read): Promise<boolean> =>
-      backup.before === '' && mayBeTorn(deps, data, startedAtMs)
-    const torn = await forEach(live.reads, isTorn)
-    if (!torn.includes(true)) return live
-    const mayPause = live.reads.some(({ backup }, at) => torn[at] && pausesIfNeeded(backup))
-    if (!mayPause || !(await isPauseFeasible(deps, live.reads)))
-      return { ...live, fallback: { torn: true } }
-  }
-  const limitMs = isRequested
-    ? Math.max(LAST_PASS_MS, Math.ceil(clock.monotonic() - live.atMs) * LAST_PASS_FACTOR)
-    : AUTO_PAUSE_MS
-  await forEach(live.reads, ({ restic }) => restic.stage())
-  const reading = new AbortController()
-  const either = AbortSignal.any([signal, reading.signal])
-  const readAgain = async (read: Read): Promise<Read> => {
-    const options = { ...read.options, after: read.reading, signal: either }
-    await read.data.refresh?.()
-    return { ...read, reading: await read.restic.read(read.data.path, options) }
-  }
-  const standstill = { pause, stop, limitMs, signal, onPhase }
-  const sinceMs = clock.monotonic()
-  let pass = Promise.resolve(live.reads)
-  const quiesced = await whileQuiesced(deps, standstill, async () => {
-    const atMs = clock.monotonic()
-    pass = forEach(live.reads, readAgain, CONCURRENT_READS)
-    return { atMs, reads: await pass }
-  })
-    .catch((error: unknown) => {
-      // An internal error includes a container that is still paused.
-      if (isRequested || signal.aborted || hasCode(error, 'Internal')) throw error
-    })
-    .finally(() => reading.abort())
-  if (!quiesced) {
-    const capture = afterFailedPause(deps, live, Math.ceil(clock.monotonic() - sinceMs))
-    // The cancelled pass must release the repository before the first one is verified.
-    await Promise.allSettled([pass])
-    return capture
-  }
-  const { result, pausedMs } = quiesced
-  const reads = await forEach(result.reads, async read => ({
-    ...read,
-    reading: await read.restic.upload(read.reading),
-  }))
-  return { ...result, reads, pausedMs }
-}
-
-async function isPauseFeasible(deps: BackupDeps, reads: readonly Read[]): Promise<boolean> {
-  if (reads.some(({ backup }) => deps.clock.now() < (backup.nextPauseAtMs ?? 0))) return false
-  const times = await forEach(reads, read =>
-    rereadMs(deps, read.data, read.reading, read.firstPassMs),
-  )
-  return times.every(ms => ms <= AUTO_PAUSE_MS)
-}
-
-function afterFailedPause({ clock }: BackupDeps, live: Capture, pausedMs: number): Capture {
-  const everyMs = live.reads[0]?.backup.everyMs ?? 0
-  const nextPauseAtMs = clock.now() + Math.max(PAUSE_RETRY_MS, PAUSE_RETRY_INTERVALS * everyMs)
-  return { ...live, pausedMs, fallback: { torn: true, nextPauseAtMs } }
-}
-
-/**
- * Runs a step for each volume. If the set has several volumes, errors are prefixed with the
- * volume's name.
- */
-async function forEach<Member extends { readonly volume: string }, Result>(
-  members: readonly Member[],
-  step: (member: Member) => Promise<Result>,
-  concurrency = 1,
-): Promise<readonly Result[]> {
-  const named = (member: Member): Promise<Result> =>
-    step(member).catch((cause: unknown) => {
-      if (members.length === 1) throw cause
-      const { code, message } = toStatusError(cause)
-      throw new StatusError(code, `volume ${member.volume}: ${message}`, { cause })
-    })
-  const results: Result[] = []
-  for (let first = 0; first < members.length; first += concurrency)
-    results.push(...(await allFinished(members.slice(first, first + concurrency).map(named))))
-  return results
+): Promise<Source> {
+  const { volume, order, data } = opened
+  const tags = [`volume=${volume}`, `${SET_TAG}${set.id}`, ...historyTags(order, set.atMs)]
+  const isSeeded = !data.isHostPath && (await isRecordIncluded(deps, data.path))
+  if (isSeeded) tags.push(SEEDED_TAG)
+  if (order.rootIds) tags.push(`${ROOT_IDS_TAG}${order.rootIds}`)
+  const siblings = isSeeded ? [RECORD_DIRECTORY] : []
+  return { ...opened, options: { tags, siblings, readAll: order.readAll === true } }
 }
 
 /** Lists the backups in a repository. @throws StatusError if the repository cannot be read */

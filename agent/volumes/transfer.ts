@@ -174,7 +174,7 @@ export async function requireLocalVolume(
   return volume
 }
 
-async function requireRsync({ commands }: TransferDeps): Promise<void> {
+export async function requireRsync({ commands }: TransferDeps): Promise<void> {
   await runTool(commands, QUICK_MS, ['rsync', '--version']).catch((cause: unknown) => {
     const message =
       'rsync is required to copy volumes but was not found on this node; install the rsync package'

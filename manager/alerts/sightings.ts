@@ -19,6 +19,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'git-deploy-waiting': 3_600_000,
   'content-copies-missing': 600_000,
   'backup-unprotected': 600_000,
+  // A single long pause on a busy host needs no attention.
+  'backup-pause-long': 3_600_000,
   'replicas-on-one-node': 3_600_000,
 } satisfies Partial<Record<ProblemCode, number>>
 /** A failed update does not recover by itself. This only lets an atomic deploy roll back first. */

@@ -6,8 +6,12 @@ import { pausesIfNeeded, TORN_BACKUP } from '../model/backup-mode.ts'
 import { blockedFailoverWait } from '../model/failover-wait.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
+import { formatDuration } from '../resource/parse.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
 import { unconfirmedHome } from '../model/restored-copy.ts'
+
+/** A backup's pause is reported if the interval is not this many times as long. */
+const PAUSES_PER_INTERVAL = 20
 
 /** Whether the volume has backup settings, or current data that should be backed up. */
 export function needsBackups({ backup, copies, spec }: Volume): boolean {
@@ -57,7 +61,30 @@ export function volumeFindings(
       remedy: `skein volume inspect ${name}`,
       output: isTorn ? [...exposed, TORN_BACKUP] : exposed,
     },
+    longPauseFinding(backups, commandFor),
   ]
+}
+
+function longPauseFinding(
+  backups: readonly VolumeBackup[],
+  commandFor: (backup: VolumeBackup) => string,
+): Finding | false {
+  const backup = backups.find(
+    ({ everyMs, pausedMs }) => everyMs > 0 && pausedMs * PAUSES_PER_INTERVAL > everyMs,
+  )
+  if (!backup) return false
+  const { stop, pausedMs, everyMs } = backup
+  const minutes = Math.ceil((2 * pausedMs * PAUSES_PER_INTERVAL) / 60_000)
+  // A dump replaces only the pauses that the user has not requested.
+  const dump = `back up a dump, with --before${backup.pause || stop ? ' and --live' : ''}`
+  const faster = stop
+    ? 'use --pause, which is shortest on a file system with reflinks (XFS or Btrfs)'
+    : 'keep the data on a file system with reflinks (XFS or Btrfs)'
+  return {
+    code: 'backup-pause-long',
+    message: `had its containers ${stop ? 'stopped' : 'paused'} for ${(pausedMs / 1_000).toFixed(1)}s by its last backup, which is over 5% of the backup interval (${formatDuration(everyMs)})`,
+    remedy: `${faster}; or ${dump}; or lengthen the interval, in the Compose file or with: ${commandFor(backup)} --every ${minutes}m`,
+  }
 }
 
 /** @param restoredAtMs when the cluster was last restored, or 0 */

@@ -70,6 +70,7 @@ export const PROBLEM_CODES = {
   'backup-failed': 'critical',
   'backup-overdue': 'critical',
   'backup-unprotected': 'warning',
+  'backup-pause-long': 'warning',
   'route-failing': 'critical',
   'certificate-invalid': 'critical',
   'certificate-expiring': 'warning',

@@ -16,6 +16,8 @@ const MAX_BYTES = 2 * 2 ** 30
 const UNUSED_MS = 8 * 24 * 3_600_000
 /** With less free disk space, backups write nothing to the node's disk. */
 const RESERVE_BYTES = 2 ** 30
+/** The start of the name of a directory that contains a volume's clone. */
+export const CLONE_PREFIX = '.skein-clone-'
 
 export interface ResticCacheDeps extends LoopContext {
   readonly fs: Fs
@@ -32,18 +34,35 @@ export class ResticCache {
   readonly staging: string
   /** See verify.ts. */
   readonly ledger: string
-  readonly #directory: string
+  /** See inventory.ts. */
+  readonly inventory: string
+  readonly directory: string
 
   constructor(deps: ResticCacheDeps, directory: string) {
     this.deps = deps
-    this.#directory = directory
+    this.directory = directory
     this.metadata = `${directory}/metadata`
     this.staging = `${directory}/staging`
     this.ledger = `${directory}/verified.json`
+    this.inventory = `${directory}/inventory`
   }
 
   async hasSpace(): Promise<boolean> {
-    return (await this.deps.largeFiles.space(this.#directory)).freeBytes >= RESERVE_BYTES
+    return (await this.deps.largeFiles.space(this.directory)).freeBytes >= RESERVE_BYTES
+  }
+
+  /** Records the directory of a volume's clone, so that it is removed even after a crash. */
+  recordClone(path: string): Promise<void> {
+    return this.deps.fs.write(`${this.directory}/clone-path`, path)
+  }
+
+  async removeClone(): Promise<void> {
+    const { fs, commands } = this.deps
+    const record = `${this.directory}/clone-path`
+    const path = new TextDecoder().decode(await fs.read(record))
+    if (!basename(path).startsWith(CLONE_PREFIX)) return
+    await runTool(commands, LONG_MS, ['rm', '-rf', '--', path])
+    await fs.remove(record)
   }
 }
 
@@ -97,6 +116,7 @@ export class ResticCaches {
     return this.#exclusively(async () => {
       const idle: { readonly name: string; readonly usedAtMs: number }[] = []
       for (const name of (await fs.list(this.#root)).filter(each => !this.#inUse.has(each))) {
+        await this.#cache(name).removeClone()
         const usedAtMs = Number(
           new TextDecoder().decode(await fs.read(`${this.#root}/${name}/used-at`)),
         )

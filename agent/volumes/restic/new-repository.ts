@@ -44,19 +44,25 @@ export function repositoryWithKey(
   masterKey: MasterKey,
   config: object,
 ): NewRepository {
-  const bytes = (count: number): Buffer => Buffer.from(random.bytes(count))
   const { encrypt, mac } = masterKey
   const master = Buffer.concat([encrypt, mac.k, mac.r].map(part => Buffer.from(part, 'base64')))
+  const seal = (value: object): Buffer => sealed(master, Buffer.from(random.bytes(16)), value)
+  const files = new Map([keyFile(random, password, masterKey), ['config', seal(config)]])
+  return { files, seal }
+}
+
+/** Returns the file that opens a repository with the password. */
+export function keyFile(
+  random: Random,
+  password: string,
+  masterKey: MasterKey,
+): readonly [path: string, content: Buffer] {
+  const bytes = (count: number): Buffer => Buffer.from(random.bytes(count))
   const salt = bytes(64)
   const data = sealed(scryptSync(password, salt, 64, CHEAP), bytes(16), masterKey)
   const fields = { ...CHEAP, salt: salt.toString('base64'), data: data.toString('base64') }
   const key = Buffer.from(JSON.stringify({ kdf: 'scrypt', ...fields }))
-  const seal = (value: object): Buffer => sealed(master, bytes(16), value)
-  const files = new Map([
-    [`keys/${createHash('sha256').update(key).digest('hex')}`, key],
-    ['config', seal(config)],
-  ])
-  return { files, seal }
+  return [`keys/${createHash('sha256').update(key).digest('hex')}`, key]
 }
 
 /**

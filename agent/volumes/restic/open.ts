@@ -2,7 +2,14 @@ import { createHash } from 'node:crypto'
 import type { KnownRepository, VolumeBackup } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { validateCache } from './files.ts'
-import { LIST_MS, REQUEST_MS, type ResticProcess, type RunOptions } from './process.ts'
+import { keyFile, type MasterKey } from './new-repository.ts'
+import {
+  DEFAULT_PASSWORD,
+  LIST_MS,
+  REQUEST_MS,
+  type ResticProcess,
+  type RunOptions,
+} from './process.ts'
 
 const MAX_KNOWN = 16
 const THIRD_RETRY = /(retrying after.*\n.*){3}/
@@ -14,6 +21,9 @@ const SHARED = /^(nfs|cifs|smb|fuse|ceph|v9fs|gfs|ocfs|lustre|gpfs|afs)/
  */
 const DESCRIBE = `uname -n; d=$1; until [ -e "$d" ]; do d=$(dirname "$d"); done; stat -f -c %T "$d" || exit
 if [ "\${SKEIN_HOST_ROOT:-/}" != / ] && [ "$(stat -L -c %d%m "$d")" = "$(stat -c %d%m /)" ]; then echo unmounted; fi`
+/** Replaces the key of the repository $1 with the file $2. It has a valid key at all times. */
+const REPLACE_KEY = `cd "$1" && umask 077 && old=$(ls keys) && cat > new-key && sync new-key &&
+mv new-key "$2" && sync keys && rm -f "keys/$old"`
 
 export type RepositoryHistory = Pick<VolumeBackup, 'knownRepositories' | 'newRepository'>
 
@@ -38,7 +48,7 @@ export async function openRepository(
       `the backup repository ${restic.name} is missing; check that its disk or share is mounted. ${remedy}`,
     )
   if (id === undefined) {
-    await restic.run(['init'], { limitMs: LIST_MS })
+    await create(restic)
     id = await repositoryId(restic)
     if (id === undefined)
       throw new StatusError('Internal', `${restic.name} is missing after it was created`)
@@ -50,6 +60,20 @@ export async function openRepository(
     )
   await validateCache(restic, id)
   return [...others, { location, id }].slice(-MAX_KNOWN)
+}
+
+/**
+ * A directory with the public password gets a key that is cheap to derive (see new-repository.ts).
+ * restic cannot add such a key, so this is not possible in a bucket.
+ */
+async function create(restic: ResticProcess): Promise<void> {
+  await restic.run(['init'], { limitMs: LIST_MS })
+  const { cache, repository } = restic
+  if (!cache || !repository.startsWith('/') || !restic.hasDefaultPassword) return
+  const printed = await restic.run(['cat', 'masterkey', '--no-lock'], { limitMs: REQUEST_MS })
+  const [name, key] = keyFile(cache.deps.random, DEFAULT_PASSWORD, JSON.parse(printed) as MasterKey)
+  const options = { input: String(key), limitMs: REQUEST_MS }
+  await restic.script('replacing the key', REPLACE_KEY, [repository, name], options)
 }
 
 /**

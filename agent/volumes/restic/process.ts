@@ -122,6 +122,11 @@ export class ResticProcess {
     return this.#deps.clusterId
   }
 
+  get hasDefaultPassword(): boolean {
+    const { RESTIC_PASSWORD, RESTIC_PASSWORD_FILE, RESTIC_PASSWORD_COMMAND } = this.#environment
+    return RESTIC_PASSWORD === DEFAULT_PASSWORD && !RESTIC_PASSWORD_FILE && !RESTIC_PASSWORD_COMMAND
+  }
+
   /** The hostname prefix of this cluster's locks. */
   get lockOwner(): string {
     const cluster = this.clusterId?.replace(/\W/g, '').slice(0, 12)

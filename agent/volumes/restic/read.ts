@@ -6,7 +6,9 @@
 // affect only files whose ctime is later than the last flush before the parent snapshot was read.
 // These files are given a new ctime, which makes restic read them again.
 import { StatusError } from '../../../runtime/errors.ts'
+import type { CommandResult } from '../../tools/commands.ts'
 import { type ReadError, readErrorsOf } from './errors.ts'
+import type { Inventory } from './inventory.ts'
 import { runLocking } from './locks.ts'
 import type { ResticProcess, RunOptions } from './process.ts'
 import {
@@ -21,6 +23,7 @@ import {
   tagValue,
 } from './snapshots.ts'
 
+const BACKUP = ['backup', '--json', '--host', 'skein']
 /** restic's exit code when some files could not be included in the snapshot. */
 const INCOMPLETE = 3
 /**
@@ -99,8 +102,19 @@ export interface ReadOptions {
    * take each other's marks for changes forever, and reread those files during each pause.
    */
   readonly readAll?: boolean
+  /** Finds the changed files in place of restic's own comparison. It must have been taken. */
+  readonly inventory?: Inventory | undefined
   /** Cancels only this backup pass, not the whole backup. */
   readonly signal?: AbortSignal
+}
+
+/** Flushes the file system of a directory. @returns the value for FLUSHED_TAG */
+export async function flush(
+  restic: ResticProcess,
+  directory: string,
+  options: RunOptions,
+): Promise<string> {
+  return (Number(await restic.script('sync', FLUSH, [directory], options)) - TICK_S).toFixed(3)
 }
 
 /** @throws StatusError if a file cannot be read or restic fails */
@@ -108,7 +122,7 @@ export async function readDirectory(
   restic: ResticProcess,
   directory: string,
   parent: Pick<ResticSnapshot, 'id' | 'tags'> | undefined,
-  { after, signal, siblings = [], ...given }: ReadOptions,
+  { after, signal, siblings = [], inventory, ...given }: ReadOptions,
 ): Promise<UnverifiedSnapshot> {
   const options: RunOptions = {
     directory,
@@ -118,22 +132,38 @@ export async function readDirectory(
   const script = (name: string, text: string, ...args: readonly string[]): Promise<string> =>
     restic.script(name, text, [directory, ...args], options)
   const since = tagValue(parent?.tags ?? [], FLUSHED_TAG) ?? ''
-  const isIncremental =
+  const hasParent = /^\d+\.\d+$/.test(since)
+  const isMarked =
+    hasParent &&
+    !inventory &&
     (after !== undefined || given.readAll !== true) &&
-    /^\d+\.\d+$/.test(since) &&
     (await script('finding changes', MARK_RECENT, since)) === ''
-  const flushed = after ? since : (Number(await script('sync', FLUSH)) - TICK_S).toFixed(3)
+  const flushed = inventory?.flushed ?? (after ? since : await flush(restic, directory, options))
   const described = (await script('reading attributes', DESCRIBE)).trim().split('\n')
   const tags = [...given.tags, ...described, `${FLUSHED_TAG}${flushed}`, UNVERIFIED_TAG]
   if (restic.clusterId) tags.push(`${CLUSTER_TAG}${restic.clusterId}`)
-  const backup = ['backup', '--json', '--host', 'skein', '--tag', tags.join(',')]
-  const base = parent && isIncremental ? ['--parent', parent.id] : ['--force']
+  const backup = [...BACKUP, '--tag', tags.join(',')]
   const paths = ['.', ...siblings.map(name => `../${name}`)]
   const tapOutput = (output: Buffer): void => {
     const read = [...String(output).matchAll(/[{,]"bytes_done":(\d+)[,}]/g)].at(-1)?.[1]
     if (read !== undefined) restic.onProgress?.(Number(read))
   }
-  let result = await runLocking(restic, [...backup, ...base, ...paths], { ...options, tapOutput })
+  const run = (args: readonly string[]): Promise<CommandResult> =>
+    runLocking(restic, [...args, ...paths], { ...options, tapOutput })
+
+  let base: readonly string[] = parent && isMarked ? ['--parent', parent.id] : ['--force']
+  let earlierBytes = after?.addedBytes ?? 0
+  const excludes = hasParent ? await inventory?.excludesSince(since, directory, options) : undefined
+  if (parent && excludes) base = ['--ignore-inode', '--parent', parent.id]
+  if (excludes && excludes.length > 0) {
+    // restic reads a file that its parent lacks. Without FLUSHED_TAG, this incomplete snapshot is
+    // never the parent of another backup.
+    const partial = [...BACKUP, '--tag', tags.filter(tag => !tag.startsWith(FLUSHED_TAG)).join(',')]
+    const summary = summaryOf((await run([...partial, ...base, ...excludes])).stdout)
+    base = summary ? ['--ignore-inode', '--parent', summary.snapshot] : ['--force']
+    earlierBytes += summary?.addedBytes ?? 0
+  }
+  let result = await run([...backup, ...base])
   const errors = readErrorsOf(result.stderr)
   await requireVanished(restic, errors, [directory, flushed], options)
   if (result.code !== 0 && result.stderr.includes('snapshot is empty')) {
@@ -145,7 +175,9 @@ export async function readDirectory(
   }
   const isComplete = result.code === INCOMPLETE && result.stderr.includes('"message_type":"error"')
   const summary = summaryOf(isComplete ? result.stdout : restic.outputOf(result))
-  return { ...summary, addedBytes: summary.addedBytes + (after?.addedBytes ?? 0), tags }
+  if (!summary) throw new StatusError('Internal', 'restic did not save a snapshot')
+  await inventory?.keep(directory)
+  return { ...summary, addedBytes: summary.addedBytes + earlierBytes, tags }
 }
 
 /** @throws StatusError unless every error was caused by a file being deleted during the backup */
@@ -176,12 +208,11 @@ async function requireVanished(
   throw new StatusError('Internal', `cannot read ${JSON.stringify(name)}: ${reason}`)
 }
 
-function summaryOf(stdout: string): ResticBackupSummary {
+function summaryOf(stdout: string): ResticBackupSummary | undefined {
   const line = stdout.split('\n').findLast(each => each.includes('"message_type":"summary"'))
   const summary = JSON.parse(line ?? '{}') as Readonly<Record<string, string | number>>
   const snapshot = summary['snapshot_id']
-  if (typeof snapshot !== 'string')
-    throw new StatusError('Internal', 'restic did not save a snapshot')
+  if (typeof snapshot !== 'string') return undefined
   return {
     snapshot,
     totalBytes: Number(summary['total_bytes_processed']),

@@ -2,8 +2,10 @@ import type { KnownRepository } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { parseRestoredRepository } from '../../../services/model/backup-lineage.ts'
 import type { RetentionScope, RetentionSettings } from '../../../services/model/retention.ts'
+import type { ResticCache } from './cache.ts'
 import { evictSnapshots } from './files.ts'
 import { DATA_TAG, expiredSnapshots, snapshotsOfData } from './history.ts'
+import { Inventory } from './inventory.ts'
 import { runLocking } from './locks.ts'
 import { markedRestoreIds, writeMarker } from './markers.ts'
 import { openRepository, type RepositoryHistory, repositoryId } from './open.ts'
@@ -15,6 +17,7 @@ import {
   type RunOptions,
 } from './process.ts'
 import {
+  flush,
   type ReadOptions,
   type ResticBackupSummary,
   readDirectory,
@@ -94,9 +97,21 @@ export class Restic {
     return pass(this.#restic)
   }
 
+  /** Flushes a directory, and returns an inventory of it that has yet to be taken. */
+  async inventory(
+    cache: ResticCache,
+    directory: string,
+    { siblings = [] }: ReadOptions,
+  ): Promise<Inventory> {
+    const flushed = await flush(this.#restic, directory, {})
+    return new Inventory(this.#restic, cache, { directory, siblings, flushed })
+  }
+
   /** Makes later calls to read() write to the node's disk if possible. upload() must follow. */
   async stage(): Promise<void> {
     const { cache } = this.#restic
+    // An inventory of the first pass would be taken for one of the final pass.
+    await cache?.deps.fs.remove(cache.inventory)
     this.#staging = cache && (await new StagingRepository(this.#restic, cache).create())
   }
 

@@ -32,9 +32,11 @@ interface Ledger {
 export async function verifySnapshot(restic: ResticProcess, snapshot: string): Promise<string> {
   let damage = ''
   try {
-    if (restic.cache) await verifyChanges(restic, restic.cache)
-    // Reading from a directory costs no requests.
-    if (restic.cache && !restic.repository.startsWith('/')) return ''
+    if (restic.cache) {
+      const hasReadAll = await verifyChanges(restic, restic.cache)
+      // Reading from a directory costs no requests.
+      if (hasReadAll || !restic.repository.startsWith('/')) return ''
+    }
   } catch (thrown) {
     const error = toStatusError(thrown)
     if (error.reason === 'repository-damaged') damage = error.message
@@ -48,7 +50,8 @@ export async function verifySnapshot(restic: ResticProcess, snapshot: string): P
   return damage
 }
 
-async function verifyChanges(restic: ResticProcess, cache: ResticCache): Promise<void> {
+/** @returns whether the whole repository was read */
+async function verifyChanges(restic: ResticProcess, cache: ResticCache): Promise<boolean> {
   const { fs } = cache.deps
   const period = Math.floor(restic.clock.now() / PERIOD_MS)
   const stored = tryParseJson(new TextDecoder().decode(await fs.read(cache.ledger)))
@@ -74,6 +77,7 @@ async function verifyChanges(restic: ResticProcess, cache: ResticCache): Promise
   for (const id of unread) await readPack(restic, id)
   const files = [...new Set([...packs, ...cached])]
   await fs.write(cache.ledger, JSON.stringify({ period, files } satisfies Ledger))
+  return readsAll
 }
 
 /** Matches the way in which `--read-data-subset` divides the packs. */

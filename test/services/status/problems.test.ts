@@ -183,6 +183,9 @@ t.test('failed, overdue and unprotected backups are problems; cancelled ones are
   t.same(await of({ error: 'pg_dump: hunter2' }), ['backup-failed cluster', 'backup-failed volume'])
   t.same(await of({ late: true }), ['backup-overdue cluster', 'backup-overdue volume'])
   t.same(await of({ copiesError: 'no other node' }), ['backup-unprotected volume'])
+  t.same(await of({ everyMs: 60_000, pausedMs: 3_001 }), ['backup-pause-long volume'])
+  t.same(await of({ everyMs: 60_000, pausedMs: 3_000 }), [])
+  t.same(await of({ pausedMs: 60_000 }), [], 'without a schedule')
   t.same(await of({ error: 'cancelled', cancelled: true }), [])
 })
 

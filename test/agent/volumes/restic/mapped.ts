@@ -44,7 +44,8 @@ export type MappedWrite = (path: string, offset: number, text: string) => Promis
  */
 export function mappedWriter(t: Test): MappedWrite {
   const child = spawn('python3', ['-c', WRITER], { stdio: ['pipe', 'pipe', 'inherit'] })
-  t.teardown(() => child.kill())
+  const closed = once(child, 'close')
+  t.teardown(() => child.kill() && closed)
   const lines = createInterface(child.stdout)
   return async (...write) => {
     child.stdin.write(`${JSON.stringify(write)}\n`)
