@@ -14,6 +14,7 @@ import * as fs from 'node:fs/promises'
 const O_PATH = 0o10_000_000
 const READ_BYTES = 256 * 1024
 const COMPARE_BYTES = 2 * 2 ** 20
+const BLOCK_BYTES = 64 * 1024
 
 export interface FileFacts extends FileOwner {
   readonly kind: 'file' | 'directory' | 'symlink' | 'other'
@@ -180,8 +181,11 @@ export class PinnedFile {
         const { bytesRead: length } = await from.read(wanted, 0, COMPARE_BYTES, position)
         if (length === 0) return
         const { bytesRead } = await to.read(found, 0, length, position)
-        const isSame = wanted.compare(found, 0, bytesRead, 0, length) === 0
-        position += isSame ? length : (await to.write(wanted, 0, length, position)).bytesWritten
+        const ranges = differences(wanted.subarray(0, length), found.subarray(0, bytesRead))
+        for (const { start, end } of ranges)
+          for (let at = start; at < end; )
+            at += (await to.write(wanted, at, end - at, position + at)).bytesWritten
+        position += length
       }
     } finally {
       await Promise.all([from.close(), to?.close()])
@@ -289,6 +293,19 @@ export class PinnedFile {
       throw new Error(`invalid file name ${JSON.stringify(name)}`)
     return Buffer.from(`${this.#self('directory')}/${name}`, 'latin1')
   }
+}
+
+/** Returns the runs of blocks in which `found` differs from `wanted`. */
+function differences(wanted: Buffer, found: Buffer): readonly { start: number; end: number }[] {
+  const ranges: { start: number; end: number }[] = []
+  for (let start = 0; start < wanted.length; start += BLOCK_BYTES) {
+    const end = Math.min(start + BLOCK_BYTES, wanted.length)
+    if (wanted.subarray(start, end).equals(found.subarray(start, end))) continue
+    const last = ranges.at(-1)
+    if (last?.end === start) last.end = end
+    else ranges.push({ start, end })
+  }
+  return ranges
 }
 
 function factsOf(stat: BigIntStats): FileFacts {

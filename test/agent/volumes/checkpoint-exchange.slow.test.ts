@@ -75,12 +75,12 @@ function stepsOf(t: Test, { node, source, path }: Scene) {
   const [current, copied] = [contentOf(path), contentOf(side.path(COPY))]
   const others = node.names().filter(name => name !== COPY)
   return {
-    async exchange(when: string): Promise<void> {
+    exchange: async (when: string): Promise<void> => {
       await node.run('EXCHANGE', [source])
       const found = [contentOf(path), contentOf(side.path('db-before')), node.names()]
       t.same(found, [copied, current, [...others, 'db-before']], `exchanged ${when}`)
     },
-    async revert(when: string): Promise<void> {
+    revert: async (when: string): Promise<void> => {
       await node.run('REVERT', [source])
       await node.run('VERIFY', [source])
       const found = [contentOf(path), contentOf(side.path(COPY)), node.names()]
