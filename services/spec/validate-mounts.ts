@@ -1,4 +1,5 @@
 import { type Mount, MountType } from '../../proto/index.ts'
+import { isCopyName } from '../model/checkpoint.ts'
 import { MOUNT_TYPES } from '../model/enum-names.ts'
 import { isTemplate } from '../template/parser.ts'
 import { type FailValidation, checkKeys, checkTemplated } from './check.ts'
@@ -132,6 +133,8 @@ function validateVolume(mount: Mount, place: string, fail: FailValidation): void
   } else if (!isTemplate(source) && !VOLUME_NAME.test(source)) {
     const hint = source.includes('/') ? '; use a bind mount for a host path' : ''
     fail(`${place}.source`, `invalid volume name "${source}"${hint}`)
+  } else if (isCopyName(source)) {
+    fail(`${place}.source`, `volume ${source} belongs to a checkpoint, and cannot be mounted`)
   }
   for (const [field, map] of [
     ['volumeLabels', mount.volumeLabels],

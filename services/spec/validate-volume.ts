@@ -1,5 +1,6 @@
 import type { VolumeSpec } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { isCopyName } from '../model/checkpoint.ts'
 import { VOLUME_NAME_MAX } from '../model/names.ts'
 
 /**
@@ -24,6 +25,7 @@ export function validateVolume({ annotations, driver, options }: VolumeSpec): vo
     throw invalid('volume name is too short, names should be at least two alphanumeric characters')
   if (name.length > VOLUME_NAME_MAX)
     throw invalid(`volume name ${name.slice(0, 40)}… is longer than ${VOLUME_NAME_MAX} characters`)
+  if (isCopyName(name)) throw invalid(`volume name ${name} is reserved for checkpoints`)
   if (!/^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/.test(name))
     throw invalid(
       `"${name}" includes invalid characters for a local volume name, only "[a-zA-Z0-9][a-zA-Z0-9_.-]" are allowed. If you intended to pass a host directory, use absolute path`,

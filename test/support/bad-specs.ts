@@ -122,6 +122,10 @@ export const BAD_SPECS: readonly BadSpecCase[] = [
   ),
   mount(volume({ source: 'a b' }), '[0].source: invalid volume name "a b"'),
   mount(
+    volume({ source: 'skein-move-checkpoint-1-0' }),
+    '[0].source: volume skein-move-checkpoint-1-0 belongs to a checkpoint',
+  ),
+  mount(
     volume({ source: './a' }),
     '[0].source: invalid volume name "./a"; use a bind mount for a host path',
   ),

@@ -5,6 +5,7 @@ import { errorOfResponse, findOnNodes, onEach, requestNode } from '../engines/re
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { knownVolumes } from './known.ts'
+import { isCopyName } from '../../../../services/model/checkpoint.ts'
 import { replaceAdvice } from '../../../../services/model/missing-data.ts'
 import { disabledInDrill } from '../../../../services/model/drill.ts'
 import type { Node } from '../../../../proto/index.ts'
@@ -16,6 +17,7 @@ import type { Node } from '../../../../proto/index.ts'
  */
 export async function removeVolume(backend: Backend, call: DockerApiCall): Promise<HttpResponse> {
   const name = call.id
+  if (isCopyName(name)) throw inUse(name, 'a checkpoint')
   const isForced = call.flag('force')
   const volume = (await knownVolumes(backend)).find(each => each.name === name)
   if (volume) requireRemovable(volume, isForced)

@@ -88,7 +88,7 @@ async function inspect(backend: Backend, call: DockerApiCall, name: string): Pro
   ])
   const volume = known.find(each => each.name === name)
   const home = having.find(({ node }) => volume?.nodes[0]?.id === node.id) ?? having[0]
-  if (home) return ok(withNode(home))
+  if (home && !isWorkspace(name)) return ok(withNode(home))
   if (volume) return ok(volumeObject(volume))
   throw new StatusError('NotFound', `get ${name.slice(0, 200)}: no such volume`)
 }

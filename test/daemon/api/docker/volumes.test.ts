@@ -59,10 +59,22 @@ t.test('a new volume is listed immediately and has no node', async t => {
   t.equal((await api.ask('DELETE', '/volumes/new')).status, 404)
 })
 
+t.test("a checkpoint's copy can be neither inspected nor removed", async t => {
+  const name = 'skein-move-checkpoint-1-0'
+  const api = await rig(t, {
+    m1: line => (line === `GET /volumes/${name}` ? { json: { Name: name } } : listing(name)(line)),
+    w1: listing(),
+  })
+  t.equal((await api.ask('GET', `/volumes/${name}`)).status, 404)
+  t.equal((await api.ask('DELETE', `/volumes/${name}?force=1`)).status, 409)
+  t.notOk(api.asked.some(line => line.includes('DELETE')))
+})
+
 t.test("rejects invalid volumes at creation, with Docker Engine's error messages", async t => {
   const api = await rig(t, { m1: listing(), w1: listing() })
   const refused: readonly (readonly [object, string])[] = [
     [{ Name: 'a' }, 'volume name is too short'],
+    [{ Name: 'skein-move-checkpoint-1-0' }, 'is reserved for checkpoints'],
     [{ Name: 'a/b' }, '"a/b" includes invalid characters'],
     [{ Name: 'nfs', DriverOpts: { type: 'nfs' } }, 'missing required option: "device"'],
     [{ Name: 'nfs', DriverOpts: { colour: 'red' } }, 'invalid option: "colour"'],
