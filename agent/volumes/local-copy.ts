@@ -70,7 +70,7 @@ interface SavedProgress {
 
 /**
  * The destination is exact only after a pass with `isInUse: false`, and is never synced to disk.
- * Nothing else may write to it. Unfinished files are kept next to it, so it cannot be a mount point.
+ * Nothing else may write to it. It cannot be a mount point, because files are staged next to it.
  */
 export class LocalCopy {
   readonly #deps: LocalCopyDeps

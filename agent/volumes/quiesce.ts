@@ -85,7 +85,7 @@ export async function whileQuiesced<T>(
 
 /**
  * No node pauses until all are ready to, and none resumes until all have paused. Their pauses
- * therefore share an instant, and each node's data stays as it was at that instant while it is read.
+ * therefore share an instant, and each node reads its data as it was at that instant.
  */
 async function whileAllQuiesced<T>(
   deps: SuspensionDeps,

@@ -44,6 +44,7 @@ const EXCEPTIONS = {
     'agent/network/nft/',
     'agent/proxy/haproxy/socket/',
     'agent/tools/persistent-commands.ts',
+    'agent/volumes/local-copy/tools.ts',
     'agent/volumes/restic/',
     'agent/volumes/rsync.ts',
     'cli/attempt/checkout.ts',

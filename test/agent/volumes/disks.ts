@@ -40,7 +40,7 @@ find . -type f -links +1 -print | sort | while read -r file; do
   find . -samefile "$file" | sort | head -n 1
 done`
 
-/** Lists the entries with their content, hard links and attributes. ACLs are extended attributes. */
+/** Lists the entries with their content, hard links and attributes, which include ACLs. */
 export function describeTree(root: string): readonly string[] {
   return sh(root, DESCRIBE).split('\n')
 }
