@@ -43,6 +43,7 @@ import { groupHealth } from './workloads/group-health/loop.ts'
 import { slotDataMover } from './workloads/slot-data/loop.ts'
 import { keptVolumeRecorder } from './workloads/slot-data/records.ts'
 import { fileCopyChecker } from './workloads/containers/file-copies.ts'
+import { stackBackupMembers } from './workloads/stack/backup/members.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -103,6 +104,7 @@ export function leaderLoops(given: LeaderDeps): {
       leftoverCleaner(nodeDeps),
       seedReverts(nodeDeps),
       ...unlessDrill(backupLoop),
+      stackBackupMembers(deps),
       backupHolders(nodeDeps),
       volumeFailovers(deps),
       failoverEvaluator(deps),

@@ -5,12 +5,13 @@ import type { BackupMember, BackupOrder, BackupPhase, VolumeReport } from '../..
 import { StatusError } from '../../runtime/errors.ts'
 import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
+import type { Barrier } from './barrier.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import { captureVolumes } from './capture/capture.ts'
 import { forEach, type OpenRepository, type Source } from './capture/source.ts'
 import { requireCurrentData } from './moved.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
-import { historyTags, withDataIds } from './restic/history.ts'
+import { historyTags, SET_TAG, withDataIds } from './restic/history.ts'
 import { Restic } from './restic/restic.ts'
 import { isOfOtherCluster, ROOT_IDS_TAG, tagValue, TORN_TAG } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
@@ -22,17 +23,14 @@ import { requireLocalVolume, type TransferDeps } from './transfer.ts'
  * that were seeded into the volume.
  */
 export const SEEDED_TAG = 'seeded'
-/**
- * Prefix of the tag that contains the backup set's ID. Snapshots with the same ID were captured
- * together.
- */
-export const SET_TAG = 'set='
 
 export interface BackupDeps extends TransferDeps, SuspensionDeps {
   readonly hostPaths: HostPaths
   readonly pinDirectory: PinDirectory
   readonly caches: ResticCaches
   readonly clusterId?: string
+  /** Set if the backup set has volumes on other nodes, which pause at the same instant. */
+  readonly barrier?: Barrier | undefined
 }
 
 export interface BackupSet {
@@ -85,7 +83,7 @@ async function runSteps(
     await forEach(opened, ({ volume, order }) => runBefore(deps, volume, order, signal))
     const set = { id, atMs: clock.now() }
     const sources = await forEach(opened, each => sourceOf(deps, each, set))
-    return captureVolumes(deps, sources, { signal, onPhase })
+    return captureVolumes(deps, sources, { signal, onPhase, barrier: deps.barrier })
   })
   const damage = new Map<string, string>()
   await forEach(capture.reads, async ({ volume, restic, reading }) =>
@@ -93,6 +91,8 @@ async function runSteps(
   )
   // An accepted snapshot expires older ones, and the data may have disappeared during the backup.
   await forEach(members, requireMember)
+  // For the same reason, the rest of the set must have been verified.
+  await deps.barrier?.pass()
   return forEach(capture.reads, async ({ volume, restic, reading, backup, knownRepositories }) => {
     const { summary, prune } = await restic.accept(reading, backup, capture.fallback?.torn)
     const report = {

@@ -132,7 +132,7 @@ export class VolumeOrders {
     } else {
       const volumes = volumesOf(order)
       const run = (): Promise<void> =>
-        this.#runExclusive(order, abort, () => this.#do(order, abort.signal, report))
+        this.#runExclusive(order, abort, () => this.#do(order, abort.signal, report, barrier))
       await (membersOf(order).length > 0 ? this.#rollbacks.runBackup(volumes, abort, run) : run())
     }
   }
@@ -171,7 +171,12 @@ export class VolumeOrders {
     await this.#work.run(volumes, abort, start, lanesOf(order))
   }
 
-  async #do(order: VolumeOrder, signal: AbortSignal, report: Report): Promise<void> {
+  async #do(
+    order: VolumeOrder,
+    signal: AbortSignal,
+    report: Report,
+    barrier?: Barrier,
+  ): Promise<void> {
     const { volume, moveId } = order
     if (order.kind === 'offer') {
       const { directory, dataMark } = order.offer
@@ -196,7 +201,7 @@ export class VolumeOrders {
       await withDirectories(
         deps,
         directoriesOf(order),
-        reading => backupVolumes(reading, set, signal, onPhase, report),
+        reading => backupVolumes({ ...reading, barrier }, set, signal, onPhase, report),
         [...destinationsOf(order).values()].toSorted().join(),
       )
       return

@@ -57,6 +57,21 @@ export const STACK: CommandGroup = {
       load: shared('stack', () => import('../commands/revision/pin.ts')),
     },
     {
+      name: 'backup',
+      summary: "back up all of a stack's data as one set",
+      load: () => import('../commands/stack/backup.ts'),
+    },
+    {
+      name: 'backups',
+      summary: "list a stack's backups",
+      load: () => import('../commands/stack/backups.ts'),
+    },
+    {
+      name: 'restore',
+      summary: "restore all of a stack's data from a backup",
+      load: () => import('../commands/stack/restore.ts'),
+    },
+    {
       name: 'stop',
       summary: 'stop stacks, keeping their data and settings',
       load: () => import('../commands/stack/stop.ts'),

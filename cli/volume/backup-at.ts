@@ -12,18 +12,19 @@ export function restoreTime(text: string, nowMs: number): number {
 
 /**
  * Returns the last backup that was created at or before a time.
+ * @param subject such as "volume db"
  * @param backups newest first
  * @throws Failure if there is none
  */
 export function backupAt(
-  volume: string,
+  subject: string,
   backups: readonly VolumeSnapshot[],
   atMs: number,
 ): VolumeSnapshot {
   const found = backups.find(backup => backup.atMs <= atMs)
   if (found) return found
   const oldest = backups.at(-1)
-  throw new Failure(`volume ${volume} has no backup that old`, {
+  throw new Failure(`${subject} has no backup that old`, {
     why: oldest ? [`the oldest backup is from ${timestamp(oldest.atMs)}`] : [],
   })
 }

@@ -48,6 +48,7 @@ import {
   joinedServiceAccess,
 } from './joined-network.ts'
 import { requireAllowedPriority } from './priority.ts'
+import { isKeptVolume } from '../state/kept-volume-objects.ts'
 
 /**
  * A write to the store. `stored` is undefined when an object is created, and `requested` is
@@ -133,6 +134,8 @@ function withOwner(
   if (!requested || !recordsOwner(kind)) return requested
   // A one-off command belongs to the owner of its service, whatever its own name is.
   if (kind === 'service' && (requested as Service).oneOff) return requested
+  const keeper = stored ? undefined : keeperOf(tx, kind, requested)
+  if (keeper) return { ...requested, owner: ownerOf(tx, 'service', keeper) }
   const stackOf = (object: StoreObject): unknown =>
     labelledStack((object as OwnedObject).spec?.annotations)
   const owner =
@@ -145,6 +148,15 @@ function withOwner(
           user ? declaredAccess(kind, requested).references : [],
         )
   return { ...requested, owner }
+}
+
+/** The engine has named an anonymous volume, which belongs to the owner of the service that keeps it. */
+function keeperOf(tx: ReadTx, kind: Kind, object: StoreObject): Service | undefined {
+  if (kind !== 'volume' || !isKeptVolume(object as Volume)) return undefined
+  const name = nameOf(kind, object as Volume)
+  const keeps = ({ keptVolumes }: Service): boolean =>
+    keptVolumes?.slots.some(({ volumes }) => Object.values(volumes).includes(name)) ?? false
+  return tx.list('service').find(keeps)
 }
 
 /**
@@ -204,7 +216,8 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   // Tasks and revisions need no check, because they only copy the spec of a workload that has
   // already passed admission control.
   if (!recordsOwner(kind)) return
-  const isNamedByUser = kind !== 'service' || !(requested as Service).oneOff
+  const isOneOff = kind === 'service' && Boolean((requested as Service).oneOff)
+  const isNamedByUser = !isOneOff && (stored !== undefined || !keeperOf(tx, kind, requested))
   if (owner !== previous && isNamedByUser) requireName(user, kind, nameOf(kind, requested), owner)
   if (kind === 'network' && (requested as Network).spec?.ingress)
     requireEverywhere(user, 'cluster', `ingress ${what}`)

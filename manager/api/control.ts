@@ -85,6 +85,9 @@ import { cancelGit, copyGitRecords, getGitLog, listGitAttempts } from './git/att
 import { listGitLinks, pauseGit, pollGit, resumeGit, syncGit, unlinkGit } from './git/links.ts'
 import { watch } from './watch/watch.ts'
 import { createOneOff, startOneOff, waitOneOff } from './service/one-off.ts'
+import { backupStack } from './volume/backup/stack/backup.ts'
+import { listStackBackups } from './volume/backup/stack/list.ts'
+import { restoreStack } from './volume/backup/stack/restore.ts'
 
 /** Wraps a handler as a service method that passes it the caller-specific dependencies. */
 type Binding = <Request, Response>(
@@ -212,6 +215,9 @@ export function controlHandlers(
     stopStack: serialized(stopStack),
     startStack: serialized(startStack),
     purgeLogs: call(purgeLogs),
+    backupStack: serialized(backupStack),
+    listStackBackups: read(listStackBackups),
+    restoreStack: call(restoreStack),
 
     linkGit: call(linkGit),
     listGitLinks: read(listGitLinks),

@@ -16,7 +16,7 @@ export const FILE = keys(
   },
 )
 
-export const FILE_EXTRA = keys('atomic checkpoint paths')
+export const FILE_EXTRA = keys('atomic backup checkpoint paths')
 export const PATH_EXTRA = keys('kind sync')
 export const INCLUDE = keys('path project_directory env_file')
 export const EXTENDS = keys('service file')

@@ -19,7 +19,7 @@ import { type ComposeOptions, type ComposeText, serviceName, type Stack } from '
 import type { ComposeNode } from './file/tree.ts'
 import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
-import { backupSecretKeys } from './x-skein/volume-policy.ts'
+import { backupSecretKeys, readStackBackup } from './x-skein/volume-policy.ts'
 import { type ComposeProject, readProject } from './merge/whole-tree.ts'
 import { readCheckpoint } from './x-skein/checkpoint.ts'
 import { checkServicePlaintext, encryptedSettingIn } from './x-skein/ciphertext.ts'
@@ -108,7 +108,7 @@ function readStack(
   const usedSecrets = [
     ...usedKeys(declared, 'secrets'),
     ...certificateKeys(declared),
-    ...backupSecretKeys(root.get('volumes')),
+    ...backupSecretKeys(root),
   ]
   const payloads = (part: 'secrets' | 'configs', used: Iterable<string>) =>
     readPayloads(part, root.get(part), stack, options, new Set(used))
@@ -151,11 +151,8 @@ function readStack(
   const used = new Set(
     [...services.values()].flatMap(spec => (spec.task?.networks ?? []).map(({ target }) => target)),
   )
-  const checkpointSettings = readCheckpoint(root.get('x-skein')?.given('checkpoint'), {
-    context,
-    services,
-    hasInactiveServices: findings.hasInactiveServices,
-  })
+  const file = { context, services, hasInactiveServices: findings.hasInactiveServices }
+  const checkpointSettings = readCheckpoint(root.get('x-skein')?.given('checkpoint'), file)
   return {
     name: stack,
     ...(checkpointSettings && { checkpointSettings }),
@@ -169,6 +166,7 @@ function readStack(
     volumes: context.volumes,
     builds: readBuilds(context),
     hostPaths: context.hostPaths,
+    backupSettings: readStackBackup(root.get('x-skein')?.get('backup'), file),
     pathSettings: readPathSettings(root.get('x-skein')?.get('paths'), context),
     places: placesOf(root, context),
   }

@@ -7,6 +7,7 @@ import type {
   NetworkSpecInit,
   SecretSpecInit,
   ServiceSpecInit,
+  StackBackupSettings,
 } from '../../proto/index.ts'
 import { OBJECT_NAME_MAX } from '../model/names.ts'
 import type { CiphertextUse } from './file/diagnostics.ts'
@@ -150,6 +151,8 @@ export interface Stack {
   readonly volumes: ReadonlyMap<string, DeclaredObject<VolumeDeclaration>>
   readonly builds: readonly ComposeBuild[]
   readonly hostPaths: readonly HostPath[]
+  /** The value of `x-skein.backup`. */
+  readonly backupSettings?: StackBackupSettings | undefined
   /** The settings in `x-skein.paths`, keyed by HostPath.name. */
   readonly pathSettings: ReadonlyMap<string, PathSettings>
   /**

@@ -51,7 +51,7 @@ const BACKUP = message<P.VolumeBackup>({
   repository: REPOSITORY,
   retention: RETENTION,
   requests: list(REQUESTED_BACKUP),
-  ...status('cancelled readBytes manual'),
+  ...status('cancelled readBytes manual stackSet repositoryName'),
   ...plain('copies'),
   ...status('holders copiesError copyingSinceMs holderFailures damage'),
   ...plain('everyMs keep autoPause pause stop before secret confined'),
@@ -61,6 +61,12 @@ const BACKUP = message<P.VolumeBackup>({
   ...plain('newRepository defaultMode'),
   ...status('setId capturedAtMs pausedMs torn nextPauseAtMs'),
   ...plain('beforeService withContent'),
+})
+
+const STACK_BACKUP = message<P.StackBackupSettings>({
+  backup: BACKUP,
+  otherBackups: list(BACKUP),
+  ...plain('exclude'),
 })
 
 export const CLUSTER = message<P.Cluster>({
@@ -193,7 +199,7 @@ export const VOLUME = message<P.Volume>({
     ...status('copiedBytes totalBytes keepSource force error together wait groupWait forDrain'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
-      ...status('volumeId holderId dataId unconfirmed'),
+      ...status('volumeId holderId dataId unconfirmed repositoryName stack'),
       ...plain('snapshot secret volume'),
       ...status('reason homeLost homeSinceMs automatic'),
     }),
@@ -219,6 +225,7 @@ const CHECKPOINT = message<P.Checkpoint>({
 export const STACK = message<P.Stack>({
   ...status('id meta spec removing recreatedAtMs leaving atomic sourceId checkpointSettings'),
   checkpoints: list(CHECKPOINT),
+  backupSettings: STACK_BACKUP,
   formerNames: secret<readonly string[]>([]),
   remarkIds: secret<readonly string[]>([]),
   logins: secret<P.RegistryLogins>(undefined as never),
@@ -240,6 +247,7 @@ export const REVISION = message<P.Revision>({
   spec: SERVICE_SPEC,
   stack: message<P.StackContent>({
     ...status('name payloads seedVersions'),
+    backupSettings: STACK_BACKUP,
     services: list(SERVICE_SPEC),
     networks: list(NETWORK_SPEC),
     volumes: list(

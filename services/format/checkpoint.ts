@@ -31,6 +31,10 @@ const REASONS: Readonly<Record<(typeof UNCOVERED_REASONS)[number], string>> = {
   'added-later': 'not in the checkpoint',
 }
 
+export function uncoveredReason(reason: UncoveredData['reason']): string {
+  return REASONS[UNCOVERED_REASONS[reason] ?? 'remote']
+}
+
 const { Action } = v1.CheckpointPlan
 
 /** Says what a deploy does about a checkpoint. The first line is the summary. */

@@ -113,6 +113,20 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['Restart all services of the shop stack', 'shop'],
     ['Restart one service', 'shop_web'],
   ],
+  'stack backup': [
+    [
+      "Back up all of the shop stack's data to other nodes every hour",
+      '--to cluster --every 1h shop',
+    ],
+  ],
+  'stack backups': [['List the backups of the shop stack', 'shop']],
+  'stack restore': [
+    ["Restore the shop stack's data as it was two hours ago", '--at 2h shop'],
+    [
+      'Restore it in a new cluster, after a deploy',
+      '--from s3://backups/shop --secret backups shop',
+    ],
+  ],
   'stack stop': [['Stop the shop stack until it is needed again', 'shop']],
   'stack purge-logs': [['Delete everything that the shop stack has logged so far', 'shop']],
   'stack start': [['Start the stopped shop stack', 'shop']],

@@ -35,8 +35,10 @@ export function lastSuccessMs(volume: Destinations): number {
 }
 
 /** Returns the name that identifies a destination: the value of `--to`, without credentials. */
-export function destinationName({ spec }: Volume, { repository }: VolumeBackup): string {
-  return withoutCredentials(destinationOf(repository, specName(spec)))
+export function destinationName({ spec }: Volume, backup: VolumeBackup): string {
+  return withoutCredentials(
+    destinationOf(backup.repository, backup.repositoryName ?? specName(spec)),
+  )
 }
 
 export function destinationNames(volume: Volume): readonly string[] {
@@ -59,7 +61,7 @@ export function requireDestination(volume: Volume, typed: string): VolumeBackup 
   if (found) return found
   throw new StatusError(
     'NotFound',
-    `volume ${specName(volume.spec)} has no backup destination "${withoutCredentials(typed).slice(0, 200)}" (destinations: ${destinationNames(volume).join(', ') || 'none'})`,
+    `${volume.id === '' ? 'stack' : 'volume'} ${specName(volume.spec)} has no backup destination "${withoutCredentials(typed).slice(0, 200)}" (destinations: ${destinationNames(volume).join(', ') || 'none'})`,
   )
 }
 

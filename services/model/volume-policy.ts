@@ -16,6 +16,7 @@ import { backupsOf } from './backup-destinations.ts'
 
 export type VolumePolicy = Pick<DeclaredVolume, 'backup' | 'otherBackups' | 'failover'>
 
+export const NO_FAILOVER = 'no failover'
 export const NO_POLICY: VolumePolicy = { backup: null, otherBackups: [], failover: null }
 
 /**
@@ -43,12 +44,12 @@ function declaredForm({ spec }: Volume, backup: VolumeBackup): VolumeBackup {
  */
 export function describePolicy(policy: VolumePolicy): readonly string[] {
   const { backup, failover } = policy
-  if (!backup) return ['no scheduled backups', 'no failover']
+  if (!backup) return ['no scheduled backups', NO_FAILOVER]
   return [
     ...backupsOf(policy).map(describeBackup),
     failover
       ? `failover after ${formatDuration(failover.afterMs)}, to a backup at most ${formatDuration(failover.maxAgeMs)} old`
-      : 'no failover',
+      : NO_FAILOVER,
   ]
 }
 

@@ -19,6 +19,7 @@ import type { World } from '../manager/world.ts'
 import type { Disk } from './disk.ts'
 import { SimulatedCheckpoints } from './node-checkpoints.ts'
 import { answer, sha256 } from './node-requests.ts'
+import { SimulatedBackups } from './node-backups.ts'
 
 export interface NodeOptions {
   readonly hostname?: string | undefined
@@ -34,6 +35,7 @@ export class SimulatedNode extends FakeAgent {
   readonly id: string
   readonly disk: Disk
   readonly checkpoints: SimulatedCheckpoints
+  readonly backups: SimulatedBackups
   readonly unanswered: string[] = []
   outsideContainers: readonly { readonly State: string }[] | undefined = []
   /** Describes each start that a real engine would have refused. */
@@ -55,6 +57,7 @@ export class SimulatedNode extends FakeAgent {
     this.id = id
     this.disk = disk
     this.checkpoints = new SimulatedCheckpoints(disk)
+    this.backups = new SimulatedBackups(world.clock, disk)
     this.#options = options
     this.outcome = task => this.#start(task)
     this.details = (task, state) => (state < TaskState.RUNNING ? {} : this.#anonymousVolumes(task))
@@ -132,6 +135,7 @@ export class SimulatedNode extends FakeAgent {
     const first = make(v1.StreamFrame, { streamId: request.id })
     this.world.dispatcher.attachStream({ nodeId: this.id }, first, theirs)
     if (request.volume?.kind === 'checkpoint') return this.checkpoints.serve(request, ours)
+    if (this.backups.serve(request, ours)) return
     ours.send(make(v1.StreamFrame, { ...answer(this, request), streamId: request.id }))
   }
 }

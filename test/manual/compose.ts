@@ -6,6 +6,7 @@ import type { KeySupport, ComposeKeyTable } from '../../services/compose/key-sup
 import { CHECKPOINT } from '../../services/compose/x-skein/checkpoint.ts'
 import { EXTENSION_KEYS, EXTENSIONS } from '../../services/compose/x-skein/extensions.ts'
 import {
+  STACK_BACKUP,
   VOLUME_BACKUP,
   VOLUME_EXTENSION,
   VOLUME_FAILOVER,
@@ -19,6 +20,7 @@ export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   '': tables.FILE,
   'x-skein': tables.FILE_EXTRA,
   'x-skein.checkpoint': CHECKPOINT,
+  'x-skein.backup': STACK_BACKUP,
   'x-skein.paths.PATH': tables.PATH_EXTRA,
   'include[]': tables.INCLUDE,
   'services.NAME': tables.SERVICE,

@@ -71,6 +71,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   paths: '10.80.74',
   'total-loss': '10.80.165',
   disk: '10.80.105',
+  'stack-backup': '10.80.150',
   sets: '10.80.135',
   advertised: '10.80.136',
   'pre-start': '10.80.139',

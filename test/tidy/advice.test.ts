@@ -53,6 +53,8 @@ const TRIED: Readonly<Record<string, string>> = {
   'service scale': 'test/e2e/commands/services.ts',
   'stack rollback': 'test/e2e/commands/stacks.ts',
   'stack start': 'test/e2e/commands/stacks.ts',
+  'stack backup': 'test/e2e/commands/storage.ts',
+  'stack restore': 'test/e2e/commands/storage.ts',
   'stack stop': 'test/e2e/commands/stacks.ts',
   'swarm leave': 'test/e2e/operators.slow.test.ts',
   'swarm update': 'test/cli/advice.test.ts',

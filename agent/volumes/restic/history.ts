@@ -3,7 +3,13 @@
 import type { BackupOrder } from '../../../proto/index.ts'
 import { type RetentionScope, retainedBackups } from '../../../services/model/retention.ts'
 import { isVerified, type ResticSnapshot, tagValue, TORN_TAG } from './snapshots.ts'
+import { stackSetSize } from '../../../services/model/stack-backup.ts'
 
+/**
+ * Prefix of the tag that contains the backup set's ID. Snapshots with the same ID were captured
+ * together.
+ */
+export const SET_TAG = 'set='
 /** Tag that stores the identity of the data. See Volume.data_id. */
 export const DATA_TAG = 'data='
 /** Tag that stores since when the volume has had this data, in Unix milliseconds. */
@@ -15,11 +21,11 @@ const DATA_SINCE_TAG = 'data-since='
 const SET_TIME_TAG = 'set-time='
 
 export function historyTags(
-  { dataId, dataSinceMs }: Pick<BackupOrder, 'dataId' | 'dataSinceMs'>,
-  setAtMs: number,
+  { dataId, dataSinceMs, setAtMs }: Pick<BackupOrder, 'dataId' | 'dataSinceMs' | 'setAtMs'>,
+  startedAtMs: number,
 ): readonly string[] {
   return [
-    `${SET_TIME_TAG}${setAtMs}`,
+    `${SET_TIME_TAG}${setAtMs ?? startedAtMs}`,
     ...(dataId ? [`${DATA_TAG}${dataId}`] : []),
     ...(dataSinceMs ? [`${DATA_SINCE_TAG}${dataSinceMs}`] : []),
   ]
@@ -65,10 +71,15 @@ export function expiredSnapshots(
     id,
     dataId,
     isTorn: tags.includes(TORN_TAG),
+    isOfStack: stackSetSize(tagValue(tags, SET_TAG) ?? '') > 0,
     atMs: Number(tagValue(tags, SET_TIME_TAG)) || Date.parse(time),
   }))
   const latest = dated.find(({ id }) => matches(id, pinned[0]))
-  const kept = new Set(retainedBackups(dated, scope, latest?.atMs).map(({ id }) => id))
+  // A volume's own schedule can share a repository with its stack's, and each has its own rules.
+  const others = dated.filter(({ isOfStack }) => isOfStack !== (latest?.isOfStack ?? false))
+  const own = dated.filter(each => !others.includes(each))
+  const retained = [...retainedBackups(own, scope, latest?.atMs), ...others]
+  const kept = new Set(retained.map(({ id }) => id))
   // Backups that may be inconsistent never replace the last good one.
   const good = dated.findLast(({ dataId, isTorn }) => dataId === (scope.dataId ?? '') && !isTorn)
   if (good) kept.add(good.id)

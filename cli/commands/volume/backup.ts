@@ -1,36 +1,17 @@
 import { Command } from 'commander'
-import { printWarnings, settingsUpdate } from '../../backup/settings.ts'
+import { addBackupOptions, type SettingsFlags, settingsOf } from '../../backup/options.ts'
+import { printWarnings } from '../../backup/settings.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
-import { durationParser, durationMs, wholeNumber } from '../../flags/values.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { volumeBackup } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
-import {
-  addRetentionOptions,
-  type RetentionFlags,
-  retentionOfFlags,
-} from '../../backup/retention.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
 
-interface BackupFlags extends RetentionFlags, WaitFlags {
+interface BackupFlags extends SettingsFlags, WaitFlags {
   readonly node?: string
-  readonly to?: string
-  readonly every?: string
-  readonly copies?: string
-  readonly autoPause?: boolean
-  readonly pause?: boolean
-  readonly stop?: boolean
-  readonly live?: boolean
-  readonly before?: string
-  readonly beforeService?: string
-  readonly secret?: string
-  readonly replace?: string
-  readonly remove?: string
-  readonly cancel?: boolean
-  readonly newRepository?: boolean
 }
 
 /**
@@ -42,26 +23,7 @@ export function command(context: CommandContext): Command {
     .description('Back up a volume now, and optionally on a schedule; omitted settings are kept')
     .argument('<volume>', 'name or ID, or an absolute path on a node')
     .option('--node <node>', 'with an absolute path: the node to read it from, if several have it')
-    .option(
-      '--to <place>',
-      'backup destination: "cluster" (other nodes), a backup target, a directory on the volume\'s node, or s3://bucket/path',
-    )
-    .option(
-      '--every <duration>',
-      'repeat at this interval, e.g. 6h (0s disables); with a new --to, adds a destination',
-      durationParser('--every'),
-    )
-  return addRetentionOptions(backup)
-    .option(
-      '--copies <n>',
-      'with --to cluster: number of nodes that store the backups (default: 1)',
-    )
-    .option('--pause', "pause the volume's containers during the final incremental pass")
-    .option(
-      '--stop',
-      "stop the volume's containers during the final incremental pass, then restart them",
-    )
-    .option('--live', 'never pause the containers, even if the backup may be inconsistent')
+  return addBackupOptions(backup, "the volume's")
     .option(
       '--auto-pause',
       'pause for up to 20s if a database changed during the backup, unless --before is set (default for new backups)',
@@ -71,17 +33,6 @@ export function command(context: CommandContext): Command {
       'command to run before each backup in a container that mounts the volume, e.g. pg_dump',
     )
     .option('--before-service <name>', 'service or container in which to run the --before command')
-    .option(
-      '--secret <name>',
-      'secret that contains the repository credentials (RESTIC_PASSWORD, AWS_ACCESS_KEY_ID, etc.)',
-    )
-    .option('--replace <destination>', 'with --to and --every: the destination to replace')
-    .option('--remove <destination>', 'stop backing up to this destination')
-    .option('--cancel', 'cancel running and queued backups to all destinations, or to --to')
-    .option(
-      '--new-repository',
-      'initialize a new repository if the previous one was deleted or replaced',
-    )
     .action(async (id: string, flags: BackupFlags) => {
       if (flags.cancel === true || flags.remove !== undefined) return endBackups(context, id, flags)
       const change = settingsOf(flags)
@@ -129,27 +80,4 @@ async function endBackups(context: CommandContext, id: string, flags: BackupFlag
     printWarnings(context, warnings)
   }
   context.stdout.write(`${id}\n`)
-}
-
-/**
- * Converts the flags to an update of the backup settings.
- * @throws Failure if the flags are invalid or conflict with each other
- */
-function settingsOf(flags: BackupFlags): ReturnType<typeof settingsUpdate> {
-  const { to, every, pause, stop, live, autoPause, before, secret } = flags
-  const modes = [pause, stop, live, autoPause].filter(flag => flag === true)
-  if (modes.length > 1) throw usage('use only one of --pause, --stop, --live and --auto-pause')
-  return settingsUpdate(
-    {
-      repository: to,
-      everyMs: durationMs('--every', every),
-      ...retentionOfFlags(flags),
-      ...(modes.length > 0 && { pause: pause ?? false, stop: stop ?? false, autoPause }),
-      copies: flags.copies === undefined ? undefined : wholeNumber('--copies', flags.copies, 1),
-      before,
-      beforeService: flags.beforeService,
-      secret,
-    },
-    flags.newRepository,
-  )
 }

@@ -91,7 +91,7 @@ export function command(context: CommandContext): Command {
       }
       if (atMs !== undefined) {
         const { backups } = await api.control.listVolumeBackups({ id, repository, secret, node })
-        const backup = backupAt(id, backups, atMs)
+        const backup = backupAt(`volume ${id}`, backups, atMs)
         request.snapshot = backup.id
         const note = hasMixedData(backups) ? '; the repository also has backups of other data' : ''
         context.stderr.write(`selected the backup from ${timestamp(backup.atMs)}${note}\n`)

@@ -65,6 +65,8 @@ import { storeLateRevisions } from '../service/revision.ts'
 import { clusterWarnings } from '../service/warnings.ts'
 import { ignoresMigrationErrors } from '../../git/migration-errors.ts'
 import { revisionsOf } from '../../workloads/revisions/stacks.ts'
+import { withBackupSettings } from '../../../services/model/stack-backup.ts'
+import { NO_POLICY } from '../../../services/model/volume-policy.ts'
 
 /**
  * Updates the cluster to match a declared stack, in one transaction.
@@ -338,7 +340,7 @@ function removeFrom(
   deleteSources(tx, name)
   for (const volume of volumesWithPolicy(tx, name)) endPolicy(tx, volume)
   const removing = { removing: true, leaving, sourceId: '', checkpoints: [] }
-  if (stack) tx.update('stack', { ...stack, ...removing })
+  if (stack) tx.update('stack', { ...withBackupSettings(stack, NO_POLICY, []), ...removing })
   else tx.create('stack', { ...unrecorded(name), id, ...removing })
   const forBackups = backupSecrets(tx)
   const names = (kind: (typeof kinds)[number], isKept = false): string[] =>

@@ -2,6 +2,7 @@ import { v1, type Volume, type VolumeCopy } from '../../../proto/index.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { isReverting } from '../../../services/model/seed.ts'
 import { backupsOf } from '../../../services/model/backup-destinations.ts'
+import { hasWrongDataOn } from './restore/state.ts'
 
 /** The properties of a task that determine which copy of a volume it uses. */
 export interface VolumeConsumer {
@@ -128,6 +129,12 @@ export function blockingMove(
   const isHeld =
     nodeId === fromNodeId ? phase === v1.VolumeMove.Phase.SETTLING : nodeId === toNodeId
   return isHeld ? { toNodeId } : undefined
+}
+
+/** Whether a move, a backup or a failed restore keeps a slot's task from its data on the node. */
+export function isSlotDataHeld(volume: Volume | undefined, nodeId: string): boolean {
+  const isMoving = blockingMove(volume?.move, nodeId) !== undefined
+  return isMoving || isHeldForBackup(volume) || hasWrongDataOn(volume, nodeId)
 }
 
 /**

@@ -43,7 +43,7 @@ export async function orderNode(
 /**
  * Sends each node its part of one operation. A node that reaches a barrier waits there until all
  * the others have reached it too (agent/volumes/barrier.ts). If one node fails, all are cancelled.
- * @param orders by node ID
+ * @param orders by node ID. Set `together` to false in all of them to do without barriers.
  * @param onBarrier is called when all nodes are waiting at a barrier
  * @throws NodeError for the first node that fails (see orderNode())
  */
@@ -59,7 +59,7 @@ export async function orderNodes(
   let waiting: (() => void)[] = []
   const run = async (nodeId: string, order: VolumeOrder): Promise<void> => {
     const id = newId(deps.random)
-    const volume = { ...order, together: true }
+    const volume = { together: true, ...order }
     const stream = await deps.openStream(nodeId, { id, kind: 'volume', volume })
     await awaitCompletion(deps.clock, stream, either, report => {
       const { atBarrier } = report
@@ -85,8 +85,8 @@ export class NodeError extends StatusError {
   readonly nodeId: string
 
   constructor(nodeId: string, cause: unknown) {
-    const { code, message } = toStatusError(cause)
-    super(code, message, { cause })
+    const { code, message, reason } = toStatusError(cause)
+    super(code, message, { cause, ...(reason && { reason }) })
     this.nodeId = nodeId
   }
 }

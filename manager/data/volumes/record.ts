@@ -10,7 +10,14 @@ import { specName } from '../../../services/model/object-names.ts'
 import { ownerOf, ownerOfMounted } from '../../state/owner.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { copiesAfter, isHeldForBackup, isHeldForRollback, blockingMove, ownerOn } from './home.ts'
+import {
+  copiesAfter,
+  isHeldForBackup,
+  isHeldForRollback,
+  blockingMove,
+  isSlotDataHeld,
+  ownerOn,
+} from './home.ts'
 import { type MountedVolume, mountedVolumes } from './mounted.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
@@ -35,8 +42,7 @@ export function volumesAllow(
   volumes: VolumeIndex,
 ): boolean {
   const anonymous = anonymousVolumeNames(task).flatMap(name => tx.byName('volume', name))
-  if (task.awaitsMove === '' && anonymous.some(({ move }) => blockingMove(move, nodeId)))
-    return false
+  if (task.awaitsMove === '' && anonymous.some(each => isSlotDataHeld(each, nodeId))) return false
   return mountedVolumes(task).every(mounted => {
     const [volume] = tx.byName('volume', mounted.name)
     const { nodeIds } = volumes.home(task, mounted, volume)

@@ -31,15 +31,18 @@ export function stopForMove(
     readonly remake: (container: StandaloneContainer, task: Task) => void
   },
 ): Wait | undefined {
-  const how = `${restore ? 'is being restored on' : 'is moving to'} ${nodeNameOf(tx, toNodeId)}`
-  const users = usersOf(tx, volumes, () => [fromNodeId])
+  // The volumes of a restore can be on different nodes.
+  const nodesOf = ({ move }: Volume) => (restore && move) || { fromNodeId, toNodeId }
+  const how = (volume: Volume): string =>
+    `${restore ? 'is being restored on' : 'is moving to'} ${nodeNameOf(tx, nodesOf(volume).toNodeId)}`
+  const users = usersOf(tx, volumes, volume => [nodesOf(volume).fromNodeId])
   const stops = new Map<Task, TaskStop>()
   const containers = new Map<Task, StandaloneContainer>()
   for (const [task, volume] of users) {
     if (!isDesired(task) || deps.stopsLater?.(task)) continue
     const container = tx.get('container', task.containerWorkloadId)
     if (container) containers.set(task, container)
-    else stops.set(task, { cause: 'volume', stopFirst: `volume ${nameOf(volume)} ${how}` })
+    else stops.set(task, { cause: 'volume', stopFirst: `volume ${nameOf(volume)} ${how(volume)}` })
   }
   const tasks = users.map(([task]) => task)
   const ignoresGroup = Boolean(restore && force)

@@ -44,6 +44,8 @@ export interface StackDataOptions {
   readonly volumes?: readonly string[]
   /** The data to leave out, by its name or by the source of its mounts. */
   readonly exclude?: readonly string[]
+  /** Whether to include the data of removed nodes, which a backup can still restore. */
+  readonly withRemovedNodes?: boolean
 }
 
 /** A named volume or relative path, as one service mounts it. */
@@ -66,7 +68,7 @@ export function stackData(tx: ReadTx, stack: string, options: StackDataOptions =
   const cover = (data: Partial<CheckpointData>, isOfGlobal: boolean): void => {
     const { name = '', volume = '', nodeId = '' } = data
     if (exclude.includes(name)) omit(name, Reason.EXCLUDED)
-    else if (!tx.get('node', nodeId)) return
+    else if (!tx.get('node', nodeId) && !options.withRemovedNodes) return
     else if (isOfGlobal && isLostNode(tx.get('node', nodeId))) omit(name, Reason.LOST_NODE)
     else covered.set(`${volume} ${nodeId}`, make(v1.CheckpointData, data))
   }

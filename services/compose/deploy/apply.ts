@@ -51,14 +51,15 @@ export async function applyPlan(
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
   const hasSteps = request.services.some(spec => stepsOf(spec).length > 0)
   const mayCheckpoint = request.checkpoint ?? request.checkpointSettings?.enabled
-  const needsPreview = dryRun || hasSteps || mayCheckpoint || work?.hasSeeds || bundles.length > 0
+  const newKey = hasSteps ? 'pre_start' : request.backupSettings && 'x-skein.backup'
+  const needsPreview = dryRun || newKey || mayCheckpoint || work?.hasSeeds || bundles.length > 0
   const preview = needsPreview ? await send(true) : undefined
   // A leader that marks no steps of a plan would also drop these without noticing.
-  if ((hasSteps || mayCheckpoint) && !preview?.marksSteps)
+  if ((newKey || mayCheckpoint) && !preview?.marksSteps)
     throw new StatusError(
       'FailedPrecondition',
-      hasSteps
-        ? 'pre_start requires Skein 0.6 or later on every manager; run: skein upgrade'
+      newKey
+        ? `${newKey} requires Skein 0.6 or later on every manager; run: skein upgrade`
         : 'checkpoints require Skein 0.6 or later on every manager; run skein upgrade, or deploy with --no-checkpoint',
     )
   const takeIfNeeded = async (first: DeployStackResponse): Promise<string | undefined> => {

@@ -46,6 +46,7 @@ export function deployRequest(stack: Stack, options: RequestOptions): DeployStac
     volumes: [...stack.volumes.values()].flatMap(volumePart),
     declaresAtomic: stack.isAtomic,
     ...(stack.checkpointSettings && { checkpointSettings: stack.checkpointSettings }),
+    ...(stack.backupSettings && { backupSettings: stack.backupSettings }),
     ...options,
     atomic: options.atomic ?? stack.isAtomic,
   })

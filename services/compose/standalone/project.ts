@@ -44,7 +44,7 @@ export function standaloneProject(snapshot: StackSnapshot, givenNodeId = ''): St
   }))
   const specs = replicas.map(replica => engineSpec(stack, replica, replicas))
   // Secrets and configs have become files, and backup settings do not apply.
-  const objects = { ...snapshot, secrets: [], configs: [], volumes: [] }
+  const objects = { ...snapshot, secrets: [], configs: [], volumes: [], backupSettings: undefined }
   const sections = composeSections(stack, specs, objects)
   const networks = mapValues(sections.networks, bridgeNetwork)
   const text = yamlText({

@@ -9,13 +9,14 @@ import {
   type Secret,
   type Service,
   type ServiceSpec,
+  type StackBackupSettings,
   type Volume,
 } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../model/object-names.ts'
 import { policyOf } from '../../model/volume-policy.ts'
 import { plainValue } from '../file/plain-value.ts'
-import { writeCheckpoint } from '../x-skein/checkpoint.ts'
-import { writeVolumePolicy } from '../x-skein/volume-policy.ts'
+import { writeCheckpoint, writeExclude } from '../x-skein/checkpoint.ts'
+import { writeStackBackup, writeVolumePolicy } from '../x-skein/volume-policy.ts'
 import { ComposeKeyMap } from './names.ts'
 import { declaredNetwork, declaredVolume } from './objects.ts'
 import { PayloadDeclarations } from './payloads.ts'
@@ -41,6 +42,8 @@ export interface ComposeExportObjects {
   readonly atomic?: boolean
   /** The value of `x-skein.checkpoint`, if the stack has one. */
   readonly checkpoint?: CheckpointSettings | null
+  /** The value of `x-skein.backup`. */
+  readonly backupSettings?: StackBackupSettings | undefined
 }
 
 /** Generates the text of a compose file for a stack. @param services the stack's services */
@@ -68,7 +71,16 @@ export interface ComposeSections {
 export function composeSections(
   stack: string,
   specs: readonly ServiceSpec[],
-  { networks, secrets, configs, volumes = [], leaving, atomic, checkpoint }: ComposeExportObjects,
+  {
+    networks,
+    secrets,
+    configs,
+    volumes = [],
+    leaving,
+    atomic,
+    checkpoint,
+    backupSettings,
+  }: ComposeExportObjects,
 ): ComposeSections {
   const names = new ComposeKeyMap(stack, specs, networks)
   const tasks = specs.flatMap(({ task }) => task ?? [])
@@ -80,9 +92,8 @@ export function composeSections(
     .filter(({ policyStack }) => policyStack === stack)
     .map(volume => ({ name: nameOf(volume), policy: policyOf(volume) }))
   secretNames.push(...specs.flatMap(certificateSecrets).map(({ secretName }) => secretName))
-  secretNames.push(
-    ...policies.flatMap(({ policy }) => backupsOf(policy)).flatMap(({ secret }) => secret || []),
-  )
+  const backedUp = [backupSettings ?? [], ...policies.map(({ policy }) => policy)].flat()
+  secretNames.push(...backedUp.flatMap(backupsOf).flatMap(({ secret }) => secret || []))
   const context = {
     names,
     secrets: new PayloadDeclarations(names, secrets, secretNames, leaving),
@@ -98,9 +109,15 @@ export function composeSections(
   const extensions = new Map(
     policies.map(({ name, policy }) => [name, writeVolumePolicy(policy, secretKey)]),
   )
+  const exclude = writeExclude(backupSettings?.exclude ?? [], specs, volumes, names)
+  const backup = backupSettings && writeStackBackup({ ...backupSettings, exclude }, secretKey)
   return {
     name: stack,
-    'x-skein': { atomic, checkpoint: writeCheckpoint(checkpoint, specs, volumes, names) },
+    'x-skein': {
+      atomic,
+      checkpoint: writeCheckpoint(checkpoint, specs, volumes, names),
+      ...backup,
+    },
     services: Object.fromEntries(
       specs.map(spec => [names.service(specName(spec)), serviceSection(spec, context)]),
     ),

@@ -4,6 +4,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { nameOf } from '../../model/object-names.ts'
 import { STACK_LABEL } from '../stack.ts'
 import type { ComposeExportObjects } from './compose-text.ts'
+import { declaredBackupSettings } from '../../model/stack-backup.ts'
 
 type Lists = `list${'Services' | 'Networks' | 'Secrets' | 'Configs' | 'Stacks' | 'Volumes'}`
 
@@ -39,5 +40,17 @@ export async function readExportedStack(
   const leaving = new Set(record?.leaving.map(({ id }) => id))
   const atomic = record?.atomic === true
   const checkpoint = record?.checkpointSettings ?? null
-  return { stack, services, networks, secrets, configs, volumes, leaving, atomic, checkpoint }
+  const backupSettings = (record && declaredBackupSettings(record)) ?? undefined
+  return {
+    stack,
+    services,
+    networks,
+    secrets,
+    configs,
+    volumes,
+    leaving,
+    atomic,
+    checkpoint,
+    backupSettings,
+  }
 }

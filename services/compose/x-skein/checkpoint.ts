@@ -26,7 +26,7 @@ import { volumeName } from './volumes.ts'
 export const CHECKPOINT = keys('keep exclude')
 
 /** A file whose services have been read. */
-interface ReadFile {
+export interface ReadFile {
   readonly context: ComposeContext
   readonly services: ReadonlyMap<string, ServiceSpecInit>
   readonly hasInactiveServices: boolean
@@ -39,12 +39,16 @@ export function readCheckpoint(
   return value?.attempt(undefined, () => {
     if (!value.isMap) return make(v1.CheckpointSettings, { enabled: value.boolean() })
     value.only(CHECKPOINT)
-    const exclude = (value.given('exclude')?.asList() ?? []).flatMap(entry =>
-      entry.attempt([], () => dataNames(entry, file)),
-    )
+    const exclude = readExclude(value, file)
     const keep = value.get('keep')?.integer(1, KEEP_MAX) ?? 0
-    return { enabled: true, keep, exclude: [...new Set(exclude)] }
+    return { enabled: true, keep, exclude }
   })
+}
+
+/** Reads the `exclude` of a checkpoint or of a stack's backup. */
+export function readExclude(section: ComposeReader, file: ReadFile): readonly string[] {
+  const entries = section.given('exclude')?.asList() ?? []
+  return [...new Set(entries.flatMap(entry => entry.attempt([], () => dataNames(entry, file))))]
 }
 
 /** Converts an entry of `exclude` to the name by which the managers identify the data. */
@@ -85,7 +89,6 @@ function dataNames(
   return [`${serviceName(stack, key)}:${containerPath(target)}`]
 }
 
-/** Entries for data that the services no longer mount are left out, because they would be errors. */
 export function writeCheckpoint(
   settings: CheckpointSettings | null | undefined,
   specs: readonly ServiceSpec[],
@@ -93,7 +96,17 @@ export function writeCheckpoint(
   names: ComposeKeyMap,
 ): unknown {
   if (!settings?.enabled) return settings ? explicit(false) : undefined
-  const { keep, exclude } = settings
+  const exclude = writeExclude(settings.exclude, specs, volumes, names)
+  return pruned({ keep: settings.keep || undefined, exclude }) ?? true
+}
+
+/** Entries for data that the services no longer mount are left out, because they would be errors. */
+export function writeExclude(
+  exclude: readonly string[],
+  specs: readonly ServiceSpec[],
+  volumes: readonly Volume[],
+  names: ComposeKeyMap,
+): readonly string[] {
   const pathOf = (mount: Mount): string | undefined =>
     volumes.find(each => nameOf(each) === volumeOfMount(mount)?.name)?.spec?.annotations?.labels[
       PATH_LABEL
@@ -108,7 +121,5 @@ export function writeCheckpoint(
         return mount.source === name || pathOf(mount) === name ? mount.source : []
       })
     })
-  return (
-    pruned({ keep: keep || undefined, exclude: [...new Set(exclude.flatMap(entries))] }) ?? true
-  )
+  return [...new Set(exclude.flatMap(entries))]
 }

@@ -3,7 +3,8 @@
 // Method: run one agent's volume layer with real restic, using directories as engine volumes.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { backupVolumes, SET_TAG } from '../../../agent/volumes/backup.ts'
+import { backupVolumes } from '../../../agent/volumes/backup.ts'
+import { SET_TAG } from '../../../agent/volumes/restic/history.ts'
 import { Restic } from '../../../agent/volumes/restic/restic.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'

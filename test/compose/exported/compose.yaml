@@ -2,7 +2,7 @@
 # test/services/compose/write.test.ts exports both. Values that contain "private-N" require the
 # permission `secrets`.
 name: more
-x-skein: { atomic: true }
+x-skein: { backup: { to: /mnt/backups, every: 1h, keep: 3, exclude: [share] }, atomic: true }
 services:
   web:
     image: shop/web:4.2

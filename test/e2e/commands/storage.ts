@@ -35,6 +35,28 @@ export const VOLUMES: readonly CommandScenario[] = [
     await c.ok('data --as copy', /^copy$/m)
     await c.fails('data --as copy', /copy/)
   }),
+  scenario('stack backup', async c => {
+    const app = {
+      image: 'skein/tools:1',
+      init: true,
+      command: ['sleep', '100000'],
+      volumes: ['/data'],
+    }
+    await c.skein(
+      `deploy ${c.file('notes.yml', JSON.stringify({ name: 'notes', services: { app } }))}`,
+    )
+    await c.fails('notes', /--to/)
+    await c.ok(['notes', '--to', c.path('backups')], /notes_app\.1-data-\w+: .*; verified/)
+  }),
+  scenario('stack backups', async c => {
+    await c.ok('notes', /^\w{8} +20/m)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('stack restore', async c => {
+    await c.fails('notes --snapshot nope', /nope/)
+    await c.ok('notes', /^notes$/m)
+    await c.skein('stack rm notes')
+  }),
   scenario('volume failover', async c => {
     await c.fails('data --after 2m', /requires scheduled backups/)
     await c.fails('data', /its node is not down/)

@@ -150,6 +150,9 @@ export const RPC_CALLS: readonly Drill[] = [
     .map(name => rejected(`Control.${name}`, 'NotFound', unknown)),
   rejected('Control.connectContainer', 'NotFound', { ...unknown, network: { target: BASE } }),
   rejected('Control.restoreVolume', 'NotFound', { ...unknown, name: 'restored' }),
+  ...['backupStack', 'listStackBackups', 'restoreStack'].map(name =>
+    rejected(`Control.${name}`, 'NotFound', { name: 'unknown' }),
+  ),
   rejected('Control.createBackupTarget', 'InvalidArgument', { name: 'cluster' }),
   rejected('Control.removeBackupTarget', 'NotFound', { name: 'unknown' }),
   rejected('Control.createAlertChannel', 'InvalidArgument'),

@@ -11,7 +11,6 @@ import {
   requirePermission,
 } from '../../../access/require.ts'
 import { ownerOf, storedOwner } from '../../../state/owner.ts'
-import { describe } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import {
   CLUSTER_REPOSITORY,
@@ -20,6 +19,7 @@ import {
 import { requireVolumePassword } from '../../../access/backup-password.ts'
 import { hasExpectedOwner } from '../../../state/name-binding.ts'
 import { failedPrecondition } from '../../sequence.ts'
+import { backupSubject } from '../../../../services/model/stack-backup.ts'
 
 const CUSTOM_REPOSITORY = 'a repository that is not a backup target'
 
@@ -35,7 +35,7 @@ export function authorizeSettings(
   settings: VolumeBackup,
 ): VolumeBackup {
   if (!user) return settings
-  const [owner, what] = [ownerOf(tx, 'volume', volume), describe('volume', volume)]
+  const [owner, what] = [ownerOf(tx, 'volume', volume), backupSubject(volume)]
   if (settings.repository !== CLUSTER_REPOSITORY && !parseTargetReference(settings.repository))
     requireHostAccess(user, [CUSTOM_REPOSITORY], owner, `a backup of ${what}`)
   const hasCommand = settings.before !== ''
@@ -55,7 +55,7 @@ export function requireUsableSecret(
   settings: VolumeBackup,
 ): void {
   const [secret, before] = [settings, stored].map(each => tx.byName('secret', each.secret)[0])
-  const what = describe('volume', volume)
+  const what = backupSubject(volume)
   requireVolumePassword(
     tx,
     what,

@@ -25,6 +25,7 @@ import { requestedPath, volumeForPath } from './host-path.ts'
 import { backupSet, updateRun } from '../../../data/volumes/backup/set.ts'
 import {
   mergeSettings,
+  settingsOf,
   type SettingsRequest,
   specifiedSettings,
 } from '../../../data/volumes/backup/settings.ts'
@@ -35,6 +36,7 @@ import {
 } from '../../../../services/model/backup-repository.ts'
 import {
   backupsOf,
+  findDestination,
   narrowedTo,
   requireDestination,
 } from '../../../../services/model/backup-destinations.ts'
@@ -52,6 +54,8 @@ import { diskWarnings, passwordWarnings } from './warnings.ts'
 import { withStorableRetention } from '../../../data/volumes/backup/retention.ts'
 import { requestedDestination, scheduleWarnings, withRequested } from './destinations.ts'
 import { volumePasswordWarnings } from '../../../access/backup-password.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Backs up a volume immediately. Later backups follow the volume's schedule.
@@ -81,7 +85,9 @@ export async function backupVolume(
     if (settings.repository === CLUSTER_REPOSITORY) requireHolders(tx, volume)
     const wanted = { ...run, settings, isExtra, update: request.update ?? null }
     const { backup, runId } = requestBackup(stored, wanted)
-    const after = withRequested(tx, volume, stored, backup)
+    const isOwn =
+      request.settings !== null && !isExtra && !equal(settingsOf(stored), settingsOf(settings))
+    const after = withRequested(tx, volume, stored, isOwn ? withOwnSettings(backup) : backup)
     if (backup.everyMs !== stored.everyMs || backup.repository !== stored.repository)
       requireWorkingFailover(tx, after)
     tx.update('volume', after)
@@ -157,7 +163,9 @@ export function authorizedSettings(
   // validated.
   if (repository !== undefined)
     authorizeSettings(tx, user, volume, make(v1.VolumeBackup, { repository }))
-  const destination = repository !== undefined && { repository: storedForm(tx, repository, volume) }
+  const destination = repository !== undefined && {
+    repository: storedForm(tx, repository, volume, stored),
+  }
   const { settings: merged, isExtra } = mergeSettings(stored, { ...specified, ...destination })
   const settings = withStorableRetention(tx, merged, specified)
   const name = displayName(volume)
@@ -175,9 +183,11 @@ export function authorizedSettings(
   return { settings: { ...authorized, confined, beforeService }, isExtra }
 }
 
-function storedForm(tx: ReadTx, repository: string, volume: Volume): string {
+function storedForm(tx: ReadTx, repository: string, volume: Volume, stored: VolumeBackup): string {
   if (repository === CLUSTER_REPOSITORY) return repository
+  const isSame = findDestination(volume, repository)?.repository === stored.repository
+  const name = (isSame && stored.repositoryName) || displayName(volume)
   const reference = parseTargetReference(repository)
-  if (!reference || reference.stack !== '') return repositoryOf(repository, displayName(volume))
+  if (!reference || reference.stack !== '') return repositoryOf(repository, name)
   return `${reference.target}/${ownerOf(tx, 'volume', volume)}`
 }

@@ -44,11 +44,11 @@ export function checkSelected(
   return flaws.map(({ text }) => text)
 }
 
-function wrongOwners(
+export function wrongOwners(
   tx: ReadTx,
   volume: Volume,
   backup: ListedBackup | undefined,
-  { source }: RestoreSelection,
+  { source }: Partial<RestoreSelection>,
 ): readonly BackupFlaw[] {
   const to = tx.get('node', volume.move?.toNodeId ?? '')
   const home = source && tx.get('node', homeNodeIds(source)[0] ?? '')

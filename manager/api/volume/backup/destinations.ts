@@ -22,6 +22,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { requireWorkingFailover } from '../../../workloads/failover/policy.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { failedPrecondition } from '../../sequence.ts'
+import { isStackOnly } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Returns the destination that a backup request applies to. A new destination starts with the
@@ -101,6 +102,10 @@ export function removeBackupDestination(
   return store.update(tx => {
     const volume = tx.resolve('volume', request.id)
     const removed = requireDestination(volume, request.destination)
+    if (isStackOnly(removed))
+      throw failedPrecondition(
+        `volume ${nameOf(volume)} is backed up there as a part of its stack; to leave it out, add it to "exclude" in x-skein.backup, or run: skein stack backup ${removed.stackSet?.stack} --exclude ${nameOf(volume)}`,
+      )
     if (volume.move?.restore?.repository === removed.repository)
       throw failedPrecondition(
         `volume ${nameOf(volume)} is being restored from this destination; wait for the restore to finish`,

@@ -31,7 +31,14 @@ export function restoreOf(
       'InvalidArgument',
       `specify the stack that created the backup: --from ${repository.slice(0, 100)}/STACK`,
     )
-  const restore = make(v1.VolumeRestore, { repository, snapshot: request.snapshot, secret, volume })
+  const { repositoryName } = source?.backup ?? {}
+  const restore = make(v1.VolumeRestore, {
+    repository,
+    snapshot: request.snapshot,
+    secret,
+    volume,
+    ...(repositoryName && { repositoryName }),
+  })
   resolveRepository(tx, restore, volume)
   return repository === CLUSTER_REPOSITORY ? withHolder(tx, restore, source) : restore
 }

@@ -94,7 +94,7 @@ function otherCopyWarning(tx: ReadTx, volume: Volume): readonly string[] {
   ]
 }
 
-function otherNode(
+export function otherNode(
   tx: ReadTx,
   volumes: readonly Volume[],
   { homeId, requested, nowMs }: { homeId: string; requested: Node | undefined; nowMs: number },
@@ -113,13 +113,13 @@ function otherNode(
   throw failedPrecondition(`volume ${namesOf(volumes)} cannot be restored on ${where}: ${problem}`)
 }
 
-function requireCapable(node: Node | undefined): string {
+export function requireCapable(node: Node | undefined): string {
   if (node?.status?.state !== NodeState.NODE_READY)
     throw failedPrecondition(`${hostOf(node)} is not ready`)
   return node.id
 }
 
-function requireStopped(tx: ReadTx, home: Node, volumes: readonly Volume[]): void {
+export function requireStopped(tx: ReadTx, home: Node, volumes: readonly Volume[]): void {
   const isFenced = (volume: Volume): boolean => {
     const users = tasksUsing(tx, nameOf('volume', volume), home.id)
     const areExclusive = users.length > 0 && users.every(hasExclusiveVolume)

@@ -105,7 +105,7 @@ export async function restoreVolume(
  * A restore in place recreates the containers of the volume and of those mounted with it.
  * @returns warnings
  */
-async function checkContainers(
+export async function checkContainers(
   deps: ControlDeps,
   volume: Volume | undefined,
   force: boolean,

@@ -7,19 +7,19 @@ import {
   destinationNames,
   MAX_DESTINATIONS,
 } from '../../../../services/model/backup-destinations.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
 import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { backupSubject, isStackOnly } from '../../../../services/model/stack-backup.ts'
 
 /** @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade */
 export function requireValidDestinations(tx: ReadTx, volume: Volume): void {
   const names = destinationNames(volume)
   if (names.length < 2) return
-  const what = `volume ${nameOf(volume)}`
+  const what = backupSubject(volume)
   const repeated = names.find((name, at) => names.indexOf(name) !== at)
   if (repeated !== undefined)
     throw new StatusError('InvalidArgument', `${what} can have only one schedule for ${repeated}`)
-  if (names.length > MAX_DESTINATIONS)
+  if (backupsOf(volume).filter(each => !isStackOnly(each)).length > MAX_DESTINATIONS)
     throw new StatusError(
       'InvalidArgument',
       `${what} has too many backup destinations (limit ${MAX_DESTINATIONS}); remove one first`,

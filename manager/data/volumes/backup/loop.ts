@@ -19,6 +19,7 @@ import {
   exclusionKey,
   isCurrent,
   isDefaultRun,
+  isJoined,
   joinRun,
   perDestination,
   readySet,
@@ -140,14 +141,14 @@ export function volumeBackups(deps: NodeLoopDeps): {
       if (running.has(each.id + each.backup.runId)) continue
       const ready = (): SetMembers | undefined => store.view(tx => readySet(tx, each, busy))
       let set = ready()
-      if (set?.some(isIdle)) {
+      if (set && !isJoined(set)) {
         await writer.one({ kind: 'volume', id: each.id }, tx => {
           const current = readySet(tx, each, busy)
           if (current) joinRun(tx, current, () => newId(random))
         })
         set = ready()
       }
-      if (!set || set.some(isIdle) || keysOf(set).some(key => busy.has(key))) continue
+      if (!set || !isJoined(set) || keysOf(set).some(key => busy.has(key))) continue
       if (cancelled.has(runKey(set))) continue
       const verdict = store.view(tx => groupWaits.check(tx, set, clock.monotonic()))
       if (!verdict) continue

@@ -1,29 +1,26 @@
-import { type BackupOrder, BackupPhase, type VolumeOrder } from '../../../../proto/index.ts'
+import { BackupPhase } from '../../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { type BackupDestination, withDestination } from '../holders/first-holder.ts'
-import { isTransient, type NodeLoopDeps, orderNode } from '../node-orders.ts'
+import type { Tx } from '../../../state/store/types.ts'
+import { isTransient, type NodeLoopDeps, orderNodes } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
-import { tasksUsingAny } from '../users.ts'
+import { homeNodeIds } from '../restore/state.ts'
 import { GROUP_POLL_MS } from './groups.ts'
-import { backupHome } from './home.ts'
 import { storableSummary } from './known-repositories.ts'
-import { backupOrder } from './order.ts'
-import { afterRun, type BackupRunSummary, withSnapshot } from './schedule.ts'
 import {
-  isCurrent,
-  isDefaultRun,
-  runKey,
-  type SetMember,
-  type SetMembers,
-  storedRun,
-  updateRun,
-} from './set.ts'
+  type LinkedPart,
+  nodeParts,
+  setOrders,
+  withDestinations,
+  withNodeName,
+} from './node-parts.ts'
+import { afterRun, type BackupRunSummary, withSnapshot } from './schedule.ts'
+import { isCurrent, runKey, type SetMember, type SetMembers, storedRun, updateRun } from './set.ts'
 import { sleep } from '../../../../runtime/clock.ts'
+import { isStackRun, stackSetId } from '../../../../services/model/stack-backup.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
 const RETRY_TIMEOUT_MS = 120_000
@@ -37,8 +34,8 @@ const GROUP_WAIT_MS = 20_000
 export type SetSummary = ReadonlyMap<string, BackupRunSummary>
 
 /**
- * Creates the operation that backs up a set of volumes once. It sends the backup request to the
- * node and stores the results.
+ * Creates the operation that backs up a set of volumes once. It sends the backup request to their
+ * nodes and stores the results.
  * @param interruptions the monotonic time at which each run first failed, by runKey()
  * @param postpone cancels the operation, which starts again once its groups can spare its tasks
  */
@@ -64,14 +61,13 @@ export function backupOperation(
           )
       }
       try {
-        return await withDestination(
-          deps,
-          members,
-          members[0].backup.repository,
-          context,
-          destination =>
-            runBackup(deps, members, context, destination, { onVerified: record, postpone }),
+        const hooks = { onVerified: record, postpone }
+        const parts = store.view(tx => nodeParts(tx, members))
+        return await withDestinations(deps, parts, context, (linked, signal) =>
+          runBackup(deps, members, linked, { ...context, signal }, hooks),
         )
+      } catch (error) {
+        throw store.view(tx => withNodeName(tx, members, error))
       } finally {
         // Wait for the record, because the next attempt must exempt that snapshot from retention.
         await recorded
@@ -123,30 +119,22 @@ interface RunHooks {
 async function runBackup(
   deps: NodeLoopDeps,
   members: SetMembers,
+  parts: readonly LinkedPart[],
   context: OperationContext,
-  destination: BackupDestination,
   { onVerified, postpone }: RunHooks,
 ): Promise<SetSummary> {
   const { store, clock, random, log } = deps
   const [first] = members
-  const nodeId = store.view(tx => backupHome(tx, first))
   // Each attempt captures a different point in time, so snapshots from different attempts must not
   // share a set ID.
-  const setId = members.length > 1 ? newId(random) : first.backup.runId
-  const order = setOrder(setId, members, each =>
-    destination.linked(
-      each.id,
-      store.view(tx => ({
-        ...backupOrder(tx, each, nodeId),
-        ...(!isDefaultRun(tx, each) && { readAll: true }),
-      })),
-    ),
-  )
-  const stopping = members.filter(({ backup }) => backup.stop)
-  store.view(tx => requireNoOneOff(tx, stopping, nodeId))
-  const summaries = new Map<string, BackupRunSummary>()
-  let wasRead = stopping.length === 0
+  const ownId = members.length > 1 ? newId(random) : first.backup.runId
+  const setId = isStackRun(first.backup) ? stackSetId(newId(random), members.length) : ownId
   const orderedAtMs = clock.now()
+  const orders = store.view(tx => setOrders(tx, parts, { setId, atMs: orderedAtMs }))
+  const stopping = members.filter(({ backup }) => backup.stop)
+  const summaries = new Map<string, BackupRunSummary>()
+  /** The nodes that have yet to read the volumes whose tasks are stopped. */
+  const unread = new Set(stopping.flatMap(homeNodeIds))
   const ended = new AbortController()
   const holdAll = async (): Promise<void> => {
     // The group may have lost a member during the live pass.
@@ -154,16 +142,17 @@ async function runBackup(
     while (!ended.signal.aborted && !context.signal.aborted) {
       let isDone = false
       await context.write(tx => {
-        isDone = hold(tx, stopping, wasRead ? 0 : clock.now())
+        isDone = hold(tx, stopping, unread.size === 0 ? 0 : clock.now())
       })
       if (isDone) return
       if (clock.monotonic() >= endMs) return postpone()
       await sleep(clock, GROUP_POLL_MS)
     }
   }
-  await orderNode(deps, nodeId, order, destination.signal, report => {
+  await orderNodes(deps, orders, context.signal, (nodeId, report) => {
+    const { volumes, destination } = parts.find(each => each.nodeId === nodeId) as LinkedPart
     const { snapshot, backupPhase, copiedBytes, pausedMs, torn, nextPauseAtMs } = report
-    const member = members.find(each => nameOf('volume', each) === report.volume) ?? first
+    const member = volumes.find(each => nameOf('volume', each) === report.volume) ?? volumes[0]
     if (copiedBytes > 0)
       context.progress(tx => updateRun(tx, member, run => ({ ...run, readBytes: copiedBytes })))
     if (snapshot !== '') {
@@ -182,35 +171,12 @@ async function runBackup(
       if (summaries.size === members.length) onVerified(summaries)
     }
     if (backupPhase === BackupPhase.BACKUP_LIVE) return
-    wasRead ||= backupPhase === BackupPhase.BACKUP_READ
+    if (backupPhase === BackupPhase.BACKUP_READ) unread.delete(nodeId)
     holdAll().catch((error: unknown) =>
       log.warn('failed to stop or restart tasks for backup', { error: messageOf(error) }),
     )
   }).finally(() => ended.abort())
   return new Map(members.map(({ id }) => [id, summaryOf(summaries, id)]))
-}
-
-/** A one-off command is never stopped for a backup, so the services would wait for it while down. */
-function requireNoOneOff(tx: ReadTx, stopping: readonly SetMember[], nodeId: string): void {
-  const names = stopping.map(each => nameOf('volume', each))
-  const command = tasksUsingAny(tx, names, nodeId).find(({ oneOffSource }) => oneOffSource)
-  if (command)
-    throw new StatusError(
-      'Unavailable',
-      `one-off command ${command.serviceName} is using the volume`,
-    )
-}
-
-/** A single volume is sent as a plain backup request. */
-function setOrder(
-  setId: string,
-  members: SetMembers,
-  orderOf: (member: SetMember) => BackupOrder,
-): VolumeOrder {
-  const common = { moveId: setId, volume: nameOf('volume', members[0]) }
-  if (members.length === 1) return { ...common, kind: 'backup', backup: orderOf(members[0]) }
-  const orders = members.map(each => ({ volume: nameOf('volume', each), order: orderOf(each) }))
-  return { ...common, kind: 'backupSet', backupSet: { members: orders } }
 }
 
 function summaryOf(summaries: SetSummary, volumeId: string): BackupRunSummary {

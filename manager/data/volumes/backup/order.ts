@@ -15,6 +15,7 @@ import { markOn } from '../marks.ts'
 import { dataIdOf, dataSinceMs } from '../identity.ts'
 import { orderedRetention } from './retention.ts'
 import { rootIdsOf } from '../id-ranges.ts'
+import { isStackRun } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Builds the request that instructs a node to back up a volume.
@@ -27,7 +28,8 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   const { repository: configured, environment } = resolveRepository(tx, volume.backup, name)
   const repository = writableRepository(tx, configured)
   const snapshot = needsRecordedSnapshot(tx, volume) ? volume.backup.snapshot : ''
-  const backup = { ...volume.backup, ...orderedRetention(volume), repository, snapshot }
+  const retention = orderedRetention(volume, isStackRun(volume.backup))
+  const backup = { ...volume.backup, ...retention, repository, snapshot }
   requireDirectoryBackup(tx, volume, backup)
   const directory = directoryOn(volume, nodeId)
   const rootIds = rootIdsOf(tx, volume, tx.get('node', nodeId))
@@ -54,7 +56,8 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
  * repository's newest snapshot.
  */
 function needsRecordedSnapshot(tx: ReadTx, { id, backup, failover }: Volume): boolean {
-  if (backup?.keep !== 1 || failover || backup.repository === CLUSTER_REPOSITORY) return true
+  if (backup?.keep !== 1 || failover || backup.stackSet || backup.repository === CLUSTER_REPOSITORY)
+    return true
   const { setId } = backup
   return (
     setId !== '' &&

@@ -1,7 +1,7 @@
 // Resolves where backups are stored. A volume's settings contain either a restic repository or a
 // reference to a backup target, "<target>/<stack>". A reference is resolved each time it is used,
 // so changes to the target apply to existing schedules.
-import type { BackupTarget, RestoreRecord } from '../../../../proto/index.ts'
+import type { BackupTarget, RestoreRecord, VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import {
   CLUSTER_REPOSITORY,
@@ -38,9 +38,10 @@ export interface OpenRepository {
  */
 export function resolveRepository(
   tx: ReadTx,
-  { repository, secret }: { readonly repository: string; readonly secret: string },
-  volume: string,
+  settings: Pick<VolumeBackup, 'repository' | 'secret' | 'repositoryName'>,
+  volumeName: string,
 ): OpenRepository {
+  const { repository, secret, repositoryName: volume = volumeName } = settings
   if (repository === CLUSTER_REPOSITORY && secret !== '')
     throw new StatusError(
       'InvalidArgument',

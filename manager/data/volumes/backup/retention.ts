@@ -60,8 +60,13 @@ export function withStorableRetention(
 /**
  * Returns the retention to send to a node. An agent of release 0.3 would apply `keep` to the
  * backups of earlier data too, so a volume that had other data uses the field that it ignores.
+ * @param isOfStack whether the latest backup belongs to a stack's set
  */
-export function orderedRetention({ backup, dataChangedAtMs }: Volume): Settings {
-  const settings = { keep: backup?.keep ?? 0, retention: backup?.retention ?? null }
+export function orderedRetention(
+  { backup, dataChangedAtMs }: Volume,
+  isOfStack: boolean,
+): Settings {
+  const rules = isOfStack && backup?.stackSet?.shared ? backup.stackSet : backup
+  const settings = { keep: rules?.keep ?? 0, retention: rules?.retention ?? null }
   return dataChangedAtMs ? { keep: 0, retention: rulesOf(settings) } : settings
 }

@@ -3,6 +3,7 @@ import type { OperationOutcome } from '../../../loops/operations.ts'
 import { withVerification } from '../holders/damage.ts'
 import { withHolder } from '../holders/records.ts'
 import { endRun, runningExtra, startNextRequest } from './requests.ts'
+import { nextStackRunMs, withStackRun } from './stack-set.ts'
 
 /** Retry interval after a failed backup, unless the scheduled interval is shorter. */
 const RETRY_MS = 600_000
@@ -55,7 +56,7 @@ export function nextCheckMs(backups: readonly VolumeBackup[], nowMs: number): nu
   return backups
     .filter(({ runId }) => runId === '')
     .reduce(
-      (first, backup) => Math.min(first, nextBackupMs(backup) ?? Infinity),
+      (first, backup) => Math.min(first, nextBackupMs(backup) ?? Infinity, nextStackRunMs(backup)),
       nowMs + CHECK_INTERVAL_MS,
     )
 }
@@ -75,6 +76,8 @@ export function plannedBackup(
   const late = isOverdue && !isExcused
   const requested = startNextRequest(backup, nowMs)
   if (requested) return { ...requested, late }
+  if (backup.runId === '' && nowMs >= nextStackRunMs(backup))
+    return { ...withStackRun({ ...backup, runId: newRunId(), askedAtMs: nowMs }), late }
   const isDue = backup.runId === '' && nowMs >= (nextBackupMs(backup) ?? Infinity)
   if (isDue) return { ...backup, runId: newRunId(), askedAtMs: nowMs, late }
   return late === backup.late ? undefined : { ...backup, late }

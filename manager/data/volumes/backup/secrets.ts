@@ -21,6 +21,9 @@ export function backupSecrets(tx: ReadTx): ReadonlyMap<string, string> {
     for (const backup of backupsOf(volume))
       add([backup.secret, ...extraSecrets(backup)], `the backups of volume ${name}`)
   }
+  for (const stack of tx.list('stack'))
+    for (const { secret } of stack.backupSettings ? backupsOf(stack.backupSettings) : [])
+      add([secret], `the backups of stack ${nameOf('stack', stack)}`)
   for (const { backup, backupTargets } of tx.list('cluster')) {
     if (backup && isActive(backup))
       add([backup.secret, ...extraSecrets(backup)], 'the backups of the cluster')

@@ -1,6 +1,6 @@
 // A backup set is a group of volumes that tasks mount together and that have the same destination
-// and schedule. They are captured at the same point in time, and their results are stored in one
-// transaction.
+// and schedule, or all volumes of a stack (stack-set.ts). They are captured at the same point in
+// time, and their results are stored in one transaction.
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import { supports } from '../../../../proto/log-format.ts'
 import { isSmallHost } from '../../../../services/model/small-host.ts'
@@ -20,6 +20,8 @@ import {
 import { hasPendingCleanup, isScheduleSuspended, homeNodeIds } from '../restore/state.ts'
 import { volumesTogether } from '../together.ts'
 import { equal } from '../../../../runtime/equal.ts'
+import { isStackOnly, isStackRun } from '../../../../services/model/stack-backup.ts'
+import { otherStackMembers, withStackMode, withStackRun } from './stack-set.ts'
 
 /** A volume, narrowed to one destination or to the settings of its current run there. */
 export type SetMember = Volume & { readonly backup: VolumeBackup }
@@ -35,12 +37,14 @@ export function perDestination(volume: Volume): readonly SetMember[] {
  * to another destination covers only the given volume.
  */
 export function backupSet(tx: ReadTx, volume: SetMember): readonly SetMember[] {
+  if (isStackRun(volume.backup)) return [volume, ...otherStackMembers(tx, volume)]
   const nodeId = soleNode(volume)
   if (nodeId === undefined || runningExtra(volume.backup)) return [volume]
   const key = setKey(volume)
   const others = volumesTogether(tx, volume, nodeId)
     .slice(1)
     .flatMap(perDestination)
+    .filter(({ backup }) => !isStackOnly(backup))
     .filter(
       other => !isScheduleSuspended(other) && soleNode(other) === nodeId && setKey(other) === key,
     )
@@ -59,8 +63,10 @@ export function readySet(
   const volume = storedRun(tx, pending)
   if (!volume) return undefined
   const members: SetMember[] = []
+  const isOfStack = isStackRun(volume.backup)
   for (const each of backupSet(tx, volume)) {
-    const member = narrowedTo(each, runSettings(each.backup))
+    const member = narrowedTo(each, withStackMode(tx, each, runSettings(each.backup)))
+    if (isOfStack ? isScheduleSuspended(each) : isStackRun(each.backup)) return undefined
     // A volume that is being moved is backed up after the move completes.
     if (each.move || each.restoringStack || hasPendingCleanup(each)) return undefined
     if (busy.has(exclusionKey(tx, member))) return undefined
@@ -85,10 +91,19 @@ export function exclusionKey(tx: ReadTx, member: SetMember): string {
  * Returns the exclusion key with which a small node's backups take turns. Backups to the cluster
  * have their own, so that a slow upload does not delay the backups that failover depends on.
  */
-export function smallNodeKeys(tx: ReadTx, [member]: SetMembers): readonly string[] {
-  const node = tx.get('node', homeNodeIds(member)[0] ?? '')
-  if (!node || !isSmallHost(node.description?.resources?.memoryBytes)) return []
-  return [`node ${node.id} ${member.backup.repository === CLUSTER_REPOSITORY}`]
+export function smallNodeKeys(tx: ReadTx, members: SetMembers): readonly string[] {
+  return members.flatMap(member => {
+    const node = tx.get('node', homeNodeIds(member)[0] ?? '')
+    if (!node || !isSmallHost(node.description?.resources?.memoryBytes)) return []
+    return `node ${node.id} ${member.backup.repository === CLUSTER_REPOSITORY}`
+  })
+}
+
+/** Whether all volumes of the set take part in the run of the first one. */
+export function isJoined([first, ...others]: SetMembers): boolean {
+  return [first, ...others].every(
+    ({ backup }) => backup.runId !== '' && isStackRun(backup) === isStackRun(first.backup),
+  )
 }
 
 /**
@@ -97,8 +112,11 @@ export function smallNodeKeys(tx: ReadTx, [member]: SetMembers): readonly string
  */
 export function joinRun(tx: Tx, [first, ...others]: SetMembers, newRunId: () => string): void {
   const { askedAtMs } = first.backup
-  for (const other of others.filter(({ backup }) => backup.runId === ''))
-    updateRun(tx, other, backup => ({ ...backup, runId: newRunId(), askedAtMs }))
+  for (const other of others)
+    updateRun(tx, other, backup => {
+      const running = backup.runId === '' ? { ...backup, runId: newRunId(), askedAtMs } : backup
+      return isStackRun(first.backup) ? withStackRun(running) : running
+    })
 }
 
 /** Whether every volume in the backup set is still on the same backup run. */

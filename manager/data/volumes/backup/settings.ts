@@ -130,7 +130,7 @@ export function withSettings(
   return { ...others, ...settingsOf(settings), scheduledAtMs }
 }
 
-function settingsOf(backup: BackupSettings): Partial<BackupSettings> {
+export function settingsOf(backup: BackupSettings): Partial<BackupSettings> {
   return {
     ...pick(backup, [...SETTINGS, 'confined']),
     ...(backup.autoPause && { autoPause: true }),

@@ -10,6 +10,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { homeOf } from '../home.ts'
 import { declaredSharing, serviceVolumes } from '../mounted.ts'
 import { homeNodeIds } from '../restore/state.ts'
+import { hasOwnSchedule } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Checks services that have just been written. A service that gains neither replicas nor volumes
@@ -29,9 +30,7 @@ export function checkBackedUpVolumes(
     const volume = serviceVolumes(service.spec)
       .filter(name => !accepted.includes(name))
       .flatMap(name => tx.byName('volume', name))
-      .find(
-        each => backupsOf(each).some(({ everyMs }) => everyMs > 0) && canSplit(tx, each, service),
-      )
+      .find(each => backupsOf(each).some(hasOwnSchedule) && canSplit(tx, each, service))
     if (!volume) continue
     const [home] = homeNodeIds(volume)
     const sharing =
@@ -46,9 +45,9 @@ export function checkBackedUpVolumes(
 }
 
 /** Whether a new replica would create its own copy, possibly on another node. */
-function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
+export function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
   const slots = replicasOf(service)
-  if (volume.copies.filter(({ unclaimed }) => !unclaimed).length >= slots) return false
+  if (slots < 2 || volume.copies.filter(({ unclaimed }) => !unclaimed).length >= slots) return false
   const isAlone = !tx
     .list('service')
     .some(other => other.id !== service.id && serviceVolumes(other.spec).includes(nameOf(volume)))

@@ -12,6 +12,8 @@ export interface HolderCandidate {
    * never failed or has succeeded since.
    */
   readonly failedAtMs: number
+  /** Whether the node has other data of the same stack's set, whose restore needs all backups. */
+  readonly hasSetData?: boolean
   /** The number of volumes in the group for which this node stores a backup. */
   readonly held: number
   /** Capture time of the node's newest copy. */
@@ -42,6 +44,7 @@ export function rankHolders(
     .toSorted(
       (a, b) =>
         a.failedAtMs - b.failedAtMs ||
+        Number(a.hasSetData ?? false) - Number(b.hasSetData ?? false) ||
         b.held - a.held ||
         b.capturedAtMs - a.capturedAtMs ||
         Number(b.canRun) - Number(a.canRun) ||

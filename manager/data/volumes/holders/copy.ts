@@ -14,6 +14,7 @@ import { type BackupPlacement, chosenFor, holderOn } from './placement.ts'
 import { type ReceivedBackup, updateBackup, withHolder } from './records.ts'
 import { dataIdOf } from '../identity.ts'
 import { orderedRetention } from '../backup/retention.ts'
+import { stackSetSize } from '../../../../services/model/stack-backup.ts'
 
 export interface MissingCopy {
   readonly volume: Volume
@@ -88,7 +89,7 @@ export async function copyBackups(
       const copy = {
         to,
         snapshot: source.snapshot,
-        ...orderedRetention(volume),
+        ...orderedRetention(volume, stackSetSize(setId) > 0),
         dataId: dataIdOf(volume),
         recordedSnapshot: holderOn(volume, nodeId)?.snapshot ?? '',
       }

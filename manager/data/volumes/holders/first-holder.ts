@@ -6,7 +6,7 @@ import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { OperationContext } from '../../../loops/operations.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { backupHome } from '../backup/home.ts'
-import type { NodeLoopDeps } from '../node-orders.ts'
+import { NodeError, type NodeLoopDeps } from '../node-orders.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { HolderError, withRepositoryLink } from '../backup/repository-link.ts'
 import { copyBackups, missingOn, recordCopies } from './copy.ts'
@@ -71,7 +71,8 @@ export async function withDestination<T>(
       })
     } catch (thrown) {
       const error = toStatusError(thrown)
-      if (!isHolderFailure(error)) throw error
+      const isOfOtherNode = error instanceof NodeError && error.nodeId !== homeId
+      if (isOfOtherNode || !isHolderFailure(error)) throw error
       await context.write(tx => recordFailure(tx, volumes, holderId, error, clock.now()))
       reasons.push(`${store.view(tx => nodeNameOf(tx, holderId))}: ${error.message}`)
       // Do not try another node. Tasks may have been stopped for this backup, and they must not be

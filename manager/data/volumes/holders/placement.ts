@@ -14,6 +14,8 @@ import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository
 import { homeNodeIds } from '../restore/state.ts'
 import { volumesTogether } from '../together.ts'
 import { type HolderCandidate, rankHolders } from './choose.ts'
+import { backupSubject } from '../../../../services/model/stack-backup.ts'
+import { stackMembers } from '../backup/stack-set.ts'
 
 export const NO_HOLDER =
   'no other node is available to hold backups (a node must be ready, not drained, and running this release)'
@@ -86,6 +88,10 @@ function candidatesFor(tx: ReadTx, volumes: readonly Volume[]): readonly HolderC
     .list('service')
     .filter(({ spec }) => serviceVolumes(spec).some(name => names.includes(name)))
   const failures = volumes.flatMap(({ backup }) => backup?.holderFailures ?? [])
+  const stacks = volumes.flatMap(({ backup }) => backup?.stackSet?.stack ?? [])
+  const setHomes = [...new Set(stacks)]
+    .flatMap(stack => stackMembers(tx, stack, CLUSTER_REPOSITORY))
+    .flatMap(homeNodeIds)
   const loads = new Map<string, number>()
   for (const { nodeId } of tx.list('volume').flatMap(holdersOf))
     loads.set(nodeId, (loads.get(nodeId) ?? 0) + 1)
@@ -99,6 +105,7 @@ function candidatesFor(tx: ReadTx, volumes: readonly Volume[]): readonly HolderC
         nodeId: node.id,
         isReady: node.status?.state === NodeState.NODE_READY,
         failedAtMs: Math.max(0, ...failed.map(({ atMs }) => atMs)),
+        hasSetData: setHomes.includes(node.id),
         held: held.length,
         capturedAtMs: Math.max(0, ...held.map(({ capturedAtMs }) => capturedAtMs)),
         canRun:
@@ -118,10 +125,10 @@ export function holderWarnings(tx: ReadTx, volume: Volume): readonly string[] {
   const others = Math.max(0, tx.list('node').length - 1)
   const copies = requestedCopies(volume)
   if (!isHeldByNodes(volume) || others >= copies) return []
-  const name = nameOf('volume', volume)
+  const what = backupSubject(volume)
   return [
     others === 0
-      ? `volume ${name} cannot be backed up to "cluster", which has only one node; add a node, or back up to a bucket or a directory`
-      : `volume ${name} will have only ${others} of ${copies} backup copies, because each needs another node; add nodes, or reduce "copies"`,
+      ? `${what} cannot be backed up to "cluster", which has only one node; add a node, or back up to a bucket or a directory`
+      : `${what} will have only ${others} of ${copies} backup copies, because each needs another node; add nodes, or reduce "copies"`,
   ]
 }

@@ -32,9 +32,11 @@ export interface RestorePlan {
   /**
    * The repository to restore from. Defaults to the repository in each volume's backup settings.
    */
-  readonly source?: Pick<VolumeRestore, 'repository' | 'secret'>
+  readonly source?: Pick<VolumeRestore, 'repository' | 'secret' | 'repositoryName'>
   /** The volume that was backed up. Defaults to the volume that is restored. */
   readonly origin?: Pick<VolumeRestore, 'volume' | 'volumeId'>
+  /** See VolumeRestore.stack. */
+  readonly stack?: string
   /** The reason shown in the restore's events. */
   readonly reason?: string
   /**
@@ -45,27 +47,30 @@ export interface RestorePlan {
 }
 
 /**
- * Starts restoring volumes that are on the same node. The restore is atomic: either all volumes
+ * Starts restoring volumes. The restore is atomic: either all volumes
  * receive their new data in one transaction, or none do. The result is recorded in
  * `Volume.lastMove`. If the node is lost, the restore does not wait for the node's tasks, so the
  * caller must ensure that they have stopped.
  * @param volumes each narrowed to the destination to restore from
+ * @param planOf overrides the plan for a volume
  * @returns the updated volumes
  * @throws StatusError FailedPrecondition if a volume is busy or its data is not on exactly one node
  */
 export function beginRestore(
   tx: Tx,
   volumes: readonly Volume[],
-  plan: RestorePlan,
+  common: RestorePlan,
+  planOf: (volume: Volume) => Partial<RestorePlan> = () => ({}),
 ): readonly Volume[] {
   return volumes.map((volume, at) => {
+    const plan = { ...common, ...planOf(volume) }
     const name = nameOf('volume', volume)
     if (volume.move || volume.restoringStack)
       throw new StatusError('FailedPrecondition', busyReason(volume))
     const obstacle = relocationObstacle(tx, volume, tx.get('node', plan.toNodeId))
     if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)
-    const { repository = '', secret = '' } = plan.source ?? volume.backup ?? {}
+    const { repository = '', secret = '', repositoryName } = plan.source ?? volume.backup ?? {}
     const {
       snapshot = '',
       holderId = '',
@@ -83,12 +88,14 @@ export function beginRestore(
       restore: {
         repository,
         secret,
+        ...(repositoryName && { repositoryName }),
         volume: plan.origin?.volume ?? name,
         volumeId: plan.origin?.volumeId ?? volume.id,
         snapshot,
         holderId,
         ...(dataId && mayWrite(tx, 'dataIds') && { dataId }),
         ...(unconfirmed && mayWrite(tx, 'dataIds') && { unconfirmed }),
+        ...(plan.stack && { stack: plan.stack }),
         reason: plan.reason ?? '',
         homeLost: isOutOfService(home),
         homeSinceMs: home?.status?.sinceMs ?? 0,

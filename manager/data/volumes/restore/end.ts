@@ -8,6 +8,7 @@ import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
 import { marksExcept } from '../marks.ts'
 import { withRestoredData } from '../identity.ts'
+import { rehomeKeptSlot } from '../anonymous.ts'
 
 const { Kind } = v1.VolumeLeftover
 /** Maximum number of leftover data records to keep for removed nodes that might rejoin. */
@@ -57,6 +58,7 @@ export function commitRestore(
     copies: isElsewhere ? movedCopies(volume, move, nowMs) : volume.copies,
   })
   releaseDirectory(tx, volume.id, nowMs)
+  if (isElsewhere) rehomeKeptSlot(tx, volume)
   if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, id)
 }
 

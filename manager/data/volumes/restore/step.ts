@@ -48,7 +48,7 @@ export type RestoreStep =
   | { readonly do: 'stage' | 'swap'; readonly members: readonly RestoreMember[] }
   | { readonly do: 'give up'; readonly error: string }
 
-/** @param members the volumes that are restored together */
+/** @param members the volumes that are restored together, on any nodes */
 export function nextRestoreStep(
   tx: ReadTx,
   members: readonly RestoreMember[],
@@ -57,16 +57,24 @@ export function nextRestoreStep(
   const [first] = members
   if (!first) return { do: 'wait' }
   const { move } = first
-  const names = members.map(({ volume }) => nameOf('volume', volume))
-  const users = tasksUsingAny(tx, names, move.fromNodeId)
+  const usersOn = (nodeId: string): readonly Task[] => {
+    const local = members.filter(each => each.move.fromNodeId === nodeId)
+    return tasksUsingAny(
+      tx,
+      local.map(({ volume }) => nameOf('volume', volume)),
+      nodeId,
+    )
+  }
+  const users = [...new Set(members.map(each => each.move.fromNodeId))].flatMap(usersOn)
+  const obstacles = members.map(each => nodeObstacle(tx, each.move, usersOn(each.move.fromNodeId)))
   const error =
     members.length > move.together.length
-      ? nodeObstacle(tx, move, users) || permanentFailure(members, clock.monotonic())
+      ? obstacles.find(Boolean) || permanentFailure(members, clock.monotonic())
       : 'another volume in the same restore was removed'
   if (error !== '') return { do: 'give up', error }
   if (!isSettling(move)) {
-    const hasLeftovers = members.some(({ volume }) =>
-      volume.leftovers.some(({ nodeId }) => nodeId === move.toNodeId),
+    const hasLeftovers = members.some(each =>
+      each.volume.leftovers.some(({ nodeId }) => nodeId === each.move.toNodeId),
     )
     if (hasLeftovers) return { do: 'wait' }
     const unstaged = members.filter(({ job }) => job.isStaged !== true)
@@ -76,7 +84,7 @@ export function nextRestoreStep(
     return obstacle === '' ? { do: 'wait' } : { do: 'give up', error: obstacle }
   }
   if (users.some(isDesired)) return { do: 'stop' }
-  if (users.length > 0 && !isLostNode(tx.get('node', move.fromNodeId))) return { do: 'wait' }
+  if (users.some(({ nodeId }) => !isLostNode(tx.get('node', nodeId)))) return { do: 'wait' }
   const unswapped = members.filter(({ job }) => job.isSwapped !== true)
   return unswapped.length > 0 ? { do: 'swap', members: unswapped } : { do: 'commit' }
 }

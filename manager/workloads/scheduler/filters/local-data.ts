@@ -14,7 +14,7 @@ import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
 import { userOf } from '../../../data/paths/task-paths.ts'
 import { isDataGivenUp, isDrainedNode } from '../../../data/slot-data.ts'
-import { blockingMove } from '../../../data/volumes/home.ts'
+import { isSlotDataHeld } from '../../../data/volumes/home.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { isExcludedBySpec, type SlotData, slotDataOf } from './data-home.ts'
 import { type Filter, passesAll, rejecting } from './filter.ts'
@@ -42,7 +42,7 @@ export function localDataFilter(
   const [first] = needed
   if (!first) return predecessorFilter(task, view, all, replicaLimit)
   const blocks = ({ name, home }: SlotData, nodeId: string): boolean =>
-    home.node.id !== nodeId || blockingMove(view.volumes.volume(name)?.move, nodeId) !== undefined
+    home.node.id !== nodeId || isSlotDataHeld(view.volumes.volume(name), nodeId)
   const named = needed.find(({ home }) => home.node.id === task.storage?.awaitsDataFrom) ?? first
   return {
     name: LOCAL_DATA,

@@ -34,6 +34,7 @@ import {
   requireValidDestinations,
 } from '../../../data/volumes/backup/destinations.ts'
 import { failoverBackup } from '../../failover/backups.ts'
+import { isStackOnly, withOwnSettings } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Applies the settings to a volume that is narrowed to one destination. If they change, checks that
@@ -93,10 +94,10 @@ export function deployVolume(
 }
 
 /** Returns the volume with the declared destinations and those that commands have added. */
-function withDeclared(
+export function withDeclared(
   tx: ReadTx,
   volume: Volume,
-  declared: DeclaredVolume,
+  declared: Pick<DeclaredVolume, 'backup' | 'otherBackups'>,
   applySettings: ApplyBackupSettings,
 ): Volume {
   const matches = backupsOf(declared).map(({ repository }) => findDestination(volume, repository))
@@ -119,13 +120,15 @@ function withDeclared(
 
 function asDeclared(stored: VolumeBackup): VolumeBackup {
   const { manual: _, ...backup } = stored
-  return backup
+  return withOwnSettings(backup)
 }
 
 /** Describes all schedules that apply after the deploy, and those that it removes. */
-function describeChange(before: Volume, after: Volume): readonly string[] {
+export function describeChange(before: Volume, after: Volume): readonly string[] {
   return [
-    ...describePolicy(policyOf(mapBackups(after, asDeclared))),
+    ...describePolicy(
+      policyOf(mapBackups(after, each => (isStackOnly(each) ? each : asDeclared(each)))),
+    ),
     ...removedSchedules(before, after).map(name => `no more backups to ${name}`),
   ]
 }

@@ -37,6 +37,7 @@ import { isJob } from '../../../../services/model/service.ts'
 import { isDesired, isServing } from '../../../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../../../services/model/update.ts'
 import { isWatchOpen, WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { declaredBackupSettings } from '../../../../services/model/stack-backup.ts'
 
 /** Maximum size of a revision, which must fit in the deploy's transaction. */
 const REVISION_BYTES = 512 * 1024
@@ -183,6 +184,7 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
   const payloads = (kind: 'secret' | 'config'): StackPart[] =>
     parts(kind).map(({ id }) => ({ kind, id }))
   const specs = servicesOf(tx, name).flatMap(({ spec }) => spec ?? [])
+  const backupSettings = declaredBackupSettings(stack)
   return {
     name,
     services: specs.map(spec => portable(tx, spec)),
@@ -195,6 +197,7 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
       spec: volume.spec,
       ...policyOf(volume),
     })),
+    ...(backupSettings && { backupSettings }),
     seedVersions: Object.fromEntries(
       versionedVolumes(tx, name, specs).map(volume => [nameOf(volume), volume.seed?.version ?? 0]),
     ),
@@ -248,6 +251,7 @@ export function declaredAt(
     isRollback: true,
     commit,
     seedVersions: stack?.seedVersions ?? {},
+    backupSettings: stack?.backupSettings,
     source: tx.get('source', sourceId)?.content ?? null,
     ...metadata,
     message: metadata.message || `rollback to revision ${number}`,

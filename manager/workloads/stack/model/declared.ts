@@ -9,6 +9,7 @@ import {
   type PathLocation,
   type SecretSpec,
   type ServiceSpec,
+  type StackBackupSettings,
   v1,
 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
@@ -88,6 +89,8 @@ export interface DeclaredStack {
   readonly seedVersions?: Readonly<Record<string, number>>
   /** The value of `x-skein.atomic` in the Compose file. Defaults to the recorded value. */
   readonly declaresAtomic?: boolean
+  /** The value of `x-skein.backup`. If unset, the deploy removes the destinations of earlier ones. */
+  readonly backupSettings?: StackBackupSettings | undefined
   /**
    * Set for an atomic deploy. An automatic rollback runs with the permissions of this credential.
    */
@@ -205,6 +208,7 @@ export function declaredStack(
       id: request.checkpointId ?? undefined,
       isDryRun: request.dryRun,
     },
+    backupSettings: request.backupSettings,
     nowMs,
     message: requireValidMessage(request.message),
     author,

@@ -23,6 +23,7 @@ import type { StackComparison } from '../model/comparison.ts'
 import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
+import { adviseStackBackup } from '../backup/deploy.ts'
 
 export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
   const { declared, stored, earlier, groups, before, replaced } = comparison
@@ -48,6 +49,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
     plan.warn(texts.map(text => `service ${nameOf(old)}: ${text}`))
   }
   plan.warn(backupWarnings(tx, comparison))
+  adviseStackBackup(tx, declared, plan)
   plan.remark(tagRemarks(tx, comparison))
   for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? []))
     plan.remark(layoutNotices(tx, service).map(text => `service ${nameOf(service)}: ${text}`))

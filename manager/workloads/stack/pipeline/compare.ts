@@ -28,6 +28,7 @@ import { StackParts } from './parts.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { deployModeChanges } from '../data/mode-changes.ts'
 import { deployVolumeOptions } from '../data/volume-options.ts'
+import { deployStackBackup } from '../backup/deploy.ts'
 
 /** @throws StatusError if a declared object is invalid, or belongs to another stack */
 export function compare(
@@ -56,6 +57,7 @@ export function compare(
   stageVolumes(tx, parts, declared, plan, applySettings)
   deployVolumeOptions(tx, declared, { stored, before }, plan)
   parts.stack([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))], stored)
+  deployStackBackup(tx, declared, plan, { secrets: parts.versions.secret, applySettings })
   const update = (service: Service, spec: ServiceSpec): Service | undefined =>
     updates.changed(service, spec, admitServiceUpdate)
   moveLeftOverServices(tx, name, before, update)

@@ -48,3 +48,14 @@ t.test('a snapshot that is dated in the future does not expire recent ones', asy
   const scope = { ...retentionSettings({ withinMs: HOUR }), dataId: 'new' }
   t.equal(ids(expiredSnapshots(all, scope, ['b'])), '')
 })
+
+t.test("a stack's sets and a volume's own backups do not expire each other", async t => {
+  const inSet = (id: string, atMs: number): ResticSnapshot => {
+    const snapshot = tagged(id, atMs)
+    return { ...snapshot, tags: [...snapshot.tags, `set=${id}-of-2`] }
+  }
+  const all = [inSet('A', 200), tagged('b', 300), inSet('C', 400), tagged('d', 500)]
+  const scope = { keep: 1, dataId: 'new' }
+  t.equal(ids(expiredSnapshots(all, scope, ['d'])), 'b')
+  t.equal(ids(expiredSnapshots(all, scope, ['C'])), 'A')
+})

@@ -286,3 +286,35 @@ t.test("backing up a node's directory requires the host permission", async t => 
   await (await userOf('root', ['host'], '*')).backup({}, directory.path)
   t.equal(order().directory, directory.path)
 })
+
+t.test('a role backs up and restores only its own stack, and only with a target', async t => {
+  const { shop, userOf, store, control, volumeOf } = await setUp(t)
+  const mounts = [{ type: MountType.VOLUME, source: 'shop_data', target: '/data' }]
+  const services = [aSpec('shop_db', { task: { container: { image: 'db:1', mounts } } })]
+  await control.deployStack(make(v1.DeployStackRequest, { name: 'shop', services }), ROOT)
+  const anonymous = 'a'.repeat(64)
+  const slots = [{ slot: 1, nodeId: 'm1', volumes: { '/wal': anonymous } }]
+  await store.update(tx =>
+    tx.update('service', {
+      ...tx.resolve('service', 'shop_db'),
+      keptVolumes: make(v1.KeptVolumes, { slots }),
+    }),
+  )
+  const crm = await userOf('crm', [], 'crm')
+  const bodyOf = (repository: string) => ({
+    name: 'shop',
+    repository,
+    settings: { repository },
+    update: { fields: ['repository'] },
+  })
+  for (const method of ['backupStack', 'listStackBackups', 'restoreStack']) {
+    await t.rejects(crm.request(method, bodyOf('nightly')), { message: /denied|not found/ }, method)
+    await t.rejects(shop.request(method, bodyOf('/b')), { ...DENIED, message: /host/ }, method)
+    const foreign = method === 'backupStack' ? INVALID : DENIED
+    await t.rejects(shop.request(method, bodyOf('nightly/crm')), foreign, method)
+  }
+  await shop.request('backupStack', bodyOf('nightly'))
+  t.equal(volumeOf(anonymous).owner, 'shop')
+  const { backup } = store.view(tx => backupOrder(tx, volumeOf(anonymous), 'm1'))
+  t.match(backup, { repository: /^\/b\/_stacks\/shop\/shop_db\.1-wal-/, pause: true })
+})

@@ -63,6 +63,7 @@ export const METHOD_ACCESS = byEntry({
     Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
     Control.restartService, Control.restartStack, Control.stopStack, Control.startStack
     Control.checkpointStack, Control.removeCheckpoint, Control.cancelRollback
+    Control.backupStack, Control.listStackBackups, Control.restoreStack
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork

@@ -44,6 +44,7 @@ export function examples(name: string): Readonly<Record<string, Json>> {
     WriteSeedRequest: { stepId: '1', apply: {} },
     BackupVolumeRequest: { settings: { repository: 'shop-backups' } },
     RestoreVolumeRequest: { name, repository: 'shop-backups/shop', node: 'n1' },
+    BackupStackRequest: { settings: { repository: 'shop-backups', everyMs: 3_600_000 } },
     MoveVolumeRequest: { toNode: 'n2' },
     SettleVolumeRequest: { nodeId: 'n1' },
     AddSubnetsRequest: { network: 'shop_net', subnets: [{ subnet: '10.99.0.0/24' }] },

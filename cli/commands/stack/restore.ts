@@ -1,0 +1,93 @@
+import { Command } from 'commander'
+import { timestamp } from '../../../services/docker/json.ts'
+import { printWarnings } from '../../backup/settings.ts'
+import { addSourceOptions, sourceOf, type StackSourceFlags } from '../../backup/stack-source.ts'
+import type { Api } from '../../connection.ts'
+import type { CommandContext } from '../../context.ts'
+import { Failure, usage } from '../../failure.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { backupAt, restoreTime } from '../../volume/backup-at.ts'
+import { volumeReplacement } from '../../volume/operations.ts'
+import { restoredTasks } from '../../volume/restored-tasks.ts'
+import { waitForOperation } from '../../wait/operation.ts'
+import { waitLimitMs } from '../../wait/poll.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
+
+interface RestoreFlags extends StackSourceFlags, WaitFlags {
+  readonly snapshot?: string
+  readonly at?: string
+  readonly force?: boolean
+  readonly cancel?: boolean
+}
+
+/** `stack restore shop` replaces the data of all of the stack's volumes with one backup. */
+export function command(context: CommandContext): Command {
+  const restore = new Command('restore')
+    .description("Replace all of a stack's data with one backup; if any volume fails, none changes")
+    .argument('<stack>')
+    .option('--snapshot <id>', 'ID of the backup to restore (default: the latest)')
+    .option(
+      '--at <time>',
+      'restore the last backup up to a timestamp (e.g. 2026-01-02T15:04:05Z) or a relative time (e.g. 30m or 2d)',
+    )
+  return addSourceOptions(restore)
+    .option(
+      '--force',
+      "restore even though the backup may be inconsistent, user ID ranges differ, or a volume's node is down (make sure that it is powered off)",
+    )
+    .option('--cancel', 'cancel a restore that is in progress')
+    .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')
+    .addOption(timeoutOption('no limit for the data, then 10m when not run in a terminal'))
+    .action(async (name: string, flags: RestoreFlags) => {
+      if (flags.at !== undefined && flags.snapshot !== undefined)
+        throw usage('use only one of --at and --snapshot')
+      const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
+      const api = await context.connect()
+      if (flags.cancel === true) await cancelRestore(api, name)
+      else await restoreStack(context, api, name, { ...flags, atMs })
+      context.stdout.write(`${name}\n`)
+    })
+}
+
+async function restoreStack(
+  context: CommandContext,
+  api: Api,
+  name: string,
+  flags: RestoreFlags & { readonly atMs: number | undefined },
+): Promise<void> {
+  const { atMs, force = false } = flags
+  const source = sourceOf(name, flags)
+  const snapshot =
+    atMs === undefined
+      ? (flags.snapshot ?? '')
+      : backupAt(`stack ${name}`, (await api.control.listStackBackups(source)).backups, atMs).id
+  const { volumes, backup, warnings } = await api.control.restoreStack({
+    ...source,
+    snapshot,
+    force,
+  })
+  const report = (lines: readonly string[]): void => {
+    for (const line of lines) context.stderr.write(`${line}\n`)
+  }
+  report([`restoring the backup from ${timestamp(backup?.atMs ?? 0)}`])
+  printWarnings(context, warnings)
+  const [first] = volumes
+  if (!first || flags.detach === true) return
+  const left = countdown(context, flags)
+  const continues = `stack ${name} is still being restored`
+  const next = [`skein stack restore --cancel ${name}`]
+  for (const volume of volumes) {
+    const operation = { ...volumeReplacement(api, volume), continues, next }
+    report(await waitForOperation(context, operation, { timeoutMs: timeoutOf(left()) }))
+  }
+  const timeoutMs = waitLimitMs(context, timeoutOf(left()))
+  report(await waitForOperation(context, restoredTasks(api, first), { timeoutMs }))
+}
+
+/** Cancelling the restore of one volume cancels that of all. */
+async function cancelRestore(api: Api, name: string): Promise<void> {
+  const { volumes } = await api.control.listVolumes({})
+  const volume = volumes.find(({ move }) => move?.restore?.stack === name)
+  if (!volume) throw new Failure(`stack ${name} is not being restored`)
+  await api.control.cancelVolumeMove({ id: volume.id })
+}

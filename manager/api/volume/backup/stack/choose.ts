@@ -1,0 +1,74 @@
+// Selects the set that a stack's restore brings back.
+import type { VolumeSnapshot } from '../../../../../proto/index.ts'
+import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
+import { dataIdOf } from '../../../../data/volumes/identity.ts'
+import { failedPrecondition } from '../../../sequence.ts'
+import { defaultBackups, isLatest } from '../choose-data.ts'
+import type { StackListing } from './list.ts'
+
+const CHOICES_MAX = 5
+
+/** @throws StatusError NotFound, or FailedPrecondition if the user must choose */
+export function chooseSet(stack: string, listing: StackListing, snapshot: string): VolumeSnapshot {
+  const { sets, warnings } = listing
+  const isDefault = isLatest({ snapshot })
+  const matching = isDefault
+    ? defaultSets(stack, listing)
+    : sets.filter(({ id }) => id.startsWith(snapshot))
+  const [set, other] = matching
+  const [lacking] = set && isDefault ? missingFrom(listing, set) : []
+  if (set && lacking !== undefined)
+    throw failedPrecondition(
+      [
+        `the latest complete backup of stack ${stack} does not include ${lacking}; to restore the other volumes, add --snapshot ${set.id.slice(0, 8)}`,
+        ...warnings,
+      ].join('\n'),
+    )
+  if (set && (isDefault || !other)) return set
+  const problem = isDefault
+    ? 'has no complete backup in this destination'
+    : `has ${set ? 'several backups' : 'no complete backup'} with the ID ${snapshot.slice(0, 100)}`
+  const message = `stack ${stack} ${problem}; to list its backups, run: skein stack backups ${stack}`
+  throw new StatusError('NotFound', [message, ...warnings].join('\n'))
+}
+
+/** Returns the names of the stack's data that it did not have, or left out, at the time. */
+export function missingFrom({ members }: StackListing, { id }: VolumeSnapshot): readonly string[] {
+  return members.flatMap(({ name, backups }) =>
+    backups.some(({ setId }) => setId === id) ? [] : name,
+  )
+}
+
+/** As for one volume, the newest backup is no safe default if others are of different data. */
+function defaultSets(stack: string, listing: StackListing): readonly VolumeSnapshot[] {
+  const { members, sets } = listing
+  const isComplete = ({ setId }: VolumeSnapshot): boolean => sets.some(({ id }) => id === setId)
+  try {
+    const ruledOut = members.flatMap(({ name, volume, backups }) => {
+      const eligible = defaultBackups(name, backups.filter(isComplete), volume)
+      return backups.filter(each => !eligible.includes(each)).map(({ setId }) => setId)
+    })
+    return sets.filter(({ id }) => !ruledOut.includes(id))
+  } catch (error) {
+    if (!hasCode(error, 'FailedPrecondition')) throw error
+    throw failedPrecondition(
+      `stack ${stack} was deployed anew or its data was replaced, so its backups are of different data; choose one with ${choices(listing).join(' or ')}`,
+    )
+  }
+}
+
+/** Returns the flag for the newest set of each data. */
+function choices({ members, sets }: StackListing): readonly string[] {
+  const newest = new Map<string, string>()
+  for (const { id, atMs } of sets) {
+    const earlier = members.flatMap(({ volume, backups }) =>
+      backups.flatMap(({ setId, dataId }) =>
+        setId === id && dataId !== dataIdOf(volume) ? [dataId] : [],
+      ),
+    )
+    const data = earlier.length > 0 ? 'earlier' : 'the current'
+    const flag = `--snapshot ${id.slice(0, 8)} (${data} data, ${new Date(atMs).toISOString()})`
+    if (!newest.has(earlier.join())) newest.set(earlier.join(), flag)
+  }
+  return [...newest.values()].slice(0, CHOICES_MAX)
+}

@@ -1,0 +1,111 @@
+// Begins one restore of all volumes of a stack's backup set, on whichever nodes they are now.
+import type {
+  RestoreStackRequest,
+  RestoreStackResponse,
+  Volume,
+} from '../../../../../proto/index.ts'
+import type { Caller } from '../../../../../proto/service.ts'
+import { groupBy } from '../../../../../runtime/collections.ts'
+import { newId } from '../../../../../runtime/random.ts'
+import { redact } from '../../../../../services/kinds/redact.ts'
+import { isLostNode } from '../../../../../services/model/node.ts'
+import { userOf } from '../../../../access/principal.ts'
+import { needsForce } from '../../../../data/risks.ts'
+import { beginRestore, type RestorePlan } from '../../../../data/volumes/restore/begin.ts'
+import { homeNodeId } from '../../../../data/volumes/restore/state.ts'
+import type { ReadTx, Tx } from '../../../../state/store/types.ts'
+import { backedUpData } from '../../../../workloads/stack/backup/data.ts'
+import type { ControlDeps } from '../../../deps.ts'
+import { failedPrecondition } from '../../../sequence.ts'
+import { authorizeRestore } from '../access.ts'
+import { wrongOwners } from '../check-selected.ts'
+import { restoredData } from '../choose-data.ts'
+import { checkContainers } from '../restore.ts'
+import { otherNode, requireCapable, requireStopped } from '../restore-in-place.ts'
+import { chooseSet, missingFrom } from './choose.ts'
+import { listStack, requireStack, type SourcedBackup } from './list.ts'
+
+/** @throws StatusError NotFound, or FailedPrecondition if the restore is unsafe or cannot succeed */
+export async function restoreStack(
+  deps: ControlDeps,
+  request: RestoreStackRequest,
+  caller: Caller,
+): Promise<RestoreStackResponse> {
+  const { name, force } = request
+  const listing = await listStack(deps, request, caller)
+  const set = chooseSet(name, listing, request.snapshot)
+  const backups = new Map<string, SourcedBackup>()
+  const risks = set.torn
+    ? ['the backup may be inconsistent, because a database changed while it was read']
+    : []
+  const notes = [
+    ...listing.warnings,
+    ...missingFrom(listing, set).map(
+      each => `${each} is not in the backup, so it keeps its current data`,
+    ),
+  ]
+  for (const member of listing.members) {
+    const backup = member.backups.find(({ setId }) => setId === set.id)
+    if (!backup) continue
+    backups.set(member.volume.id, backup)
+    notes.push(...(await checkContainers(deps, member.volume, force)))
+  }
+  const [id, nowMs] = [newId(deps.random), deps.clock.now()]
+  const { begun, accepted } = await deps.store.update(tx => {
+    const members = storedVolumes(tx, name, new Set(backups.keys()))
+    const nodeIds = destinations(tx, members, request, nowMs)
+    const user = userOf(tx, caller, nowMs)
+    const planOf = (volume: Volume): Partial<RestorePlan> => {
+      const backup = backups.get(volume.id) as SourcedBackup
+      const { id: snapshot, holderId, source } = backup
+      authorizeRestore(tx, user, volume, source.repository)
+      const data = restoredData({ snapshot }, snapshot, [backup], id)
+      const snapshots = new Map([[volume.id, { snapshot, holderId, ...data }]])
+      return { toNodeId: nodeIds.get(homeNodeId(volume)) ?? '', source, origin: source, snapshots }
+    }
+    // A group has nothing to spare, because all of its members go back to one instant.
+    const plan = { id, nowMs, toNodeId: '', ignoresGroup: true, stack: name }
+    const begun = beginRestore(tx, members, { ...plan, reason: `backup of stack ${name}` }, planOf)
+    const owners = begun.flatMap(each => wrongOwners(tx, each, backups.get(each.id), {}))
+    const all = [...risks, ...owners.map(({ text }) => text)]
+    if (all.length > 0 && !force)
+      throw needsForce(all.join('\n'), `skein stack restore --force ${name}`)
+    return { begun, accepted: all }
+  })
+  return {
+    volumes: begun.map(each => redact('volume', each)),
+    backup: set,
+    warnings: [...new Set([...notes, ...accepted])],
+  }
+}
+
+/** Returns the volumes with these IDs. Anonymous ones get an object if they have none. */
+function storedVolumes(tx: Tx, stack: string, ids: ReadonlySet<string>): readonly Volume[] {
+  const volumes = backedUpData(tx, requireStack(tx, stack))
+    .volumes.map(({ volume }) => volume)
+    .filter(({ id }) => ids.has(id))
+  if (volumes.length < ids.size)
+    throw failedPrecondition(
+      `the volumes of stack ${stack} have just changed; run the command again`,
+    )
+  for (const volume of volumes) if (!volume.meta) tx.create('volume', volume)
+  return volumes.map(volume => tx.get('volume', volume.id) ?? volume)
+}
+
+/** Returns the node to restore on for each node that has data. A lost node's volumes stay together. */
+function destinations(
+  tx: ReadTx,
+  volumes: readonly Volume[],
+  { node, force }: RestoreStackRequest,
+  nowMs: number,
+): ReadonlyMap<string, string> {
+  const requested = node === '' ? undefined : tx.resolve('node', node)
+  return new Map(
+    [...groupBy(volumes, homeNodeId)].map(([homeId, local]) => {
+      const home = tx.get('node', homeId)
+      if (!isLostNode(home)) return [homeId, requireCapable(home)]
+      if (home && !force) requireStopped(tx, home, local)
+      return [homeId, otherNode(tx, local, { homeId, requested, nowMs })]
+    }),
+  )
+}

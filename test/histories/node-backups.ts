@@ -1,0 +1,118 @@
+// A simulated node's part in backups and restores. It stores and restores Disk.contents.
+import { type InitOf, make } from '../../proto/codec.ts'
+import {
+  type BackupOrder,
+  type RestoreOrder,
+  type StreamFrame,
+  type StreamRequest,
+  v1,
+  type VolumeOrder,
+  type VolumeSnapshot,
+} from '../../proto/index.ts'
+import { errorFrame } from '../../proto/status.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Duplex } from '../../runtime/duplex.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import type { Disk } from './disk.ts'
+import { sha256 } from './node-requests.ts'
+
+type Report = InitOf<typeof v1.VolumeReport>
+/** The snapshots of each repository, newest first. */
+export type Repositories = Map<string, (VolumeSnapshot & { readonly content: string })[]>
+
+const BARRIERS = 4
+
+export class SimulatedBackups {
+  /** Nodes that are given the same map share their destinations. Unset, backups are not simulated. */
+  repositories: Repositories | undefined
+  /** The backup requests that the node has received, oldest first. */
+  readonly orders: VolumeOrder[] = []
+  /** Called before each step. It may throw to fail the step. */
+  onStep: (step: 'backup' | 'stage' | 'swap') => void = () => undefined
+  readonly #clock: Clock
+  readonly #disk: Disk
+  /** The restored content, and after the swap the replaced one, by move ID. */
+  readonly #workspaces = new Map<string, { content: string; isSwapped: boolean }>()
+
+  constructor(clock: Clock, disk: Disk) {
+    this.#clock = clock
+    this.#disk = disk
+  }
+
+  /** @returns whether the request has been dealt with */
+  serve({ id, volume: order }: StreamRequest, stream: Duplex<StreamFrame, StreamFrame>): boolean {
+    if (!order || !this.repositories) return false
+    const send = (frame: InitOf<typeof v1.StreamFrame>): void =>
+      stream.send(make(v1.StreamFrame, { ...frame, streamId: id }))
+    const finish = (work: () => readonly Report[]): void => {
+      try {
+        for (const volume of work()) send({ volume })
+        send({ end: true })
+      } catch (error) {
+        send(errorFrame(error))
+      }
+    }
+    if (order.kind === 'remove') this.#cleanUp(order.volume, order.moveId, order.remove.kind)
+    if (order.kind === 'list') finish(() => [{ snapshots: this.#snapshots(order.list) }])
+    else if (order.kind === 'restore') finish(() => [this.#restore(order, order.restore)])
+    else if (order.kind === 'serve')
+      send({ volume: { link: { volumeId: order.serve.volumeId, address: 'holder:1' } } })
+    else if (order.kind === 'backup' || order.kind === 'backupSet') {
+      this.orders.push(order)
+      const reach = (barrier: number): void =>
+        order.together && barrier <= BARRIERS
+          ? send({ volume: { atBarrier: barrier } })
+          : finish(() => this.#backUp(order))
+      stream.onMessage(({ openBarrier = 0 }) => reach(openBarrier + 1))
+      reach(1)
+    } else return false
+    return true
+  }
+
+  #backUp({ moveId: setId, volume, backup, backupSet }: VolumeOrder): readonly Report[] {
+    this.onStep('backup')
+    return (backupSet?.members ?? [{ volume, order: backup }]).map(({ volume: name, order }) => {
+      const content = this.#disk.contents.get(order?.directory || name) ?? ''
+      const [id, key] = [sha256(setId + name), keyOf(order)]
+      const snapshot = { id, setId, atMs: this.#clock.now(), dataId: order?.dataId ?? '', content }
+      this.repositories?.set(key, [snapshot, ...(this.repositories.get(key) ?? [])])
+      return { volume: name, snapshot: id }
+    })
+  }
+
+  #snapshots(order: Pick<BackupOrder, 'backup' | 'link'>) {
+    const snapshots = this.repositories?.get(keyOf(order))
+    if (snapshots) return snapshots
+    throw new StatusError('NotFound', `there is no backup repository at ${keyOf(order)}`)
+  }
+
+  #restore({ volume, moveId }: VolumeOrder, { restore, link }: RestoreOrder): Report {
+    this.onStep(restore ? 'stage' : 'swap')
+    if (!restore) {
+      if (this.#workspaces.get(moveId)?.isSwapped === false) this.#exchange(volume, moveId)
+      return { setAside: true }
+    }
+    const backup = make(v1.VolumeBackup, { repository: restore.repository })
+    const found = this.#snapshots({ backup, link }).find(({ id }) => id === restore.snapshot)
+    if (!found) throw new StatusError('NotFound', `no backup ${restore.snapshot}`)
+    this.#workspaces.set(moveId, { content: found.content, isSwapped: false })
+    return { snapshot: found.id }
+  }
+
+  #cleanUp(volume: string, moveId: string, kind: number): void {
+    const isUndone = kind === v1.VolumeLeftover.Kind.ROLLBACK
+    if (isUndone && this.#workspaces.get(moveId)?.isSwapped) this.#exchange(volume, moveId)
+  }
+
+  #exchange(volume: string, moveId: string): void {
+    const { content = '', isSwapped = false } = this.#workspaces.get(moveId) ?? {}
+    const replaced = this.#disk.contents.get(volume) ?? ''
+    this.#workspaces.set(moveId, { content: replaced, isSwapped: !isSwapped })
+    this.#disk.volume(volume).isWritten = true
+    this.#disk.contents.set(volume, content)
+  }
+}
+
+function keyOf(order: Pick<BackupOrder, 'backup' | 'link'> | null | undefined): string {
+  return order?.link?.volumeId ?? order?.backup?.repository ?? ''
+}

@@ -1,0 +1,261 @@
+// Goal: one setting backs up all of a stack's data as one set, and one command restores it.
+// Method: run the real CLI and leader against simulated nodes that share their repositories.
+import t, { type Test } from 'tap'
+import { StatusError } from '../../runtime/errors.ts'
+import { backupsOf } from '../../services/model/backup-destinations.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { isDesired, isServing } from '../../services/model/task.ts'
+import { aCluster, STACK } from './cluster.ts'
+import type { Repositories } from './node-backups.ts'
+import { mountsOf } from './node.ts'
+import { newId } from '../../runtime/random.ts'
+import { composeText } from '../../services/compose/write/compose-text.ts'
+import { readExportedStack } from '../../services/compose/write/stack-objects.ts'
+
+const MINUTE = 60_000
+const NAS = { to: '/mnt/nas', every: '10m' }
+const all = (value: string) => [value, value, value]
+
+interface ShopOptions {
+  readonly backup?: object | undefined
+  readonly db?: object
+  readonly dbNode?: string
+  readonly more?: object
+}
+
+function shopFile({ backup, db = {}, dbNode = '== n2', more }: ShopOptions) {
+  const deploy = { placement: { constraints: [`node.hostname ${dbNode}`] } }
+  const services = {
+    db: { image: 'store:1', volumes: ['db:/db', '/wal'], deploy },
+    web: { image: 'site:1', volumes: ['./uploads:/uploads'] },
+    ...more,
+  }
+  const file = { 'x-skein': { backup }, services, volumes: { db, cache: {} } }
+  return { 'compose.yml': JSON.stringify(file) }
+}
+
+async function aShop(t: Test, options: ShopOptions, repositories: Repositories = new Map()) {
+  const cluster = await aCluster(t)
+  // All simulated clusters have the same seed, but a new one must not repeat the IDs of another.
+  for (const snapshots of repositories.values()) snapshots.forEach(() => newId(cluster.random))
+  for (const node of cluster.nodes) node.backups.repositories = repositories
+  const { output: plan } = await cluster.deploy(shopFile(options))
+  await cluster.run(20_000)
+  /** The disk and key of the data that the running tasks mount. */
+  const places = () =>
+    cluster.store
+      .view(tx => tx.list('task'))
+      .filter(task => isServing(task) && isDesired(task) && /_(db|web)$/.test(task.serviceName))
+      .flatMap(task => {
+        const anonymous = Object.values(task.status?.anonymousVolumes?.names ?? {})
+        const keys = [...mountsOf(task).flatMap(({ source }) => source || []), ...anonymous]
+        const node = cluster.nodes.find(({ id }) => id === task.nodeId)
+        return keys.map(key => [node?.disk.contents, key] as const)
+      })
+  const stack = (verb: string, ...flags: string[]) => cluster.skein('stack', verb, STACK, ...flags)
+  return {
+    cluster,
+    repositories,
+    plan,
+    stack,
+    write: (value: string) => places().forEach(([contents, key]) => contents?.set(key, value)),
+    read: () => places().map(([contents, key]) => contents?.get(key) ?? ''),
+    sets: async (...flags: string[]) =>
+      (await stack('backups', '-q', ...flags)).output.match(/^\w{8}$/gm) ?? [],
+    backupOf: (name: string) => cluster.store.view(tx => backupsOf(tx.resolve('volume', name)))[0],
+  }
+}
+
+t.test('one key backs up a named volume, an anonymous one and a relative path', async t => {
+  const shop = await aShop(t, { backup: NAS })
+  t.match(shop.plan, /backup to \/mnt\/nas every 10m0s, pauses its containers/)
+  t.match(shop.plan, 'covers app_db, app_db:/wal, ./uploads, all local data')
+  t.match([...shop.repositories.keys()].toSorted(), [
+    '/mnt/nas/app_db',
+    /^\/mnt\/nas\/app_db\.1-wal-\w{6}$/,
+    '/mnt/nas/app_path-uploads',
+  ])
+  shop.write('one')
+  await shop.cluster.run(10 * MINUTE)
+  const orders = shop.cluster.nodes.flatMap(({ backups }) => backups.orders.slice(-1))
+  t.match(orders, [{ together: true }, { together: true, moveId: orders[0]?.moveId }])
+  shop.write('two')
+  await shop.cluster.run(MINUTE)
+  t.match(await shop.stack('backup'), { exit: 0, output: /app_db: \w+ in .*verified/ })
+  shop.write('damaged')
+  t.match(await shop.stack('restore'), { exit: 0 })
+  t.same(shop.read(), all('two'))
+  t.match(await shop.stack('restore', '--at', '50s'), { exit: 0 })
+  t.same(shop.read(), all('one'))
+})
+
+t.test('a set that a node did not finish is never restored', async t => {
+  const shop = await aShop(t, {})
+  shop.write('one')
+  t.match(await shop.stack('backup'), { exit: 1, output: /has no backup destination/ })
+  t.match(await shop.stack('backup', '--to', NAS.to, '--exclude', 'typo'), {
+    exit: 1,
+    output: /no data named typo.*app_db/,
+  })
+  t.match(await shop.stack('backup', '--to', NAS.to), { exit: 0 })
+  const complete = await shop.sets()
+  t.equal(complete.length, 1)
+  shop.write('two')
+  const failAt = (failing: string): void => {
+    for (const { backups } of shop.cluster.nodes.slice(1, 2))
+      backups.onStep = step => {
+        if (step === failing) throw new StatusError('Internal', 'the disk is full')
+      }
+  }
+  failAt('backup')
+  t.match(await shop.stack('backup'), { exit: 1, output: /n2: the disk is full/ })
+  t.equal(shop.repositories.get('/mnt/nas/app_path-uploads')?.length, 2)
+  t.same(await shop.sets(), complete)
+
+  failAt('swap')
+  t.match(await shop.stack('restore'), { exit: 1, output: /the disk is full/ })
+  await shop.cluster.run(MINUTE)
+  t.same(shop.read(), all('two'), 'a restore that fails on one node changes nothing')
+  failAt('')
+  t.equal((await shop.stack('stop')).exit, 0)
+  t.match(await shop.stack('restore'), { exit: 0 })
+  t.equal((await shop.stack('start')).exit, 0)
+  t.same(shop.read(), all('one'))
+})
+
+t.test('a new cluster restores the set, although its volumes are elsewhere', async t => {
+  const lost = await aShop(t, { backup: NAS })
+  lost.write('one')
+  await lost.stack('backup')
+  const [id = ''] = await lost.sets()
+  const bare = await aShop(t, { dbNode: '== n3' }, lost.repositories)
+  t.match(await bare.stack('restore'), { exit: 1, output: /--from/ })
+  t.match(await bare.stack('restore', '--from', '/mnt/other'), {
+    exit: 1,
+    output: /no backup repo/,
+  })
+  t.match(await bare.stack('restore', '--from', NAS.to), { exit: 0 })
+  t.same(bare.read(), all('one'))
+
+  const scheduled = await aShop(t, { backup: NAS, dbNode: '== n3' }, lost.repositories)
+  const choice = `--snapshot ${id} (earlier data`
+  t.match(await scheduled.stack('restore'), { exit: 1, output: choice }, 'the newest set is empty')
+  t.match(await scheduled.stack('restore', '--snapshot', id), { exit: 0 })
+  t.same(scheduled.read(), all('one'))
+})
+
+t.test('a lost node fails the set, and its data is restored from other nodes', async t => {
+  const shop = await aShop(t, { backup: { ...NAS, to: 'cluster' }, dbNode: '!= n1' })
+  const { cluster } = shop
+  shop.write('one')
+  t.match(await shop.stack('backup'), { exit: 0 })
+  shop.write('two')
+  const homeId = cluster.store.view(tx => tx.resolve('volume', 'app_db').copies[0]?.nodeId) ?? ''
+  const holders = ['app_db', 'app_path-uploads'].flatMap(name => shop.backupOf(name)?.holders ?? [])
+  t.ok(
+    holders.every(({ nodeId }) => ![homeId, 'n1'].includes(nodeId)),
+    'the holder has no data',
+  )
+  cluster.agent(homeId).cut()
+  await cluster.run(11 * MINUTE)
+  t.match(shop.backupOf('app_path-uploads')?.error, `is on ${homeId}, which is down`)
+  t.match(await shop.stack('restore'), { exit: 1, output: /may still be writing.*--force/ })
+  t.match(await shop.stack('restore', '--force'), { exit: 0 })
+  t.same(shop.read(), all('one'))
+})
+
+t.test("a volume's own schedule runs beside the stack's, also while a node is down", async t => {
+  const db = { 'x-skein': { backup: { to: NAS.to, every: '1m', keep: 3, mode: 'live' } } }
+  const shop = await aShop(t, { backup: { ...NAS, keep: 7 }, db })
+  const [n1, n2] = shop.cluster.nodes
+  const before = (await shop.sets()).length
+  n2?.backups.orders.splice(0)
+  await shop.cluster.run(10 * MINUTE)
+  t.equal((await shop.sets()).length, before + 1)
+  const runs = (n2?.backups.orders ?? []).map(({ together, backup, backupSet }) => {
+    const order = backup ?? backupSet?.members.find(each => each.volume === 'app_db')?.order
+    return `together ${together}, pause ${order?.backup?.pause}, keep ${order?.backup?.keep}`
+  })
+  t.same([...new Set(runs)].toSorted(), [
+    'together false, pause false, keep 3',
+    'together true, pause true, keep 7',
+  ])
+  const again = await shop.cluster.deploy(
+    shopFile({ backup: { ...NAS, keep: 7 }, db }),
+    '--dry-run',
+  )
+  t.notMatch(again.output, /backup to/)
+  n1?.cut()
+  await shop.cluster.run(15 * MINUTE)
+  t.ok(shop.cluster.clock.now() - (shop.backupOf('app_db')?.succeededAtMs ?? 0) < 2 * MINUTE)
+})
+
+t.test('later data joins, and the settings are part of the history', async t => {
+  const shop = await aShop(t, { backup: NAS })
+  const { cluster } = shop
+  const members = () =>
+    cluster.store
+      .view(tx => tx.list('volume'))
+      .filter(each => backupsOf(each).some(({ stackSet, everyMs }) => stackSet && everyMs > 0))
+      .map(each => nameOf(each).replace(/^[\da-f]{64}$/, 'anonymous'))
+      .toSorted()
+  const [first = ''] = await shop.sets()
+  const more = { cache: { image: 'cache:1', volumes: ['cache:/cache', '/opt/host:/host'] } }
+  const added = await cluster.deploy(shopFile({ backup: NAS, more }))
+  t.match(added.output, 'its backups leave out /opt/host (an absolute path)')
+  await cluster.run(MINUTE)
+  t.same(members(), ['anonymous', 'app_cache', 'app_db', 'app_path-uploads'])
+  t.match(await shop.stack('restore', '--snapshot', first), {
+    exit: 0,
+    output: /app_cache is not in the backup, so it keeps/,
+  })
+
+  const backup = { ...NAS, exclude: ['cache', './uploads'] }
+  t.match((await cluster.deploy(shopFile({ backup, more }))).output, /leaves out .*app_cache/)
+  t.same(members(), ['anonymous', 'app_db'])
+  const exported = await cluster.during(readExportedStack(cluster.api.control, STACK))
+  t.match(
+    composeText(STACK, exported.services, exported),
+    /backup:\n +to: \/mnt\/nas\n +every: 10m(0s)?\n +exclude:/,
+  )
+  t.match((await cluster.deploy(shopFile({ more }))).output, 'no more backups to /mnt/nas')
+  t.same(members(), [])
+  t.equal((await shop.stack('rollback')).exit, 0)
+  t.same(members(), ['anonymous', 'app_db'])
+  t.match(await cluster.skein('volume', 'backup', 'app_db', '--remove', NAS.to), {
+    exit: 1,
+    output: /part of its stack/,
+  })
+  t.equal((await shop.stack('rm')).exit, 0)
+  t.same(members(), [])
+})
+
+t.test('replicas with separate copies are left out, not rejected', async t => {
+  const more = { cache: { image: 'cache:1', volumes: ['cache:/cache'], deploy: { replicas: 3 } } }
+  const shop = await aShop(t, { backup: NAS, more })
+  t.match(shop.plan, 'leave out app_cache (it can have a different copy on each node)')
+  t.match(await shop.stack('backup'), { exit: 0, output: 'leave out app_cache' })
+})
+
+t.test('a restore never falls back to a set of fewer volumes', async t => {
+  const shop = await aShop(t, { backup: { ...NAS, exclude: ['./uploads'] } })
+  await shop.cluster.deploy(shopFile({ backup: NAS }))
+  await shop.cluster.run(MINUTE)
+  shop.repositories.delete('/mnt/nas/app_path-uploads')
+  const output = /does not include \.\/uploads.*no backup repository/s
+  t.match(await shop.stack('restore', '--force'), { exit: 1, output })
+})
+
+t.test('a stack that is removed and deployed again finds its anonymous volume', async t => {
+  const options = { backup: { ...NAS, to: 'cluster' } }
+  const shop = await aShop(t, options)
+  shop.write('one')
+  await shop.stack('backup')
+  const [id = ''] = await shop.sets()
+  await shop.stack('rm')
+  await shop.cluster.run(MINUTE)
+  await shop.cluster.deploy(shopFile(options))
+  t.same(shop.read().toSorted(), ['', 'one', 'one'])
+  t.match(await shop.stack('restore', '--snapshot', id), { exit: 0 })
+  t.same(shop.read(), all('one'))
+})
