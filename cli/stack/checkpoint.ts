@@ -1,15 +1,14 @@
 // Takes a checkpoint for a command, and describes checkpoints.
 import type { Checkpoint, CheckpointPlan, CheckpointStackRequest } from '../../proto/index.ts'
-import { hasCode } from '../../runtime/errors.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { takeCheckpoint } from '../../services/compose/deploy/checkpoint.ts'
 import {
   CHECKPOINT_ACTIONS,
   coveredText,
   dataRollbackAdvice,
+  sizeText,
   UNCOVERED_REASONS,
 } from '../../services/format/checkpoint.ts'
-import { humanSize } from '../../services/format/size.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
@@ -76,21 +75,6 @@ export async function checkpointForDeploy(
 export function takenText(checkpoint: Checkpoint): string {
   const { id, revision, pausedMs } = checkpoint
   return `Took checkpoint ${shortCheckpointId(id)} of revision ${revision} (${sizeText(checkpoint)}, paused for ${elapsedText(pausedMs)})`
-}
-
-export function sizeText({ data }: Checkpoint): string {
-  return humanSize(data.reduce((sum, { bytes }) => sum + bytes, 0))
-}
-
-/** A 0.5 leader does not know the calls. */
-export function explainUnsupported(error: unknown): never {
-  throw hasCode(error, 'Unimplemented') ? unsupported() : error
-}
-
-export function unsupported(): Failure {
-  return new Failure('checkpoints require Skein 0.6 or later on every manager', {
-    next: ['skein upgrade'],
-  })
 }
 
 /** Adds the way back to the failure of a deploy that has taken a checkpoint. */

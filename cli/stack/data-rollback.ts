@@ -23,7 +23,7 @@ import { withDisplay } from '../output/progress.ts'
 import { linesText } from '../output/table.ts'
 import { type OperationState, waitForOperation } from '../wait/operation.ts'
 import { waitLimitMs } from '../wait/poll.ts'
-import { explainUnsupported, unsupported } from './checkpoint.ts'
+import { explainUnsupported, unsupported } from './checkpoint-support.ts'
 import { requireUnmarked } from './fail-on.ts'
 import { type ApplyFlags, awaitDeploy, printPlan } from './show-deploy.ts'
 
@@ -51,8 +51,8 @@ export async function rollBackWithData(
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
   if (flags.dryRun) return
   const { checkpointId, revision } = plan
-  const chosen = `--checkpoint ${shortCheckpointId(checkpointId)}${request.revision ? ` --to ${revision}` : ''}`
-  if (!flags.yes) await confirm(context, `skein stack rollback ${chosen} ${stack}`)
+  const again = `skein stack rollback --checkpoint ${shortCheckpointId(checkpointId)} ${stack}`
+  if (!flags.yes) await confirm(context, request.revision ? `${again} --to ${revision}` : again)
 
   const left = countdown(context, flags)
   const confirmed = { ...request, withData: true, checkpointId, revision }

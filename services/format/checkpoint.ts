@@ -1,5 +1,6 @@
 // The wording of what a checkpoint covers, for the CLI, the console and Git links.
 import {
+  type Checkpoint,
   type CheckpointData,
   type CheckpointPlan,
   type UncoveredData,
@@ -8,6 +9,7 @@ import {
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
+import { humanSize } from './size.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
 export const CHECKPOINT_ACTIONS = ['take', 'suggest', 'skip', 'restore'] as const
@@ -84,4 +86,8 @@ export function uncoveredText(data: readonly UncoveredData[]): string {
     ...data.map(({ name, reason }) => `${name} (${REASONS[UNCOVERED_REASONS[reason]]})`),
     'databases and other state outside the stack',
   ].join('; ')
+}
+
+export function sizeText({ data }: Checkpoint): string {
+  return humanSize(data.reduce((sum, { bytes }) => sum + bytes, 0))
 }

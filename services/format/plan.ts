@@ -90,7 +90,7 @@ export function effectLines({ effects }: StackStep, hasCheckpoint = false): read
     orderReason === '' ? ORDERS[order] : `${ORDERS[order]}, because ${orderReason}`,
     isUpdate && !interrupts ? 'no interruption' : '',
     FAILURES[failure],
-    hasCheckpoint && isDueToData ? 'to undo it, use skein stack rollback --with-data' : '',
+    hasCheckpoint && isDueToData ? 'to undo it, run: skein stack rollback --with-data STACK' : '',
   ]
   return [
     parts.filter(Boolean).join('; '),

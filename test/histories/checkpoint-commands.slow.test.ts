@@ -45,7 +45,7 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   const failed = await cluster.deploy(withKey(2))
   t.equal(failed.exit, Exit.PAUSED)
   t.match(failed.output, /Took checkpoint \w{8} of revision 1 \(3MB/)
-  t.match(failed.output, 'on the data; to undo it, use skein stack rollback --with-data')
+  t.match(failed.output, 'on the data; to undo it, run: skein stack rollback --with-data')
   shop.write('two')
 
   const command = advised(failed.output, 'with its data, run:')

@@ -20,7 +20,7 @@ t.test('commands in messages exist, with their flags and arguments', async t => 
 
 /** Read-only commands. For these, it is enough to check that they exist. */
 const READS =
-  /\b(backups|events|history|inspect|ls|ps|why|status|logs|info|version|doctor|completion|join-token|unlock-key|daemon)$/
+  /\b(backups|checkpoints|events|history|inspect|ls|ps|why|status|logs|info|version|doctor|completion|join-token|unlock-key|daemon)$/
 
 /**
  * Maps each remaining suggested command to the test that runs it exactly as printed, or to the
@@ -51,6 +51,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'service replace': 'test/e2e/commands/cluster.ts',
   'service revert': 'test/e2e/commands/services.ts',
   'service scale': 'test/e2e/commands/services.ts',
+  'stack checkpoint': 'test/e2e/commands/stacks.ts',
   'stack rollback': 'test/e2e/commands/stacks.ts',
   'stack start': 'test/e2e/commands/stacks.ts',
   'stack backup': 'test/e2e/commands/storage.ts',

@@ -10,7 +10,8 @@ import { unlessMissing } from '../../failure.ts'
 import { confirm } from '../../output/confirm.ts'
 import { linesText } from '../../output/table.ts'
 import { addWaitOptions } from '../../spec/options.ts'
-import { awaitCheckpoint, explainUnsupported, takenText } from '../../stack/checkpoint.ts'
+import { awaitCheckpoint, takenText } from '../../stack/checkpoint.ts'
+import { explainUnsupported } from '../../stack/checkpoint-support.ts'
 import type { WaitFlags } from '../wait.ts'
 
 interface CheckpointFlags extends WaitFlags {

@@ -1,12 +1,12 @@
 import { Command } from 'commander'
 import { type Checkpoint, type ListCheckpointsResponse, v1 } from '../../../proto/index.ts'
-import { coveredText } from '../../../services/format/checkpoint.ts'
+import { coveredText, sizeText } from '../../../services/format/checkpoint.ts'
 import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
 import type { CommandContext } from '../../context.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { timeReport } from '../../output/report.ts'
-import { explainUnsupported, sizeText } from '../../stack/checkpoint.ts'
+import { explainUnsupported } from '../../stack/checkpoint-support.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 
 // The names of the enum values in numeric order.

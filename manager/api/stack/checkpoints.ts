@@ -104,9 +104,10 @@ export async function removeCheckpoint(
     const checkpoint = resolveCheckpoint(stack, id)
     if (checkpoint.restore) requireNoRollback(tx, name)
     const left = checkpoint.data.filter(({ copy }) => tx.byName('volume', copy).length > 0)
+    const volumes = [...new Set(left.map(({ copy }) => copy))].join(' ')
     if (isSetAside(checkpoint) && left.length > 0)
       throw failedPrecondition(
-        `checkpoint ${id} is data that a rollback set aside; to delete it, run: skein volume rm ${[...new Set(left.map(({ copy }) => copy))].join(' ')}`,
+        `checkpoint ${id} is data that a rollback set aside; to delete it, run: skein volume rm ${volumes}`,
       )
     deleteCheckpoint(tx, stack.id, checkpoint.id)
   })

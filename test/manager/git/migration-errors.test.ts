@@ -1,5 +1,5 @@
-// Goal: a link ignores migration errors only for a commit that a user has chosen, and a task that
-// may be migrating delays the next commit by ten minutes at most.
+// Goal: a link ignores migration errors or skips a checkpoint only for a commit that a user has
+// chosen, and a task that may be migrating delays the next commit by ten minutes at most.
 // Method: run the leader's loops and the Control API in virtual time, with a scripted repository.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../../proto/index.ts'
@@ -78,4 +78,16 @@ t.test('a container that never becomes healthy delays its fix by ten minutes', a
   t.equal(await s.attempt(), `1 ${C1} GIT_ROLLING_OUT`)
   await s.run(120 * SECOND, 2 * SECOND)
   t.match(await s.attempt(), `2 ${C2}`)
+})
+
+t.test('a sync skips the checkpoint of its own commit only', async t => {
+  const s = await aLinkedStack(t)
+  await s.push(C1, [web('v1')])
+  await s.link()
+  await s.run(20 * SECOND)
+  await s.control.syncGit({ ...SHOP, noCheckpoint: true }, caller)
+  await s.run(20 * SECOND)
+  await s.push(C2, [web('v2')])
+  const skips = s.server.deploys.map(({ skipsCheckpoint }) => skipsCheckpoint === true)
+  t.same(skips, [false, true, false])
 })
