@@ -141,7 +141,7 @@ export const SERVICE = message<P.Service>({
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
   ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases movingPorts yieldedVersion'),
-  ...status('reservedStackNames dockerRequest filesChangedAtMs'),
+  ...status('reservedStackNames dockerRequest filesChangedAtMs autoRestore'),
   movingRoutes: list(
     message<P.MovingRoute>({
       ...status('successorId handedOver lastVersion splitFromId'),

@@ -30,6 +30,7 @@ export const FAILURE_NAMES = [
   'continues',
   'handed-over',
   'files-changed',
+  'restores-data',
 ] as const
 
 const ORDERS: Readonly<Record<(typeof ORDER_NAMES)[number], string>> = {
@@ -54,6 +55,7 @@ const FAILURES: Readonly<Record<(typeof FAILURE_NAMES)[number], string>> = {
   'handed-over': 'a failure may not be undone once another service has taken over',
   'files-changed':
     'a failure is not undone (only a rollback of the stack restores the changed files)',
+  'restores-data': 'a failure is undone with its data, unless the new version has become ready',
 }
 
 /** Returns the text that follows the name of a step's object. */

@@ -42,6 +42,11 @@ export function isOfWholeStack({ serviceId }: Checkpoint): boolean {
   return serviceId === ''
 }
 
+/** Whether users see the checkpoint. The copy for an automatic restore is only a step of an update. */
+export function isListed({ cause }: Checkpoint): boolean {
+  return cause !== Cause.REPLACEMENT
+}
+
 /** Whether nodes are working on the checkpoint. */
 export function isBusy({ state, restore }: Checkpoint): boolean {
   return state === State.TAKING || restore !== null

@@ -94,6 +94,8 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'stack-stop': 'stopped with its stack',
   'stack-start': 'started with its stack',
   'volume-lost': 'lost an anonymous volume',
+  'data-restored': 'has its data from before the failed update again',
+  'data-unprotected': 'is updated without an automatic restore of its data',
   'data-unmounted': 'no longer mounts its data',
   assign: 'placed',
   running: 'started',

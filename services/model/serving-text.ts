@@ -1,5 +1,5 @@
 // Describes which revision serves after an update has failed, judging by the tasks that run.
-import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
@@ -10,6 +10,9 @@ import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
 import { rollbackCommand } from './rollback-command.ts'
+import { isProtected } from './auto-restore.ts'
+
+const { Stage } = v1.AutoRestore
 
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
@@ -21,6 +24,7 @@ export function servingText(service: Service, tasks: readonly Task[]): string {
   if (service.watch && !service.workingSpec) return 'it has no working revision to return to'
   const own = tasks.filter(task => task.serviceId === service.id)
   const [serving, obstacle] = [servingRevisions(service, own), rollbackRisk(service, own)]
+  if (isProtected(service) && obstacle !== '') return `${serving}; ${obstacle}`
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service)}`
 }
 
@@ -35,6 +39,8 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
   }
   const working = workingName(service)
   const isRestoring = first?.[0] !== working && tasks.some(task => isReturning(service, task))
+  const hasOldData = first?.[0] === working && service.autoRestore?.stage === Stage.RESTORED
+  if (hasOldData) return `${working} is serving again on its restored data`
   return `${first?.[0] ?? 'no task'} is serving${isRestoring ? `, and ${working} is being restored` : ''}`
 }
 
@@ -45,7 +51,7 @@ function isReturning(service: Service, task: Task): boolean {
 /** Returns why data keeps a slot on the newest revision, or '' if it does not. */
 export function dataObstacle(service: Service, tasks: readonly Task[]): string {
   if (!service.watch?.workingVersion) return ''
-  if (service.watch.migratedSlots.length > 0) return migrationText(service)
+  if (service.watch.migratedSlots.length > 0) return migratedText(service)
   const isStartingOnData = (task: Task): boolean =>
     isDesired(task) &&
     observedState(task) === TaskState.STARTING &&
@@ -57,6 +63,15 @@ export function dataObstacle(service: Service, tasks: readonly Task[]): string {
   return tasks.some(isStartingOnData)
     ? `${workingName(service)} is not restored automatically, because a new task is still starting on its data`
     : ''
+}
+
+function migratedText(service: Service): string {
+  const { stage, problem = '' } = service.autoRestore ?? {}
+  const working = workingName(service)
+  if (stage === Stage.RESTORING) return `${working} starts once its data has been restored`
+  if (stage === Stage.COPIED) return `${working} and its data are restored if the update fails`
+  const noCopy = stage === Stage.ABANDONED ? `, and there is no copy to restore (${problem})` : ''
+  return migrationText(service) + noCopy
 }
 
 /**

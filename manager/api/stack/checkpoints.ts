@@ -12,7 +12,7 @@ import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { isBusy, isOfWholeStack, isSetAside } from '../../../services/model/checkpoint.ts'
+import { isBusy, isListed, isOfWholeStack, isSetAside } from '../../../services/model/checkpoint.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackData } from '../../workloads/checkpoints/coverage.ts'
@@ -86,7 +86,7 @@ export async function listCheckpoints(
       .map(each => [each.id, restoreObstacle(tx, stack, each)] as const)
     return {
       checkpoints: redact('stack', stack)
-        .checkpoints.filter(isOfWholeStack)
+        .checkpoints.filter(isListed)
         .map(each => ({ ...each, data: withNodeNames(tx, each.data) })),
       defaultId: defaultCheckpoint(tx, stack)?.id ?? '',
       obstacles: Object.fromEntries(obstacles.filter(([, obstacle]) => obstacle !== '')),

@@ -13,13 +13,13 @@ import { abortAfter } from '../../../runtime/deadline.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
-import { checkpointInRollback } from '../../../services/model/checkpoint.ts'
 import { markedStepTexts } from '../../../services/model/step-marks.ts'
 import { orderNode } from '../../data/volumes/node-orders.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
+import { cancelWaitingRestore } from '../../workloads/checkpoints/automatic/endings.ts'
 import { checkpointOrders, onNodeError } from '../../workloads/checkpoints/orders.ts'
 import { beginRevert, recordAbandoned } from '../../workloads/checkpoints/restore.ts'
 import { restoreTargets } from '../../workloads/checkpoints/targets.ts'
@@ -88,9 +88,13 @@ export async function cancelRollback(
 ): Promise<CancelRollbackResponse> {
   return store.update(tx => {
     const stack = requireStack(tx, name)
-    const checkpoint = checkpointInRollback(stack)
+    const checkpoint = stack.checkpoints.find(each => each.restore)
     const restore = checkpoint?.restore
-    if (!restore) throw failedPrecondition(`stack ${name} is not being rolled back with its data`)
+    if (!restore) {
+      const checkpointId = cancelWaitingRestore(tx, name, CANCELLED, clock.now())
+      if (checkpointId) return { checkpointId }
+      throw failedPrecondition(`stack ${name} is not being rolled back with its data`)
+    }
     const restoring = { stack, checkpoint, restore }
     if (restore.phase === v1.CheckpointRestore.Phase.STOPPING) {
       recordAbandoned(tx, restoring, CANCELLED)

@@ -17,6 +17,7 @@ import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
+import { recordReachable } from '../../state/auto-restore.ts'
 
 const BATCH_MAX = 500
 const DEBOUNCE_MS = 1
@@ -208,6 +209,7 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   tx.update('task', updated)
   recordKeptVolumes(tx, task, updated)
   markVolumesIfVanished(tx, task, updated)
+  recordReachable(tx, updated, nowMs)
   return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
 }
 

@@ -2,7 +2,7 @@
 import type { Checkpoint, CheckpointData, Stack } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { checkpointInRollback, isOfWholeStack } from '../../../services/model/checkpoint.ts'
+import { checkpointInRollback, isListed } from '../../../services/model/checkpoint.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { revisionsOf } from '../revisions/stacks.ts'
@@ -25,7 +25,7 @@ export function findCheckpoint(
 /** @throws StatusError NotFound unless exactly one of the user's checkpoints has this ID prefix */
 export function resolveCheckpoint(stack: Stack, prefix: string): Checkpoint {
   const [found, other] = stack.checkpoints.filter(
-    each => prefix !== '' && each.id.startsWith(prefix) && isOfWholeStack(each),
+    each => prefix !== '' && each.id.startsWith(prefix) && isListed(each),
   )
   if (found && !other) return found
   const problem = found ? `several checkpoints that begin with` : 'no checkpoint'

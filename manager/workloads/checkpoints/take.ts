@@ -76,7 +76,7 @@ export function takeObstacle(tx: ReadTx, data: readonly CheckpointData[]): strin
     return `it has ${data.length} volumes, and the limit is ${DATA_MAX}; list some under x-skein.checkpoint.exclude`
   const obstacleOf = (each: CheckpointData): string => {
     const [volume] = tx.byName('volume', each.volume)
-    return volume?.move ? busyReason(volume) : nodeObstacle(tx, each)
+    return volume?.move || volume?.restoringStack ? busyReason(volume) : nodeObstacle(tx, each)
   }
   return data.map(obstacleOf).find(Boolean) ?? ''
 }

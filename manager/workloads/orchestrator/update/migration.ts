@@ -42,6 +42,7 @@ export function migratedTasks(service: Service, input: MigrationFacts): readonly
   const older = isRollback(service) && input.hasOlderImage ? service.spec : null
   const isChanged = (task: Task): boolean =>
     task.specVersion > watch.workingVersion &&
+    !(watch.restoredOrder && task.createdOrder <= watch.restoredOrder) &&
     !hasSameImage(task.spec, workingSpec.task) &&
     !(older && hasSameImage(task.spec, older.task))
   const holders = watch.hookRan ? tasks.filter(task => isDesired(task) && !isChanged(task)) : []

@@ -195,7 +195,12 @@ function rollsBackAsWhole(tx: ReadTx, { name, atomic }: DeclaredStack): boolean 
 }
 
 /** A dry run builds nothing, so its plan assumes that the build will produce another image. */
-function withUnbuiltImage(tx: ReadTx, old: Service, staged: Service, nowMs: number): Service {
+export function withUnbuiltImage(
+  tx: ReadTx,
+  old: Service,
+  staged: Service,
+  nowMs: number,
+): Service {
   const { spec } = staged
   if (!spec?.task?.container) return staged
   const pin = { imageId: 'unbuilt', imageContent: 'unbuilt', imageDigest: '' }

@@ -11,7 +11,11 @@ import {
 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
-import { isSetAside, shortCheckpointId } from '../../../../services/model/checkpoint.ts'
+import {
+  isOfWholeStack,
+  isSetAside,
+  shortCheckpointId,
+} from '../../../../services/model/checkpoint.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { earlierManager } from '../../../state/earlier-manager.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
@@ -68,11 +72,15 @@ function noCheckpoint(stack: Stack, revision: number): StatusError {
 }
 
 function stackObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
+  if (!isOfWholeStack(checkpoint))
+    return 'it has only the data that a failed update of one service left behind'
   const manager = earlierManager(tx)
   if (manager) return `manager ${nodeName(manager)} runs an earlier release; run: skein upgrade`
   if (stack.checkpoints.some(({ restore }) => restore))
     return "a service's volumes are being restored automatically; try again in a moment"
-  const others = stack.checkpoints.filter(each => isSetAside(each) && each !== checkpoint)
+  const others = stack.checkpoints.filter(
+    each => isSetAside(each) && isOfWholeStack(each) && each !== checkpoint,
+  )
   return others.length < SET_ASIDE_MAX
     ? ''
     : `the data of ${others.length} earlier rollbacks is still set aside; remove some with: skein stack checkpoint --remove ID ${shellQuote(nameOf(stack))}`
