@@ -39,6 +39,8 @@ interface Rule {
   readonly selects?: boolean
   /** If true, an item of the later list is not appended if the result already has an equal one. */
   readonly skipsRepeats?: boolean
+  /** If true, a single value such as `false` replaces an earlier mapping. */
+  readonly isSwitch?: boolean
 }
 
 const REPLACED: Rule = { replaces: true }
@@ -53,6 +55,7 @@ const VALUES: Rule = { texts: true, keyOf: item => textOf(item) }
  * appended, and other values are replaced.
  */
 const RULES: readonly (readonly [string, Rule])[] = [
+  ['x-skein.checkpoint', { isSwitch: true }],
   ['services.*.command', COMMAND],
   ['services.*.entrypoint', COMMAND],
   ['services.*.healthcheck.test', REPLACED],
@@ -131,7 +134,7 @@ export function mergeTrees(
       ? selected(one, other, rule.keyOf, path)
       : appended(one, other, rule.keyOf)
   const isUlimit = path.length === 4 && path[2] === 'ulimits'
-  if (one.kind === 'scalar' || isUlimit) return over
+  if (one.kind === 'scalar' || isUlimit || (rule.isSwitch && other.kind === 'scalar')) return over
   over.at.source.reportError(
     over.at.pos,
     `${path.join('.')}: cannot merge a ${WORD[other.kind]} with a ${WORD[one.kind]} from an earlier file; use the same form in both files`,

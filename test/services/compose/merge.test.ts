@@ -277,6 +277,11 @@ t.test('an error identifies the file that caused it', async t => {
   bad({}, 'services: { w: [', /^b.yml:1:/)
 })
 
+t.test('an override file can turn checkpoints off', async t => {
+  const base = `x-skein: { checkpoint: { keep: 3 } }\n${service({})}`
+  t.match(stackOf([base, 'x-skein: { checkpoint: false }']).checkpointSettings, { enabled: false })
+})
+
 t.test('a service can extend a service in the same file or in another file', async t => {
   const files = new Map([
     [
