@@ -1,3 +1,4 @@
+import type { CommandResult } from '../../tools/commands.ts'
 import { emptyLinksOf } from './errors.ts'
 import { REQUEST_MS, type ResticProcess } from './process.ts'
 import {
@@ -60,7 +61,7 @@ async function restoreFiles(
   let flags: readonly string[] = ['--no-lock']
   let failure: Error | undefined
   for (;;) {
-    const { code, stderr } = await restic.attempt([...args, ...flags])
+    const { code, stderr } = await attemptRestore(restic, [...args, ...flags], directory)
     if (code === 0) break
     failure ??= restic.failure(stderr)
     const next = flagsForRetry(flags, stderr, directory)
@@ -70,6 +71,29 @@ async function restoreFiles(
   }
   if (!isSolid && sparse.length === 0)
     await restic.script('making files sparse', DIG_HOLES, [directory])
+}
+
+/**
+ * Begins to write the files to disk while restic verifies them, which it does from memory. The
+ * caller's own flush then has little left to do.
+ */
+async function attemptRestore(
+  restic: ResticProcess,
+  args: readonly string[],
+  directory: string,
+): Promise<CommandResult> {
+  let flushing: Promise<unknown> | undefined
+  const tapOutput = (output: Buffer): void => {
+    if (output.includes('verifying files'))
+      flushing ??= restic
+        .script('sync', 'sync -f "$1"', [directory])
+        .catch((error: unknown) => error)
+  }
+  const result = await restic.attempt(args, { tapOutput })
+  // The kernel reports a write error only once, so a later flush would succeed.
+  const failure = await flushing
+  if (failure instanceof Error) throw failure
+  return result
 }
 
 /** Returns `flags` unchanged if no flag can prevent the errors in `stderr`. */
