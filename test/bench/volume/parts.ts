@@ -1,0 +1,97 @@
+// The measurements of one site. Each runs once, because it takes minutes at the larger size.
+import { runOk } from '../../lab/run.ts'
+import { until } from '../../support/cluster.ts'
+import type { Row } from '../report.ts'
+import { costVsPeer } from '../targets.ts'
+import { type Site, STACK, VOLUME } from './site.ts'
+
+type AddRow = (row: Row) => void
+
+const RESTIC = 'RESTIC_PASSWORD=skein restic --quiet --no-cache --repo /srv/plain'
+const MAX_RATIO = 1.3
+const MAX_CLONE_PAUSE_S = 1
+const MAX_UNDO_S = 10
+
+/** Compares a first backup with `--pause`, and its restore, with restic on the same host. */
+export async function measureBackup(site: Site, add: AddRow): Promise<void> {
+  const compared = async (what: string, plain: string, ...args: readonly string[]) => {
+    const peer = [await secondsOf(() => site.inVolume(plain))]
+    await site.inVolume('rm -rf ../plain')
+    const skein = [await secondsOf(() => site.skein('volume', ...args))]
+    add({ what, unit: 's', skein, peer, target: costVsPeer(MAX_RATIO, 1) })
+  }
+  const backUp = `${RESTIC} init; ${RESTIC} backup .; ${RESTIC} check --read-data`
+  await compared('first backup', backUp, 'backup', VOLUME, '--to', '/srv/skein', '--pause')
+  add(await pauseRow(site, 'pause for the first backup'))
+  const restore = `${RESTIC} restore latest --verify --target ../plain`
+  await compared('restore', restore, 'restore', VOLUME, '--as', 'copy', '--to', site.home.name)
+  await site.requireIntact('copy')
+  await site.skein('volume', 'rm', 'copy')
+  await site.inVolume('rm -r /srv/plain /srv/skein')
+}
+
+export async function measureUndo(site: Site, add: AddRow): Promise<void> {
+  const deploying = await secondsOf(() => site.deploy(2, '--detach'))
+  add(timeRow('deploy, up to the end of its checkpoint', deploying))
+  const [checkpoint] = await site.cluster.rows(site.manager, 'stack', 'checkpoints', STACK)
+  add(timeRow('pause for the checkpoint', Number(checkpoint?.['PausedMs']) / 1_000))
+  const isDamaged = async () => (await site.inVolume('ls')).includes('damaged')
+  await until(isDamaged, 30_000, () => site.skein('status'))
+  const seconds = await secondsUntilServing(
+    site,
+    'stack',
+    'rollback',
+    '--with-data',
+    '--yes',
+    STACK,
+  )
+  add(timeRow('undo a release', seconds, MAX_UNDO_S))
+  await site.requireIntact()
+}
+
+/** Leaves out the time for which a failover policy waits, which is a setting. */
+export async function measureFailover(site: Site, add: AddRow): Promise<void> {
+  const schedule = ['--to', 'cluster', '--every', '24h', '--pause']
+  const backingUp = await secondsOf(() => site.skein('volume', 'backup', VOLUME, ...schedule))
+  add(timeRow('first backup to another node', backingUp))
+  add(await pauseRow(site, 'pause for that backup'))
+  await site.home.kill()
+  const isDown = async () => /h2 +Down/.test(await site.cluster.run(site.manager, 'node', 'ls'))
+  await until(isDown, 30_000, () => 'h2 is not down')
+  const seconds = await secondsUntilServing(site, 'volume', 'failover', '--force', VOLUME)
+  add(timeRow('failover, after the wait', seconds))
+  await site.requireIntact(VOLUME, site.manager)
+}
+
+async function pauseRow(site: Site, what: string): Promise<Row> {
+  const inspected = await site.cluster.run(site.manager, 'volume', 'inspect', VOLUME)
+  const seconds = Number(/"PausedMs": (\d+)/.exec(inspected)?.[1]) / 1_000
+  return timeRow(what, seconds, site.hasReflinks ? MAX_CLONE_PAUSE_S : undefined)
+}
+
+/** @param limit is shown in the place of a peer's result */
+function timeRow(what: string, seconds: number, limit?: number): Row {
+  const row = { what, unit: 's', skein: [seconds], peer: [] } as const
+  if (limit === undefined) return row
+  return { ...row, what: `${what}, against ${limit} s`, peer: [limit], target: costVsPeer(1, 1) }
+}
+
+/** A command may keep watching the tasks after they have begun to serve. */
+async function secondsUntilServing(site: Site, ...args: readonly string[]): Promise<number> {
+  let command: Promise<unknown> = Promise.resolve()
+  const seconds = await secondsOf(() => {
+    command = site.skein(...args)
+    const serving = site.untilServing()
+    return Promise.race([serving, command.then(() => serving)])
+  })
+  await command
+  return seconds
+}
+
+/** Flushes all disks first, so that no measurement pays for the writes of an earlier one. */
+async function secondsOf(act: () => Promise<unknown>): Promise<number> {
+  await runOk(['sync'], { timeoutMs: 600_000 })
+  const startMs = performance.now()
+  await act()
+  return (performance.now() - startMs) / 1_000
+}
