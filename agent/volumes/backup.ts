@@ -8,7 +8,7 @@ import type { HostPaths } from '../../runtime/host-paths.ts'
 import type { Barrier } from './barrier.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import { captureVolumes } from './capture/capture.ts'
-import { forEach, type OpenRepository, type Source } from './capture/source.ts'
+import { forEach, type OpenedVolume, type BackupSource } from './capture/source.ts'
 import { requireCurrentData } from './moved.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, SET_TAG, withDataIds } from './restic/history.ts'
@@ -113,7 +113,7 @@ async function open(
   acquire: AcquireCache,
   { volume, order }: BackupMember,
   signal: AbortSignal,
-): Promise<OpenRepository> {
+): Promise<OpenedVolume> {
   if (!order?.backup)
     throw new StatusError('InvalidArgument', 'the backup request does not specify a repository')
   const { backup, environment, link } = order
@@ -128,9 +128,9 @@ async function open(
 /** Adds the options with which each pass reads the volume. */
 async function sourceOf(
   deps: BackupDeps,
-  opened: OpenRepository,
+  opened: OpenedVolume,
   set: { readonly id: string; readonly atMs: number },
-): Promise<Source> {
+): Promise<BackupSource> {
   const { volume, order, data } = opened
   const tags = [`volume=${volume}`, `${SET_TAG}${set.id}`, ...historyTags(order, set.atMs)]
   const isSeeded = !data.isHostPath && (await isRecordIncluded(deps, data.path))

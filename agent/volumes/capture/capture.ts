@@ -4,11 +4,16 @@
 import type { VolumeReport } from '../../../proto/index.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import { pausesIfNeeded } from '../../../services/model/backup-mode.ts'
-import type { BackupDeps } from '../backup.ts'
 import { type QuiesceOptions, whileQuiesced } from '../quiesce.ts'
 import { mayBeTorn, rereadMs } from '../torn-read.ts'
 import { type VolumeClone, withClones } from './clone.ts'
-import { type FinalPass, forEach, type Read, type Source } from './source.ts'
+import {
+  type CaptureDeps,
+  type FinalPass,
+  forEach,
+  type SourceRead,
+  type BackupSource,
+} from './source.ts'
 
 /**
  * Minimum timeout for the final backup pass. The timeout is this value or LAST_PASS_FACTOR times
@@ -29,7 +34,7 @@ const CONCURRENT_READS = 4
 export type CaptureOptions = Pick<QuiesceOptions, 'signal' | 'onPhase' | 'barrier'>
 
 export interface Capture {
-  readonly reads: readonly Read[]
+  readonly reads: readonly SourceRead[]
   /** The backup includes all writes made before this monotonic time. */
   readonly atMs: number
   readonly pausedMs: number
@@ -38,12 +43,12 @@ export interface Capture {
 }
 
 interface LiveCapture extends Capture {
-  readonly reads: readonly (Read & { readonly firstPassMs: number })[]
+  readonly reads: readonly (SourceRead & { readonly firstPassMs: number })[]
 }
 
 export function captureVolumes(
-  deps: BackupDeps,
-  sources: readonly Source[],
+  deps: CaptureDeps,
+  sources: readonly BackupSource[],
   options: CaptureOptions,
 ): Promise<Capture> {
   const mayPause = isRequested(sources) || sources.some(({ backup }) => pausesIfNeeded(backup))
@@ -54,8 +59,8 @@ export function captureVolumes(
 }
 
 async function capture(
-  deps: BackupDeps,
-  sources: readonly Source[],
+  deps: CaptureDeps,
+  sources: readonly BackupSource[],
   clones: readonly VolumeClone[],
   options: CaptureOptions,
 ): Promise<Capture> {
@@ -96,8 +101,8 @@ async function capture(
 
 /** @param hasReflinks whether the previous or the next backup may read a clone */
 async function readLive(
-  { clock }: BackupDeps,
-  sources: readonly Source[],
+  { clock }: CaptureDeps,
+  sources: readonly BackupSource[],
   hasReflinks: boolean,
 ): Promise<LiveCapture> {
   const atMs = clock.monotonic()
@@ -126,7 +131,7 @@ async function clonePasses(
 }
 
 /** Reads the changes since the first pass, and uploads them after the containers have resumed. */
-async function stagedPass(read: Read): Promise<FinalPass> {
+async function stagedPass(read: SourceRead): Promise<FinalPass> {
   const { volume, data, restic, options } = read
   await restic.stage()
   const run: FinalPass['run'] = async signal => {
@@ -139,8 +144,8 @@ async function stagedPass(read: Read): Promise<FinalPass> {
 
 /** @returns only the pause's duration if the pause failed and the user had not requested it */
 async function runFinalPasses(
-  deps: BackupDeps,
-  sources: readonly Source[],
+  deps: CaptureDeps,
+  sources: readonly BackupSource[],
   passes: readonly FinalPass[],
   options: CaptureOptions & { readonly limitMs: number },
 ): Promise<Capture | Pick<Capture, 'pausedMs'>> {
@@ -174,20 +179,20 @@ async function runFinalPasses(
   return { pausedMs }
 }
 
-function isRequested(sources: readonly Source[]): boolean {
+function isRequested(sources: readonly BackupSource[]): boolean {
   return sources.some(({ backup }) => backup.pause || backup.stop)
 }
 
-function needsPause(torn: readonly Source[]): boolean {
+function needsPause(torn: readonly BackupSource[]): boolean {
   return torn.some(({ backup }) => pausesIfNeeded(backup))
 }
 
 /** Returns the volumes that have no dump, and whose database has been written since that time. */
 async function tornSources(
-  deps: BackupDeps,
-  sources: readonly Source[],
+  deps: CaptureDeps,
+  sources: readonly BackupSource[],
   sinceMs: number,
-): Promise<readonly Source[]> {
+): Promise<readonly BackupSource[]> {
   const torn = await forEach(
     sources,
     async ({ backup, data }) => backup.before === '' && mayBeTorn(deps, data, sinceMs),
@@ -195,7 +200,7 @@ async function tornSources(
   return sources.filter((_, at) => torn[at])
 }
 
-async function isRereadShort(deps: BackupDeps, { reads }: LiveCapture): Promise<boolean> {
+async function isRereadShort(deps: CaptureDeps, { reads }: LiveCapture): Promise<boolean> {
   const times = await forEach(reads, read =>
     rereadMs(deps, read.data, read.reading, read.firstPassMs),
   )

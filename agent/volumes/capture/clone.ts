@@ -3,13 +3,12 @@
 import { basename, dirname, relative } from 'node:path'
 import { sleep } from '../../../runtime/clock.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
-import type { BackupDeps } from '../backup.ts'
 import { LocalCopy, supportsReflinks } from '../local-copy.ts'
 import { CLONE_PREFIX, type ResticCache } from '../restic/cache.ts'
 import { allFinished } from '../suspension.ts'
 import { requireRsync } from '../transfer.ts'
 import { LONG_MS, runTool } from '../workspace.ts'
-import { type FinalPass, forEach, type Source } from './source.ts'
+import { type CaptureDeps, type FinalPass, forEach, type BackupSource } from './source.ts'
 
 /** A clone is abandoned if less than this is free, or less than this share of a small disk. */
 const RESERVE_BYTES = 2 ** 30
@@ -24,8 +23,8 @@ const RETRY_MS = 24 * 3_600_000
  * @param work receives a signal that also aborts if the clones are filling their disk
  */
 export async function withClones<T>(
-  deps: BackupDeps,
-  sources: readonly Source[],
+  deps: CaptureDeps,
+  sources: readonly BackupSource[],
   signal: AbortSignal,
   work: (clones: readonly VolumeClone[], signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -46,8 +45,8 @@ export async function withClones<T>(
 
 export class VolumeClone {
   readonly volume: string
-  readonly #deps: BackupDeps
-  readonly #source: Source
+  readonly #deps: CaptureDeps
+  readonly #source: BackupSource
   readonly #cache: ResticCache
   readonly #full: AbortController
   readonly #removed = new AbortController()
@@ -56,7 +55,7 @@ export class VolumeClone {
   /** Stores the time of the last failure, which would probably recur in the next backup. */
   readonly #failureRecord: string
 
-  constructor(deps: BackupDeps, source: Source, cache: ResticCache, full: AbortController) {
+  constructor(deps: CaptureDeps, source: BackupSource, cache: ResticCache, full: AbortController) {
     const { path, isHostPath } = source.data
     this.volume = source.volume
     this.#deps = deps

@@ -5,10 +5,13 @@ import type { LocalEngineVolume } from '../engine-volumes.ts'
 import type { ResticCache } from '../restic/cache.ts'
 import type { ReadOptions, UnverifiedSnapshot } from '../restic/read.ts'
 import type { Restic } from '../restic/restic.ts'
-import { allFinished } from '../suspension.ts'
+import { allFinished, type SuspensionDeps } from '../suspension.ts'
+import type { TransferDeps } from '../transfer.ts'
+
+export type CaptureDeps = TransferDeps & SuspensionDeps
 
 /** A volume whose backup repository has been opened. */
-export interface OpenRepository {
+export interface OpenedVolume {
   readonly volume: string
   readonly order: BackupOrder
   readonly backup: VolumeBackup
@@ -18,11 +21,11 @@ export interface OpenRepository {
   readonly knownRepositories: readonly KnownRepository[]
 }
 
-export interface Source extends OpenRepository {
+export interface BackupSource extends OpenedVolume {
   readonly options: ReadOptions
 }
 
-export interface Read extends Source {
+export interface SourceRead extends BackupSource {
   readonly reading: UnverifiedSnapshot
 }
 
@@ -30,7 +33,7 @@ export interface Read extends Source {
 export interface FinalPass {
   readonly volume: string
   /** @returns the rest of the work, which runs after the containers have resumed */
-  run(signal: AbortSignal): Promise<() => Promise<Read>>
+  run(signal: AbortSignal): Promise<() => Promise<SourceRead>>
 }
 
 /**

@@ -1,6 +1,6 @@
-// A clone's files have new inodes and ctimes, so restic can compare only their sizes and mtimes with
-// the parent snapshot. That would miss a write through a memory mapping, a write that restores the
-// mtime, and a renamed directory. An inventory lists the original files with their inodes and
+// A clone's files have new inodes and ctimes, so restic can compare only their sizes and mtimes
+// with the parent snapshot. That would miss a write through a memory mapping, a write that restores
+// the mtime, and a renamed directory. An inventory lists the original files with their inodes and
 // ctimes. Comparing it with the parent's inventory finds the files that restic might wrongly skip.
 import { dirname, resolve } from 'node:path'
 import type { ResticCache } from './cache.ts'

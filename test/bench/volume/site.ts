@@ -1,5 +1,5 @@
-// A web server on the worker h2, which keeps writing to the five files of its volume. The manager is
-// h1. The first half of each file receives the writes, and the second half shows any damage.
+// A web server on the worker h2, which keeps writing to the five files of its volume. The manager
+// is h1. The first half of each file receives the writes, and the second half shows any damage.
 import type { Host, Lab } from '../../lab/lab.ts'
 import { Cluster, until } from '../../support/cluster.ts'
 import { writeProject } from '../project.ts'
