@@ -2,6 +2,8 @@
 // acknowledged write.
 // Method: deploy with the real CLI to simulated nodes, on which some images damage their volume.
 import t, { type Test } from 'tap'
+import { recordReachable } from '../../manager/state/auto-restore.ts'
+import { make } from '../../proto/codec.ts'
 import { type AutoRestore, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { isCopyName } from '../../services/model/checkpoint.ts'
@@ -16,14 +18,18 @@ const LAST_WRITE = 'written just before the stop'
 interface FileOptions {
   readonly keys?: readonly string[]
   readonly others?: string
+  /** Further mounts of the service. */
+  readonly mounts?: string
 }
 
-const file = (tag: string, { keys = [CHECK], others = '' }: FileOptions = {}) => ({
+const file = (tag: string, { keys = [CHECK], others = '', mounts = '' }: FileOptions = {}) => ({
   'compose.yml': `x-skein: { checkpoint: true }
 services:
-  db: { image: "store:${tag}", volumes: ["data:/data"], ${keys.join(', ')} }
+  db: { image: "store:${tag}", volumes: ["data:/data", ${mounts}], ${keys.join(', ')} }
   ${others}
-volumes: { data: {} }`,
+volumes:
+  data: {}
+  share: { driver_opts: { type: nfs, o: addr=nfs.test, device: ":/share" } }`,
 })
 
 const tagOf = ({ spec }: Task) => /^store:(\w+)/.exec(spec?.container?.image ?? '')?.[1]
@@ -138,6 +144,22 @@ t.test('a resumed update is protected again, until too much data is set aside', 
   t.same([store.serving(), store.records().length], [['2'], 3])
 })
 
+t.test('relative paths and anonymous volumes are restored too', async t => {
+  const store = await aStore(t, { mounts: './files:/files, /index' })
+  const { contents } = store.node.disk
+  const { keptVolumes } = store.cluster.store.view(tx => tx.resolve('service', SERVICE))
+  const places = [`${store.cluster.project}/files`, keptVolumes?.slots[0]?.volumes['/index'] ?? '']
+  for (const place of places) contents.set(place, 'good')
+  await store.hang()
+  for (const place of places) contents.set(place, 'damaged')
+  await store.crash()
+  expectRestored(t, store)
+  t.same(
+    places.map(place => contents.get(place)),
+    ['good', 'good'],
+  )
+})
+
 t.test('a correct update succeeds, and its copy is deleted', async t => {
   const store = await aStore(t)
   t.equal((await store.deploy('2')).exit, 0)
@@ -223,6 +245,19 @@ const DISCARDS: Readonly<Record<string, (store: Store) => Promise<unknown>>> = {
     node.report(hanging(), TaskState.STARTING, 'awaiting-port')
     await cluster.run(10)
   },
+  'the old image has started again': ({ cluster, hanging }) =>
+    cluster.during(
+      cluster.store.update(tx => {
+        const old = cluster.tasks(hanging().serviceId).find(task => tagOf(task) === '1')
+        recordReachable(tx, { ...hanging(), spec: old?.spec ?? null }, cluster.clock.now())
+      }),
+    ),
+  'a deploy has changed files in the volume': ({ cluster }) =>
+    cluster.during(
+      cluster.store.update(tx => {
+        tx.update('volume', { ...tx.resolve('volume', VOLUME), seed: make(v1.SeedHistory, {}) })
+      }),
+    ),
   'a one-off command has mounted the volume'({ cluster, node }) {
     const start = node.outcome
     node.outcome = task => (task.oneOffSource ? TaskState.RUNNING : start(task))
@@ -265,6 +300,12 @@ const EXCLUDED: Readonly<Record<string, FileOptions>> = {
   'has two replicas': { keys: [CHECK, 'deploy: { replicas: 2 }'] },
   'continues after a failure': {
     keys: [CHECK, 'deploy: { update_config: { failure_action: continue } }'],
+  },
+  'also writes to an absolute path': { mounts: '/var/store:/more' },
+  'also writes to NFS': { mounts: 'share:/more' },
+  'shares a part of its relative path': {
+    mounts: './files:/more',
+    others: 'web: { image: "site:1", volumes: ["./files/public:/public:ro"] }',
   },
   'shares its volume': { others: 'web: { image: "site:1", volumes: ["data:/data:ro"] }' },
   'is joined': { others: 'web: { image: "site:1", network_mode: "service:db" }' },
