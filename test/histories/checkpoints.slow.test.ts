@@ -198,6 +198,39 @@ t.test('a rollback that a node cannot finish waits, and can be cancelled', async
   t.same(shop.read(), all('one'))
 })
 
+t.test('a rollback that is stopping waits for an absent node, but not for a lost one', async t => {
+  for (const isLost of [false, true]) {
+    const shop = await aShop(t)
+    const { cluster } = shop
+    await shop.take()
+    await release(shop, 2)
+    await shop.beginRollback()
+    cluster.agent('n2').cut()
+    await cluster.run(isLost ? WATCHED_MS : 2_000)
+    cluster.connect('n2')
+    await shop.settle()
+    t.same(shop.read(), all(isLost ? 'written by 2' : 'one'))
+    t.match((await shop.list()).checkpoints[0]?.error, isLost ? /n2, which is not available/ : /^$/)
+  }
+})
+
+t.test('a rollback shows the problem of one node at a time, while it lasts', async t => {
+  const shop = await aShop(t)
+  const { cluster } = shop
+  await shop.take()
+  for (const node of [0, 1]) failStep(shop, node, 'EXCHANGE', new StatusError('Internal', 'EIO'))
+  await shop.beginRollback()
+  await cluster.run(30_000)
+  const stack = () => cluster.store.view(tx => tx.list('stack')[0])
+  const before = stack()
+  await cluster.run(30_000)
+  t.equal(stack()?.meta?.version, before?.meta?.version, 'the retries write nothing')
+  const isFirst = before?.checkpoints[0]?.restore?.problem === 'node n1: EIO'
+  failStep(shop, isFirst ? 0 : 1, 'EXCHANGE', undefined)
+  await cluster.run(5_000)
+  t.equal(stack()?.checkpoints[0]?.restore?.problem, `node ${isFirst ? 'n2' : 'n1'}: EIO`)
+})
+
 t.test('if the code can no longer be deployed, the data is not restored either', async t => {
   const shop = await aShop(t)
   const { cluster } = shop

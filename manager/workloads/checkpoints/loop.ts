@@ -1,9 +1,9 @@
 // Takes, restores and expires the checkpoints of all stacks.
 // @see docs/design/checkpoints.md
-import { type Stack, v1 } from '../../../proto/index.ts'
+import { type Node, type Stack, v1 } from '../../../proto/index.ts'
 import { isProtected } from '../../../services/model/auto-restore.ts'
 import { isListed, isOfWholeStack } from '../../../services/model/checkpoint.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
+import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts'
@@ -45,7 +45,7 @@ export function checkpointLoop(deps: NodeLoopDeps, endings: RestoreEndings): Che
     if (isProtecting && ['service', 'task', 'volume', 'node'].includes(kind)) return true
     if (kind === 'node' && before?.description?.diskPressure !== after?.description?.diskPressure)
       return true
-    if (kind === 'node') return isRestoring && isEngineUp(before) !== isEngineUp(after)
+    if (kind === 'node') return isRestoring && availability(before) !== availability(after)
     return isRestoring && (kind === 'task' || kind === 'volume')
   }
 
@@ -109,4 +109,9 @@ export function checkpointLoop(deps: NodeLoopDeps, endings: RestoreEndings): Che
       if (sweeper.found(nodeId, volumes)) loop.trigger()
     },
   }
+}
+
+function availability(node: Node | undefined): 'up' | 'absent' | 'lost' {
+  if (isLostNode(node)) return 'lost'
+  return isEngineUp(node) ? 'up' : 'absent'
 }

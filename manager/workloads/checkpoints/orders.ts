@@ -53,6 +53,10 @@ export function nodeObstacle(tx: ReadTx, { name, nodeId }: CheckpointData): stri
     : ''
 }
 
+export function nodesObstacle(tx: ReadTx, data: readonly CheckpointData[]): string {
+  return data.map(each => nodeObstacle(tx, each)).find(Boolean) ?? ''
+}
+
 export function onNodeError(tx: ReadTx, nodeId: string, cause: unknown): StatusError {
   const { code, message } = toStatusError(cause)
   return new StatusError(code, `node ${nodeNameOf(tx, nodeId)}: ${message}`, { cause })

@@ -14,9 +14,9 @@ import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { holdsResources, isRunnable, taskName } from '../../../services/model/task.ts'
 import { recordSetAside, removeSetAsideRecord } from '../../data/volumes/restore/set-aside.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import type { DataCopies } from './orders.ts'
+import { type DataCopies, nodesObstacle } from './orders.ts'
 import { changeCheckpoints, updateCheckpoint } from './records.ts'
-import { areHeld, isOfStack, releaseVolumes, restoreObstacle } from './targets.ts'
+import { areHeld, dataObstacle, isOfStack, releaseVolumes } from './targets.ts'
 
 const { Phase } = v1.CheckpointRestore
 
@@ -41,9 +41,13 @@ export function nextRestoreStep(
 ): RestoreStep {
   const { stack, checkpoint, restore } = restoring
   if (restore.phase === Phase.STOPPING) {
-    const problem = restoreObstacle(tx, stack, checkpoint)
+    const lost = restore.targets.filter(({ nodeId }) => isLostNode(tx.get('node', nodeId)))
+    const problem = dataObstacle(tx, stack, checkpoint) || nodesObstacle(tx, lost)
     if (problem !== '') return { do: 'abandon', problem }
     if (!areHeld(tx, restore.targets)) return { do: 'hold' }
+    // Nodes are briefly unavailable after a change of leader, or while their daemon restarts.
+    const absence = nodesObstacle(tx, restore.targets)
+    if (absence !== '') return { do: 'wait', problem: absence }
     const task = runningTask(tx, restoring)
     return task ? { do: 'wait', problem: stopProblem(tx, task) } : { do: 'begin exchange' }
   }

@@ -7,7 +7,7 @@ import { type NodeLoopDeps, orderNode } from '../../data/volumes/node-orders.ts'
 import type { LeaderOperation } from '../../loops/operations.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { checkpointOrders, nodeObstacle, onNodeError } from './orders.ts'
+import { checkpointOrders, nodesObstacle, onNodeError } from './orders.ts'
 import { findCheckpoint, updateCheckpoint } from './records.ts'
 import {
   beginRevert,
@@ -35,11 +35,18 @@ export interface RestoreEndings {
   abandoned(tx: Tx, restoring: Restoring): void
 }
 
+/** What the nodes have reported to this leader in one phase of a restore. */
+interface PhaseProgress {
+  readonly finished: Set<string>
+  /** Why the last attempt failed, by node ID, in the order in which the nodes began to fail. */
+  readonly problems: Map<string, string>
+}
+
 export class CheckpointRestorer {
   readonly #deps: NodeLoopDeps
   readonly #endings: RestoreEndings
-  /** The nodes that have finished a phase, by phaseKey(). */
-  #finished = new Map<string, Set<string>>()
+  /** By phaseKey(). */
+  #progress = new Map<string, PhaseProgress>()
 
   constructor(deps: NodeLoopDeps, endings: RestoreEndings) {
     this.#deps = deps
@@ -51,8 +58,7 @@ export class CheckpointRestorer {
     writer: LoopWriter,
     all: readonly Restoring[],
   ): Promise<readonly LeaderOperation<unknown>[]> {
-    const earlier = this.#finished
-    this.#finished = new Map(all.map(phaseKey).map(key => [key, earlier.get(key) ?? new Set()]))
+    this.#progress = new Map(all.map(each => [phaseKey(each), this.#progressOf(each)]))
     const operations: LeaderOperation<unknown>[] = []
     for (const restoring of all) {
       const step = this.#deps.store.view(tx => this.#nextStep(tx, restoring))
@@ -65,7 +71,11 @@ export class CheckpointRestorer {
   }
 
   #nextStep(tx: ReadTx, restoring: Restoring): RestoreStep {
-    return nextRestoreStep(tx, restoring, this.#finished.get(phaseKey(restoring)) ?? new Set())
+    return nextRestoreStep(tx, restoring, this.#progressOf(restoring).finished)
+  }
+
+  #progressOf(restoring: Restoring): PhaseProgress {
+    return this.#progress.get(phaseKey(restoring)) ?? { finished: new Set(), problems: new Map() }
   }
 
   async #carryOut(writer: LoopWriter, planned: Restoring): Promise<void> {
@@ -123,6 +133,11 @@ export class CheckpointRestorer {
     const key = phaseKey(restoring)
     const step = restoring.restore.phase === Phase.EXCHANGING ? Step.EXCHANGE : Step.REVERT
     const data = exchangedData(restoring).filter(each => each.nodeId === nodeId)
+    const { finished, problems } = this.#progressOf(restoring)
+    const showProblem = (tx: Tx): void => {
+      const [now, [problem = '']] = [current(tx, restoring), problems.values()]
+      if (now && now.restore.problem !== problem) updateRestore(tx, now, { problem })
+    }
     return {
       key: `${key}/${nodeId}`,
       subject: { kind: 'stack', id: restoring.stack.id },
@@ -131,14 +146,13 @@ export class CheckpointRestorer {
         try {
           for (const order of store.view(tx => checkpointOrders(tx, step, data)).values())
             await orderNode(this.#deps, nodeId, order, context.signal)
-          this.#finished.get(key)?.add(nodeId)
+          finished.add(nodeId)
+          if (problems.delete(nodeId)) await context.write(showProblem)
         } catch (error) {
-          await context.write(tx => {
-            const now = current(tx, restoring)
-            const problem =
-              data.map(each => nodeObstacle(tx, each))[0] || onNodeError(tx, nodeId, error).message
-            if (now && now.restore.problem !== problem) updateRestore(tx, now, { problem })
-          })
+          const describe = (tx: ReadTx): string =>
+            nodesObstacle(tx, data) || onNodeError(tx, nodeId, error).message
+          problems.set(nodeId, store.view(describe))
+          await context.write(showProblem)
           throw error
         }
       },

@@ -26,7 +26,7 @@ import { hasPendingCleanup, homeNodeIds } from '../../data/volumes/restore/state
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import { volumesOfSlot } from '../../state/kept-volume-objects.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { nodeObstacle } from './orders.ts'
+import { nodesObstacle } from './orders.ts'
 
 /** Returns CheckpointRestore.targets. A slot may have got another anonymous volume since. */
 export function restoreTargets(
@@ -42,6 +42,11 @@ export function restoreTargets(
 
 /** Returns why the checkpoint cannot be restored now, or ''. */
 export function restoreObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
+  return dataObstacle(tx, stack, checkpoint) || nodesObstacle(tx, checkpoint.data)
+}
+
+/** Like restoreObstacle(), but ignores the state of the nodes. */
+export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
   const targets = restoreTargets(tx, checkpoint, '')
   const obstacleOf = (target: CheckpointData, index: number): string => {
     const [volume] = tx.byName('volume', target.volume)
@@ -55,7 +60,7 @@ export function restoreObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint
       task => !isOfStack(task, nameOf(stack)) || (task.oneOffSource && !isStepTask(task)),
     )
     if (user) return `${taskName(user)} is using ${target.name}; stop it first`
-    return movedReason(tx, target) || nodeObstacle(tx, target)
+    return movedReason(tx, target)
   }
   return targets.map(obstacleOf).find(Boolean) ?? ''
 }
