@@ -11,7 +11,7 @@ import { initialObjects } from '../../daemon/node/initial-state.ts'
 import { Attempts } from './attempts.ts'
 import { Disks } from './disks.ts'
 import { endEarly, falselyCompleted } from './early-ends.ts'
-import { History, mix } from './history.ts'
+import { History, type HistoryDeps, mix } from './history.ts'
 import { Hooks } from './hooks.ts'
 import { CLUSTER_ID, type Daemon, Host, type HostDeps } from './host.ts'
 import { Invariants } from './invariants.ts'
@@ -43,6 +43,8 @@ export interface Traits {
   readonly isHeavy: boolean
   /** If true, the agents report their usage (see usage.ts). */
   readonly isMeasured?: boolean
+  /** If true, the agents list their volumes and take part in checkpoints (see checkpoints/). */
+  readonly hasCheckpoints?: boolean
 }
 
 export interface WorldOptions {
@@ -76,6 +78,8 @@ export class World {
   readonly hooks = new Hooks(this)
   readonly attempts = new Attempts()
   readonly secondRuns: SecondRuns
+  /** A scenario's own observers of the store. */
+  readonly observers: Pick<HistoryDeps, 'changed' | 'committed'>[] = []
   /** True once fault injection and client requests have stopped. */
   calm = false
   /** How much longer than usual users wait for a response. */
@@ -132,10 +136,12 @@ export class World {
           if (fault !== undefined) this.fail(`service ${after?.id}: ${fault}`)
         }
         if (this.tracing) this.trace(describeChange(change, version))
+        for (const observer of this.observers) observer.changed(change, version)
       },
-      committed: () => {
+      committed: version => {
         this.invariants.committed()
         this.promises.committed()
+        for (const observer of this.observers) observer.committed(version)
       },
     })
     const raft = {
@@ -168,6 +174,7 @@ export class World {
         this.secondRuns.stops(taskId, timeline.monotonic())
       },
       disks: this.disks,
+      hasCheckpoints: this.traits.hasCheckpoints,
       sendAlert: options.sendAlert,
       fail,
     }

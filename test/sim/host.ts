@@ -17,6 +17,8 @@ import { type Fs, MemoryFs } from '../../runtime/fs.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Random, randomBelow, seededRandom } from '../../runtime/random.ts'
 import { Balancer } from './balancer.ts'
+import { CheckpointAgent } from './checkpoints/agent.ts'
+import { Storage } from './checkpoints/storage.ts'
 import { devicesOf } from './devices.ts'
 import type { Disks } from './disks.ts'
 import { mortalExecutor, SimEngine } from './engine.ts'
@@ -64,6 +66,7 @@ export interface HostDeps {
   /** Called just before a container is asked to stop. */
   stops(host: Host, taskId: string): void
   readonly disks: Disks
+  readonly hasCheckpoints?: boolean | undefined
   /** Receives the managers' alerts. By default, they send none. */
   readonly sendAlert?: SendNotification | undefined
   fail(what: string): void
@@ -85,6 +88,7 @@ export class Host {
   /** The host's Raft ID, or 0 if the host is not a manager. */
   readonly raftId: number
   readonly engine: SimEngine
+  readonly storage: Storage
   readonly balancer: Balancer
   readonly proxy: SimProxy
   readonly raftDisk: RaftDisk
@@ -139,6 +143,7 @@ export class Host {
         engine: { version: '28.5.0', apiVersion: '1.51' },
       }),
     })
+    this.storage = new Storage(this.engine)
     this.watchdog = new SimWatchdog(timeline, this.engine)
     this.balancer = new Balancer(places => deps.sends(this, places))
     this.proxy = new SimProxy(addresses => deps.proxies(this, addresses))
@@ -234,10 +239,15 @@ export class Host {
       address: () => this.dataPathAddress,
       changed: () => agent.proxyChanged(),
     })
+    const { engine, storage } = this
+    const fs = this.#agentFs(life)
+    const checkpoints = this.#deps.hasCheckpoints
+      ? new CheckpointAgent({ clock, random, fs, life, engine, storage })
+      : undefined
     const agent: Agent = new Agent({
       ...shared,
       proxy,
-      fs: this.#agentFs(life),
+      fs,
       ...(this.hasWatchdog && { watchdog: this.watchdog }),
       metrics: new AgentMetrics(registry),
       executor: mortalExecutor(this.engine, life, networks, id => this.#deps.stops(this, id)),
@@ -255,8 +265,14 @@ export class Host {
       managers: this.#deps.managerAddresses,
       connect: address => network.dial(party, address, 'Dispatcher.session'),
       openStream: address => network.dial(party, address, 'Dispatcher.stream'),
-      engineCall: (call, stream) => this.#deps.disks.inspect(this.id, call, stream),
-      volumeOrder: (...order) => this.#deps.disks.serve({ hostId: this.id, clock }, ...order),
+      engineCall: async (call, stream) =>
+        checkpoints && call.path === '/volumes'
+          ? checkpoints.list(stream)
+          : this.#deps.disks.inspect(this.id, call, stream),
+      volumeOrder: (request, order, stream) =>
+        checkpoints && order.kind === 'checkpoint'
+          ? checkpoints.serve(request, order.checkpoint, stream)
+          : this.#deps.disks.serve({ hostId: this.id, clock }, request, order, stream),
       host: async () => ({
         hostname: this.id,
         dataPathAddress: this.dataPathAddress,

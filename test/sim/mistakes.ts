@@ -1,5 +1,6 @@
 import { ALLOCATOR } from './mistakes/allocator.ts'
 import { ASSIGNMENTS } from './mistakes/assignments.ts'
+import { CHECKPOINTS } from './mistakes/checkpoints.ts'
 import { ENDPOINTS } from './mistakes/endpoints.ts'
 import { FAILOVER } from './mistakes/failover.ts'
 import { NODES } from './mistakes/nodes.ts'
@@ -22,4 +23,5 @@ export const MISTAKES: readonly Mistake[] = [
   ...ROLLOUTS,
   ...FAILOVER,
   ...PROMISES,
+  ...CHECKPOINTS,
 ]

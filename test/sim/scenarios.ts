@@ -1,3 +1,4 @@
+import { CHECKPOINTS } from './checkpoints/scenarios.ts'
 import { runEvictions } from './evictions/run.ts'
 import { BAD_RELEASES } from './releases/bad.ts'
 import { GOOD_RELEASES } from './releases/good.ts'
@@ -26,6 +27,7 @@ export const SCENARIOS = {
   ...SESSIONS,
   ...SLOW_HOSTS,
   ...PARTITIONS,
+  ...CHECKPOINTS,
   'good-releases': GOOD_RELEASES,
   'bad-releases': BAD_RELEASES,
   /** Scenario: priorities and short capacity, on a cheaper cluster with its own checker. */

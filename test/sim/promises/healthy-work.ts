@@ -102,7 +102,7 @@ export class HealthyWorkIsLeftAlone {
   #isRequested(task: Task): boolean {
     const { services, nodes, tasks, volumes } = this.#world.invariants
     const service = services.get(task.serviceId)
-    if (!service || isOutdated(task, service)) return true
+    if (!service || service.stopped || isOutdated(task, service)) return true
     if (isFailedAttempt(task, service)) return true
     // availability.ts checks that a scale-down removes no more slots than requested.
     if (task.desiredState === TaskState.REMOVE) return true

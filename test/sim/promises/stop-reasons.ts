@@ -35,7 +35,7 @@ export function stopReason(
   state: Invariants,
 ): StopReason | undefined {
   const service = state.services.get(task.serviceId)
-  if (!service || isRequested(task, state)) return 'requested'
+  if (!service || service.stopped || isRequested(task, state)) return 'requested'
   const node = state.nodes.get(task.nodeId)
   if (!node || node.status?.state === NodeState.DOWN || lostJoinedTask(task, state)) return 'ended'
   if (others.some(serves)) return 'replaced'
