@@ -88,6 +88,23 @@ await t.test('the volumes of a restored set agree across hosts', async t => {
   t.ok(sent >= inDb && inDb >= inWal && sent - inWal <= 1, `they agree: ${restored.join(', ')}`)
 })
 
+await t.test(
+  'each host stores the backups of the other, taken while the tasks are stopped',
+  async t => {
+    await inside('shop_db', 'touch /old-container')
+    await skein('stack backup shop --to cluster --stop')
+    await until(
+      async () =>
+        (await inside('shop_db', 'ls /').catch(() => 'old-container')).search('old-container') < 0,
+      15_000,
+      () => 'the task was not replaced',
+    )
+    await inside('shop_db', 'echo 999999999 > /wal/log')
+    await skein('stack restore shop --from cluster')
+    t.same(await numbers(), restored)
+  },
+)
+
 await t.test('a new deployment on other hosts restores the same set', async t => {
   await skein('stack rm shop')
   await until(

@@ -259,3 +259,50 @@ t.test('a stack that is removed and deployed again finds its anonymous volume', 
   t.match(await shop.stack('restore', '--snapshot', id), { exit: 0 })
   t.same(shop.read(), all('one'))
 })
+
+/** Returns a shop whose backup has "one" and whose data has "two", after the loss of db's node. */
+async function aShopWithLostNode(t: Test, options: ShopOptions) {
+  const shop = await aShop(t, { dbNode: '!= n1', ...options })
+  shop.write('one')
+  await shop.stack('backup')
+  shop.write('two')
+  const { cluster } = shop
+  const homeId = cluster.store.view(tx => tx.resolve('volume', 'app_db').copies[0]?.nodeId) ?? ''
+  cluster.agent(homeId).cut()
+  await cluster.run(2 * MINUTE)
+  return { ...shop, homeId }
+}
+
+t.test("a failover restores only the lost node's volume", async t => {
+  const backup = { ...NAS, to: 's3://backups' }
+  const shop = await aShopWithLostNode(t, { backup, db: { 'x-skein': { backup, failover: {} } } })
+  t.match(await shop.cluster.skein('volume', 'failover', 'app_db', '--force'), { exit: 0 })
+  await shop.cluster.run(MINUTE)
+  t.same(shop.read().toSorted(), ['', 'one', 'two'])
+})
+
+t.test('the volumes of a removed node are restored', async t => {
+  const shop = await aShopWithLostNode(t, { backup: { ...NAS, to: 's3://backups' } })
+  await shop.cluster.store.update(tx => tx.delete('node', shop.homeId))
+  await shop.cluster.run(MINUTE)
+  t.match(await shop.stack('restore'), { exit: 0 })
+  t.same(shop.read(), all('one'))
+})
+
+t.test('a backup and a restore can be cancelled, and a destination removed', async t => {
+  const shop = await aShop(t, { backup: NAS })
+  shop.write('one')
+  const [, n2] = shop.cluster.nodes
+  if (n2)
+    n2.backups.onStep = () => {
+      throw new StatusError('Unavailable', 'try again')
+    }
+  for (const verb of ['backup', 'restore']) {
+    t.match(await shop.stack(verb, '--detach'), { exit: 0 })
+    t.match(await shop.stack(verb, '--cancel'), { exit: 0 })
+    t.match(await shop.stack(verb, '--cancel'), { exit: 1, output: /no running|not being/ })
+  }
+  t.same(shop.read(), all('one'))
+  t.match(await shop.stack('backup', '--remove', NAS.to), { exit: 0, output: /next deploy adds/ })
+  t.equal(shop.backupOf('app_db')?.everyMs, 0)
+})

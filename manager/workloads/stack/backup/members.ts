@@ -30,6 +30,7 @@ import { OperationRunner } from '../../../loops/operations.ts'
 import { isKeptVolume } from '../../../state/kept-volume-objects.ts'
 import type { ReadTx, StoreChange, Tx } from '../../../state/store/types.ts'
 import { type BackedUpVolume, backedUpData } from './data.ts'
+import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
 
 export function stackBackupMembers(deps: LoopDeps): LeaderLoop {
   const { store, clock } = deps
@@ -39,7 +40,7 @@ export function stackBackupMembers(deps: LoopDeps): LeaderLoop {
     notice: change =>
       change.kind === 'stack'
         ? !equal(change.before?.backupSettings, change.after?.backupSettings)
-        : stacks.length > 0 && affectsMembers(change),
+        : stacks.length > 0 && affectsMembers(change, stacks),
     async plan(writer) {
       stacks = store.view(stacksWithBackups)
       const outdated = store.view(tx =>
@@ -72,8 +73,12 @@ function stacksWithBackups(tx: ReadTx): readonly string[] {
   ]
 }
 
-function affectsMembers({ kind, before, after }: StoreChange): boolean {
-  if (kind === 'task') return hasContainer(before) !== hasContainer(after)
+function affectsMembers({ kind, before, after }: StoreChange, stacks: readonly string[]): boolean {
+  if (kind === 'task')
+    return (
+      hasContainer(before) !== hasContainer(after) &&
+      stacks.includes((after ?? before)?.serviceLabels[STACK_LABEL] ?? '')
+    )
   if (kind === 'service')
     return before?.spec !== after?.spec || !equal(before?.keptVolumes, after?.keptVolumes)
   const factsOf = (volume: Volume | undefined): unknown =>
