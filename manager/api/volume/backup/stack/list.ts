@@ -184,7 +184,7 @@ function heldSource(tx: ReadTx, volume: Volume, isOptional: boolean): readonly S
   const [holder] = backup ? backupSources(tx, narrowedTo(volume, backup)) : []
   if (!holder && backup?.holders.length && !isOptional)
     throw failedPrecondition(
-      `the backups of volume ${repositoryNameOf(volume)} are on ${backup.holders.map(({ nodeId }) => nodeNameOf(tx, nodeId)).join(' and ')}, which is down, so no set is complete; use another destination with --from, or restore single volumes with: skein volume restore`,
+      `the backups of volume ${repositoryNameOf(volume)} are on ${backup.holders.map(({ nodeId }) => nodeNameOf(tx, nodeId)).join(' and ')}, which is down, so no set is complete; use another destination with --from, or restore single volumes with: skein volume restore VOLUME`,
     )
   if (!holder) return []
   const { id } = volume
