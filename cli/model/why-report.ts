@@ -22,6 +22,7 @@ import { NodeNameLookup } from './lookup.ts'
 import { scalingObject } from '../../services/docker/swarm/scaling.ts'
 import { describeWait, waitText } from '../../services/model/wait.ts'
 import { backgroundWaits, serviceWaits } from '../../services/status/waits.ts'
+import { checkpointsOf } from './stack-checkpoints.ts'
 
 /** Maximum number of slots to explain. The leader evaluates every node for each of them. */
 const SLOTS_MAX = 100
@@ -92,6 +93,7 @@ export async function whyServiceReport(
   const serving = servingText(
     service,
     tasks.filter(task => !names.isLost(task.nodeId)),
+    (await checkpointsOf(api, service)).undo,
   )
   const [cause, watchEnd] = [failedTask(service, tasks), watchEndMs(service)]
   return {

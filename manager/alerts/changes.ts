@@ -9,6 +9,8 @@ import type { ReadTx } from '../state/store/types.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { AFFECTED_MAX, itemOf } from './conditions.ts'
 import { revisionsOf } from '../workloads/revisions/stacks.ts'
+import { withUndo } from '../../services/status/checkpoints.ts'
+import { revisionUndoCommand, serviceUndoCommand } from '../workloads/checkpoints/advice.ts'
 
 export interface CompletedChange {
   readonly version: number
@@ -28,6 +30,8 @@ interface Wording {
   readonly affected?: readonly string[]
   /** A command that takes the object's name. */
   readonly command: string
+  /** The command for a rollback with data, if the failed release has a checkpoint. */
+  readonly undo?: string
 }
 
 function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wording | undefined {
@@ -35,14 +39,16 @@ function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wordi
     case 'service rollback-complete': {
       const service = tx.get('service', objectId)
       const message = (service && rolledBackText(service)) || ROLLED_BACK.message
-      return { ...ROLLED_BACK, message, command: 'service history' }
+      const undo = service ? serviceUndoCommand(tx, service) : ''
+      return { ...ROLLED_BACK, message, command: 'service history', undo }
     }
     case 'stack deploy-rolled-back': {
       const isFailed = ({ outcome }: Revision): boolean => Boolean(outcome?.restoredRevision)
-      const { commit } = revisionsOf(tx, objectId).findLast(isFailed) ?? {}
-      if (!commit) return { ...ROLLED_BACK, command: 'stack history' }
+      const failed = revisionsOf(tx, objectId).findLast(isFailed)
+      const [commit, undo] = [failed?.commit, failed ? revisionUndoCommand(tx, failed) : '']
+      if (!commit) return { ...ROLLED_BACK, command: 'stack history', undo }
       const message = `was rolled back, because commit ${commit.slice(0, 7)} failed`
-      return { ...ROLLED_BACK, message, command: 'git logs' }
+      return { ...ROLLED_BACK, message, command: 'git logs', undo }
     }
     case 'stack deployed': {
       const number = Number(fields?.to)
@@ -144,7 +150,7 @@ export function changesAfter(
     const wording = event.kind === 'task' ? undefined : wordingOf(tx, event)
     if (!wording || isPartOfStackRollback(tx, events, event)) return []
     const { kind, objectId: id, name, owner, atMs: sinceMs } = event
-    const { code, severity, message, command, affected = [] } = wording
+    const { code, severity, message, command, affected = [], undo = '' } = wording
     const item: AlertItem = {
       state: 'changed',
       severity,
@@ -156,7 +162,7 @@ export function changesAfter(
       affected,
       stack: kind !== 'stack' && owner === name ? '' : owner,
       message: sanitizeLine(message),
-      remedy: `skein ${command} ${shellQuote(name)}`,
+      remedy: withUndo(`skein ${command} ${shellQuote(name)}`, undo),
     }
     return { version, owner, item, isRoutine: severity === 'info', isDetail }
   })

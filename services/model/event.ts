@@ -136,4 +136,13 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'data-abandoned': 'data given up',
   'data-available': 'can be used again',
   'set-aside': 'data set aside',
+  checkpoint: 'checkpoint taken',
+  'checkpoint-failed': 'checkpoint failed',
+  'checkpoint-removed': 'checkpoint removed',
+  'data-rollback-begin': 'rollback with data started',
+  'data-rollback-complete': 'rolled back with data',
+  'data-rollback-abandoned': 'rollback with data abandoned',
+  'data-restore-begin': 'automatic restore started',
+  'data-restore-complete': 'data restored automatically',
+  'data-restore-abandoned': 'automatic restore abandoned',
 }

@@ -17,15 +17,16 @@ const { Stage } = v1.AutoRestore
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
  * sentence has no capital and no period. Returns '' unless the service's update has failed.
+ * @param undo see rollbackAdvice()
  */
-export function servingText(service: Service, tasks: readonly Task[]): string {
+export function servingText(service: Service, tasks: readonly Task[], undo = ''): string {
   if (!hasFailedRevision(service) || isLastResort(service)) return ''
   // Its tasks may run, but the route that they took over has returned to its previous service.
   if (service.watch && !service.workingSpec) return 'it has no working revision to return to'
   const own = tasks.filter(task => task.serviceId === service.id)
   const [serving, obstacle] = [servingRevisions(service, own), rollbackRisk(service, own)]
   if (isProtected(service) && obstacle !== '') return `${serving}; ${obstacle}`
-  return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service)}`
+  return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service, undo)}`
 }
 
 /** For example, `revision 3 is serving`. */
@@ -85,7 +86,9 @@ export function rollbackRisk(service: Service, tasks: readonly Task[]): string {
   return `a rollback restores ${workingName(service)}, but a migration may have changed the data since`
 }
 
-export function rollbackAdvice(service: Service): string {
+/** @param undo the command for a rollback with data, if the failed release has a checkpoint */
+export function rollbackAdvice(service: Service, undo = ''): string {
+  if (undo) return `to restore the code and the data from before the deploy, run: ${undo}`
   return `if ${workingName(service)} can use the data, run: ${rollbackCommand(service)}`
 }
 

@@ -36,7 +36,7 @@ const raiseLimit = ({ service, count }: OverrideArguments): string =>
 const removeSooner = ({ service }: OverrideArguments): string =>
   `to remove it sooner, run: skein service rm ${service}`
 const abortMigration = ({ service }: OverrideArguments): string =>
-  `if it hangs, run: skein stack rollback ${service}`
+  `if it hangs, run: skein stack rollback ${service} (add --with-data if the deploy took a checkpoint)`
 
 const agentText = (w: Wait): string => `waiting for node ${w.subject} to start ${w.detail}`
 const oldTaskText = (w: Wait): string =>

@@ -87,6 +87,31 @@ function longPauseFinding(
   }
 }
 
+/** A mount inside a volume's target, whose data the volume's backups therefore lack. */
+export interface BackupGap {
+  /** The path in the container, and what is mounted there. */
+  readonly omitted: string
+  readonly remedy: string
+  /** Whether it is a volume on the node that has no backups at all. */
+  readonly isUnprotected: boolean
+}
+
+export function backupGapText(volume: Volume, { omitted, remedy }: BackupGap): string {
+  return `the backups of volume ${displayName(volume)} do not contain ${omitted}; ${remedy}`
+}
+
+export function backupGapFinding(gaps: readonly BackupGap[]): Finding | undefined {
+  const [first, ...others] = gaps.filter(({ isUnprotected }) => isUnprotected)
+  return (
+    first && {
+      code: 'backup-incomplete',
+      message: `has backups that do not contain ${first.omitted}`,
+      remedy: first.remedy,
+      output: others.map(({ omitted }) => `nor ${omitted}`),
+    }
+  )
+}
+
 /** @param restoredAtMs when the cluster was last restored, or 0 */
 export function copyConflictFinding(
   volume: Volume,

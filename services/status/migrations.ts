@@ -30,13 +30,16 @@ export interface NewerData {
   readonly serviceId: string
   readonly writers: readonly string[]
   readonly sinceMs: number
+  /** The command that restores the data too, or '' if the deploy has no checkpoint. */
+  readonly undo: string
 }
 
 export function newerDataFinding(data: NewerData): Finding {
+  const fix = data.undo ? `restore its data with: ${data.undo}` : 'deploy a fix'
   return {
     code: 'update-rolled-back',
     message: `was rolled back with its stack; ${newerDataText(data)}`,
-    remedy: `if the older code cannot use the data, deploy a fix; for the cause, run: skein stack history --no-trunc ${shellQuote(data.stack)}`,
+    remedy: `if the older code cannot use the data, ${fix}; for the cause, run: skein stack history --no-trunc ${shellQuote(data.stack)}`,
     sinceMs: data.sinceMs,
   }
 }

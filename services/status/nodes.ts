@@ -29,6 +29,7 @@ import {
   SURVIVOR_REMEDY,
 } from '../model/restore-hold.ts'
 import { waitCause } from '../model/wait.ts'
+import { checkpointSpaceAdvice } from './checkpoints.ts'
 
 const REJOIN_HINT =
   '; if the managers have new addresses, run on it: skein swarm join --rejoin --token TOKEN ADDRESS'
@@ -120,7 +121,7 @@ function lostManagerFinding(own: Finding | undefined, spare: number, isEtcd: boo
 
 function hostFindings(
   state: StatusState,
-  { status, description, drain, certificateExpiresAtMs: expiresAtMs }: Node,
+  { id, status, description, drain, certificateExpiresAtMs: expiresAtMs }: Node,
   name: string,
   nowMs: number,
 ): readonly (Finding | false)[] {
@@ -137,7 +138,7 @@ function hostFindings(
     diskPressure !== '' && {
       code: 'node-disk-pressure',
       message: `accepts no new tasks: ${diskPressure}`,
-      remedy: `free up disk space on ${name}`,
+      remedy: `free up disk space on ${name}${checkpointSpaceAdvice(state, id)}`,
     },
     Boolean(proxy?.problem) && {
       code: 'proxy-failing',

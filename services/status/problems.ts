@@ -10,7 +10,13 @@ import { shellQuote } from '../../runtime/text.ts'
 import type { StoreTables } from '../kinds/tables.ts'
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
-import { backupFindings, copyConflictFinding, volumeFindings } from './backups.ts'
+import {
+  type BackupGap,
+  backupFindings,
+  backupGapFinding,
+  copyConflictFinding,
+  volumeFindings,
+} from './backups.ts'
 import { storedRecords } from '../model/databases.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
@@ -25,6 +31,7 @@ import { containerFinding, serviceFinding } from './workloads.ts'
 import { killedProcessFinding } from './memory.ts'
 import { outdatedFinding } from './outdated.ts'
 import { outdatedOptionsFinding } from './volume-options.ts'
+import { restoreFinding, withDataRollback, withUndo } from './checkpoints.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
 export interface StatusFacts {
@@ -35,6 +42,9 @@ export interface StatusFacts {
   readonly certificates: readonly CertificateListing[]
   /** Returns why a group cannot spare the tasks that use the volume, or ''. */
   readonly groupWaitOf: (volume: Volume) => string
+  readonly backupGapsOf: (volume: Volume) => readonly BackupGap[]
+  /** Returns the command that undoes the service's failed release with its data, or ''. */
+  readonly undoOf: (service: StoreTables['service']) => string
   readonly newerData: readonly NewerData[]
   readonly newerFilesOf: (service: StoreTables['service']) => Finding | undefined
   readonly migrationWaitOf: (link: StoreTables['link']) => Finding | undefined
@@ -75,15 +85,22 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     copyConflictFinding(each, nodes, restoredAtMs),
     outdatedOptionsFinding(each, nodes),
     ...volumeFindings(each, facts.groupWaitOf, nowMs),
+    backupGapFinding(facts.backupGapsOf(each)),
   ])
+  for (const stack of state.list('stack'))
+    yield problemsFrom('stack', stack.id, displayName(stack), displayName(stack), [
+      restoreFinding(state, stack, nowMs),
+    ])
   const failing = new Set<string>()
   const checkSpread = spreadCheck(state, nodes)
   yield* problemsOfKind(state, 'service', service => {
-    const finding = serviceFinding(state, service, nodes, nowMs)
+    const advised = (found: Finding | undefined): Finding | undefined =>
+      found && withDataRollback(found, service, state.tasksOfService(service.id), facts.undoOf)
+    const finding = advised(serviceFinding(state, service, nodes, nowMs))
     if (finding) failing.add(service.id)
     const { contentProblem = '' } = service
     const data = facts.newerData.find(({ serviceId }) => serviceId === service.id)
-    const rollback = data ? newerDataFinding(data) : rolledBackFinding(service, nowMs)
+    const rollback = data ? newerDataFinding(data) : advised(rolledBackFinding(service, nowMs))
     const isReportedByLink = rollback && state.byName('link', service.owner).some(linkFinding)
     return [
       finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
@@ -153,7 +170,8 @@ function linkFindingWithData(link: StoreTables['link'], facts: StatusFacts): Fin
   const finding = linkFinding(link)
   const data = facts.newerData.find(({ stack }) => stack === displayName(link))
   if (!finding || !data) return finding
-  return { ...finding, message: `${finding.message}; ${newerDataText(data)}` }
+  const message = `${finding.message}; ${newerDataText(data)}`
+  return { ...finding, message, remedy: withUndo(finding.remedy, data.undo) }
 }
 
 function* problemsOfKind<K extends 'network' | 'volume' | 'service' | 'container'>(

@@ -160,6 +160,8 @@ async function fill(store: Store): Promise<void> {
         logFormat: LOG_FORMAT,
       }),
     )
+    const stack = { spec: { annotations: annotations('s') }, checkpointSettings: { enabled: true } }
+    tx.create('stack', make(v1.Stack, { id: 'k1', ...stack }))
     tx.create('certificate', make(v1.SiteCertificate, { id: 'c.test', chainPem: 'PEM' }))
     const resources = { generic: [{ kind: 'gpu', count: 1 }] }
     const description = { hostname: 'h1', resources, proxy: {} }

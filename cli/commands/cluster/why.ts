@@ -14,7 +14,12 @@ import { shutdownDelayText } from '../../../services/model/task-shutdown.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
-import { failedTask, rollbackAdvice, servingText } from '../../../services/model/serving-text.ts'
+import {
+  failedTask,
+  rollbackAdvice,
+  rollbackRisk,
+  servingText,
+} from '../../../services/model/serving-text.ts'
 import { isPaused, pauseText } from '../../../services/model/update.ts'
 import { watchText } from '../../../services/model/watch-text.ts'
 import { dataFinding, rolledBackText } from '../../../services/status/updates.ts'
@@ -45,6 +50,8 @@ import { autoscaleLines } from '../../output/autoscale.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
 import { waitText } from '../../../services/model/wait.ts'
 import { backgroundWaits, phaseWait, serviceWaits } from '../../../services/status/waits.ts'
+import { dataRollbackFinding } from '../../../services/status/checkpoints.ts'
+import { checkpointsOf } from '../../model/stack-checkpoints.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the
@@ -112,17 +119,22 @@ async function whyService(
   const lines = [`${displayName(service)}  ${count} running`]
   const nowMs = context.clock.now()
   const waits = serviceWaits(service, tasks, byId(nodes), nowMs)
+  const { undo, restoring } = await checkpointsOf(api, service)
+  const stack = projectOfService(service) || displayName(service)
+  const rollback = restoring && dataRollbackFinding(stack, restoring, nowMs)
   if (service.stopped)
     return [
       ...lines,
       ...waits.slice(0, TASKS_MAX).map(wait => waitText(wait, nowMs)),
-      `its stack is stopped; to start it: skein stack start ${projectOfService(service) || displayName(service)}`,
+      rollback
+        ? `its stack ${rollback.message}; ${rollback.remedy}`
+        : `its stack is stopped; to start it: skein stack start ${stack}`,
     ]
   const status = service.updateStatus
   if (status !== null && status.state !== 0) {
     lines.push(pauseText(service) || `update ${updateStateName(status.state)}: ${status.message}`)
   }
-  lines.push(...revisionLines(service, tasks, names, context.clock.now()))
+  lines.push(...revisionLines(service, tasks, names, nowMs, undo))
   const rollout = rolloutLine(service, context.clock.now())
   if (rollout !== '') lines.push(`rollout: ${rollout}`)
   if (service.retirement) lines.push(`pruned: ${retirementText(service)}`)
@@ -172,17 +184,22 @@ function revisionLines(
   tasks: readonly Task[],
   names: NodeNameLookup,
   nowMs: number,
+  undo: string,
 ): readonly string[] {
   const { taskId, failure = '' } = service.rollout?.pause ?? {}
   const failed = failedTask(service, tasks)
   const reachable = tasks.filter(task => !names.isLost(task.nodeId))
   const early = !isPaused(service) && dataFinding(service, reachable, nowMs)
+  const serving = early
+    ? `the service ${early.message}; ${rollbackAdvice(service, undo)}`
+    : servingText(service, reachable, undo)
+  const isAdvised = serving !== '' && rollbackRisk(service, reachable) !== ''
   return [
     // Without a task, the pause's own text gives the cause.
     taskId && failure ? `cause: ${failure}` : '',
     ...(failed ? taskWhy(failed, names).map(line => `  ${line}`) : []),
-    early ? `the service ${early.message}; ${rollbackAdvice(service)}` : '',
-    servingText(service, reachable),
+    serving,
+    undo && !isAdvised ? `if the release has damaged data, run: ${undo}` : '',
     rolledBackText(service) && service.message,
     watchText(service, nowMs),
   ].filter(Boolean)

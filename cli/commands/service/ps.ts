@@ -11,6 +11,8 @@ import { forEach } from '../each.ts'
 import { getService } from '../get.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 import type { Task } from '../../../proto/index.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
+import { checkpointsOf } from '../../model/stack-checkpoints.ts'
 
 /** `service ps` lists the tasks of the given services. */
 export function command(context: CommandContext): Command {
@@ -27,7 +29,8 @@ export function command(context: CommandContext): Command {
         const service = await getService(api, name)
         const waits = rolloutText(service, context.clock.now()) || pauseText(service)
         const own = (await api.control.listTasks({ serviceId: service.id })).tasks
-        for (const note of [waits, servingText(service, own)])
+        const undo = hasFailedRevision(service) ? (await checkpointsOf(api, service)).undo : ''
+        for (const note of [waits, servingText(service, own, undo)])
           if (note !== '') context.stderr.write(`${name}: ${note}\n`)
         tasks.push(...own)
         return undefined

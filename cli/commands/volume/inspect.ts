@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { v1, type Volume, type VolumeBackup } from '../../../proto/index.ts'
+import { v1, type Volume, type VolumeBackup, type VolumeUsers } from '../../../proto/index.ts'
 import { timestamp } from '../../../services/docker/json.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
@@ -33,7 +33,7 @@ export function command(context: CommandContext): Command {
       const rows = volumes.flatMap(volume => volumeRows([volume], users, nodes))
       context.stdout.write(
         renderObjects(
-          rows.map(row => volumeObject(row, nameOf, all)),
+          rows.map(row => volumeObject(row, nameOf, all, users)),
           flags.format,
         ),
       )
@@ -44,6 +44,7 @@ function volumeObject(
   { volume, name, services, containers }: VolumeRow,
   nameOf: ReadonlyMap<string, string>,
   all: readonly Volume[],
+  users: readonly VolumeUsers[],
 ): object {
   const { id, spec, meta, copies, firstUsedAtMs, move, lastMove, backup } = volume
   const node = (nodeId: string): string => nameOf.get(nodeId) ?? nodeId
@@ -57,6 +58,7 @@ function volumeObject(
   const superseded = volume.leftovers
     .filter(({ kind }) => kind === v1.VolumeLeftover.Kind.SUPERSEDED)
     .map(({ nodeId }) => node(nodeId))
+  const gaps = users.find(({ volumeId }) => volumeId === id)?.backupGaps ?? []
   return {
     ID: id,
     Name: name,
@@ -85,6 +87,7 @@ function volumeObject(
         ...backupObject(each, node),
       })),
     }),
+    ...(gaps.length > 0 && { BackupWarnings: gaps }),
     ...failoverFields(volume),
   }
 }

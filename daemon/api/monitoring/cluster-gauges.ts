@@ -35,6 +35,7 @@ import { heldBy } from '../../../services/resource/demand.ts'
 import { addResources, NO_RESOURCES } from '../../../services/resource/resource.ts'
 import { GaugeText } from '../../../manager/metrics/gauge-text.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
+import { checkpointSeries } from './checkpoint-gauges.ts'
 import { problemSeries } from './problem-gauges.ts'
 import { certificateSeries, certificatesInUse, proxySeries } from './proxy-gauges.ts'
 import { countReplicas, type NodesById } from '../../../services/status/replicas.ts'
@@ -135,6 +136,10 @@ export async function collectClusterMetrics(
   const uses = taken.uses()
   await each(networks, network => networkSeries(text, network, uses.get(network.id)))
   await each(volumes, volume => volumeSeries(text, volume))
+  await each(
+    store.view(tx => tx.list('stack')),
+    stack => checkpointSeries(text, stack),
+  )
   await each(store.view(certificatesInUse), entry => certificateSeries(text, ...entry))
   store.view(tx => proxySeries(text, tx))
 }

@@ -17,7 +17,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { isAgentUp } from '../../../services/model/node.ts'
 import { displayName } from '../../../services/model/object-names.ts'
-import { needsBackups } from '../../../services/status/backups.ts'
+import { type BackupGap, needsBackups } from '../../../services/status/backups.ts'
 import { linkCauses } from '../../../services/status/causes.ts'
 import { clusterProblem, noLeaderFinding, writeFinding } from '../../../services/status/leader.ts'
 import { slowDiskProblems } from '../../../services/status/manager-disks.ts'
@@ -36,6 +36,8 @@ import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
 import { listRoutes } from '../route/list.ts'
 import { managerReports } from './manager-status.ts'
+import { backupGaps } from '../../data/volumes/backup/gaps.ts'
+import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
 
 /** How long status waits for another manager's report. */
 const REPORT_MS = 2_000
@@ -93,6 +95,10 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
     routes,
     certificates: certificateListings(tx),
     newerData: stacksWithNewerData(tx, deps.clock.now()),
+    backupGapsOf: (volume: Volume): readonly BackupGap[] =>
+      deps.store.view(latest => backupGaps(latest, volume)),
+    undoOf: (service: Service): string =>
+      deps.store.view(latest => serviceUndoCommand(latest, service)),
     newerFilesOf: (service: Service): Finding | undefined =>
       deps.store.view(latest => newerFilesFinding(latest, service)),
     migrationWaitOf: (link: GitLink): Finding | undefined =>

@@ -17,6 +17,7 @@ import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { closedPortProblem, doubtfulPortProblem, portOfTask, SET_PORT } from './ports.ts'
+import { checkpointInRollback } from '../../../services/model/checkpoint.ts'
 
 const PATHS_MAX = 5
 
@@ -119,11 +120,11 @@ function stoppedFailure(tx: ReadTx, workloads: readonly Workload[]): RouteBacken
   const services = workloads.map(({ id }) => tx.get('service', id))
   if (!services[0] || !services.every(service => service?.stopped)) return undefined
   const stack = stackOf(services[0]) ?? services[0].owner
-  const reason = `stack ${stack} is stopped, so requests get status 503`
-  return {
-    state: 'stopped',
-    problem: { part: 'tasks', reason, next: `skein stack start ${stack}` },
-  }
+  const [state, next] = checkpointInRollback(tx.byName('stack', stack)[0])
+    ? ['being rolled back with its data', 'skein status']
+    : ['stopped', `skein stack start ${stack}`]
+  const reason = `stack ${stack} is ${state}, so requests get status 503`
+  return { state: 'stopped', problem: { part: 'tasks', reason, next } }
 }
 
 function isUp(tx: ReadTx, task: Task): boolean {

@@ -11,6 +11,7 @@ import {
 } from '../../workloads/revisions/history.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted } from '../sequence.ts'
+import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
 
 /** Lists the retained revisions of a service, oldest first. */
 export async function listRevisions(
@@ -21,7 +22,11 @@ export async function listRevisions(
   return store.view(tx => {
     const service = tx.resolve('service', request.id)
     const revisions = historyOf(tx, service, events)
-    const serving = servingText(service, tx.tasksOfService(service.id))
+    const serving = servingText(
+      service,
+      tx.tasksOfService(service.id),
+      serviceUndoCommand(tx, service),
+    )
     const newest = revisions.at(-1)
     if (serving === '' || !newest) return { revisions }
     // This result is not stored, because the update can be resumed.

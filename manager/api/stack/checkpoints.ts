@@ -33,6 +33,7 @@ import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
+import { checkpointBeforeFailure, hasFailedRelease } from '../../workloads/checkpoints/advice.ts'
 
 const { Cause, State } = v1.Checkpoint
 
@@ -84,7 +85,13 @@ export async function listCheckpoints(
     const obstacles = stack.checkpoints
       .filter(each => isOfWholeStack(each) && each.state === State.READY && !each.restore)
       .map(each => [each.id, restoreObstacle(tx, stack, each)] as const)
+    const undoIds = partsOf(tx, 'service', name).flatMap(service => {
+      const checkpoint = checkpointBeforeFailure(tx, service)
+      const isFailed = checkpoint && hasFailedRelease(tx, stack, service, deps.clock.now())
+      return isFailed ? [[service.id, checkpoint.id] as const] : []
+    })
     return {
+      undoIds: Object.fromEntries(undoIds),
       checkpoints: redact('stack', stack)
         .checkpoints.filter(isListed)
         .map(each => ({ ...each, data: withNodeNames(tx, each.data) })),

@@ -28,6 +28,8 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { rollbackCommand } from '../../../services/model/rollback-command.ts'
+import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
+import { requireNoRollback } from '../../workloads/checkpoints/records.ts'
 
 interface StackRequest {
   readonly name: string
@@ -114,7 +116,7 @@ async function restart(
   const services = await deps.store.update(tx => {
     const chosen = choose(tx)
     for (const service of chosen) {
-      requireRestartable(service)
+      requireRestartable(tx, service)
       const { spec } = service
       const task = spec?.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 }
       const next = task && admitServiceUpdate(tx, service, { ...spec, task }, origin)
@@ -131,8 +133,9 @@ async function restart(
 }
 
 /** A restart would take over an unfinished update, without its phases and its rollback target. */
-function requireRestartable(service: Service): void {
+function requireRestartable(tx: ReadTx, service: Service): void {
   const name = nameOf(service)
+  requireNoRollback(tx, stackOf(service) ?? '')
   if (service.stopped)
     throw failedPrecondition(
       `service ${name} is stopped; to start it, run: skein stack start ${stackOf(service) ?? name}`,
@@ -140,7 +143,7 @@ function requireRestartable(service: Service): void {
   const { open, restart } = rolloutOf(service)
   if (!restart && hasFailedRevision(service))
     throw failedPrecondition(
-      `service ${name} has a failed update; first undo it (${rollbackCommand(service)}) or try it again (skein service resume ${name})`,
+      `service ${name} has a failed update; first undo it (${serviceUndoCommand(tx, service) || rollbackCommand(service)}) or try it again (skein service resume ${name})`,
     )
   if (!restart && (open || isUpdating(service) || isPaused(service) || isRolloutHeld(service)))
     throw failedPrecondition(

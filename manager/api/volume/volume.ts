@@ -32,6 +32,7 @@ import { backupWait } from './backup-wait.ts'
 import { volumeUses } from '../../data/volumes/users.ts'
 import { requireUnused, endWatchesUsing } from '../usage.ts'
 import { checkOtherCopies } from './settle-checks.ts'
+import { backupGapWarnings } from '../../data/volumes/backup/gaps.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -89,9 +90,11 @@ export async function listVolumes(
       const services = [...use.services, ...use.tasks]
       const [containers, nodeIds] = [[...use.containers], [...use.nodeIds]]
       const wait = backupWait(tx, volume, deps.clock.now(), deps.backupQueue?.())
-      return [
-        { volumeId: volume.id, services, containers, nodeIds, ...(wait && { backupWait: wait }) },
-      ]
+      const ofBackups = {
+        backupGaps: backupGapWarnings(tx, volume),
+        ...(wait && { backupWait: wait }),
+      }
+      return [{ volumeId: volume.id, services, containers, nodeIds, ...ofBackups }]
     })
     return { volumes, users }
   })

@@ -78,7 +78,8 @@ export function hasSucceeded(revision: Revision | undefined): boolean {
   return !revision?.outcome || revision.outcome.state === DeployState.DEPLOY_SUCCEEDED
 }
 
-function isGood(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): boolean {
+/** Whether the checkpoint was taken while the stack's release worked. */
+export function isGood(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): boolean {
   return !checkpoint.afterFailure && hasSucceeded(revisionOf(tx, stack, checkpoint))
 }
 

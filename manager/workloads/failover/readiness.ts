@@ -10,6 +10,7 @@ import { volumesTogether } from '../../data/volumes/together.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { failoverDestination, planFailover } from './begin.ts'
+import { backupGaps } from '../../data/volumes/backup/gaps.ts'
 
 export interface FailoverReadiness {
   /** By volume ID: why the volume could not fail over, or ''. Omits volumes that are moving. */
@@ -50,6 +51,11 @@ export function failoverReadiness(
       }
       for (const release of releases) release()
     })
+  }
+  // A failover that succeeded would still start without this data.
+  for (const volume of volumes.filter(({ id }) => problems.has(id))) {
+    const gap = backupGaps(tx, volume).find(({ isUnprotected }) => isUnprotected)
+    if (gap) problems.set(volume.id, `its backups do not contain ${gap.omitted}; ${gap.remedy}`)
   }
   return { problems, expiresMs }
 }

@@ -1,5 +1,6 @@
 // Extracts the named volumes from `Binds` (`name:/path:ro`) and `Mounts` in a container create
 // body.
+import { type Mount, MountType } from '../../../proto/index.ts'
 import { invalidField } from '../fields.ts'
 import { type CreateBodyObject, listOf, objectOf, textMap, textOf, textsOf } from './run-body.ts'
 
@@ -37,15 +38,29 @@ export function runVolumes(host: CreateBodyObject): readonly RunVolume[] {
   return [...binds, ...mounts]
 }
 
+type RunMount = Pick<Mount, 'type' | 'source' | 'target' | 'readOnly'>
+
+/** Returns the volume and bind mounts. */
+export function runMounts(host: CreateBodyObject): readonly RunMount[] {
+  const mountOf = (source: string, target: string, readOnly: boolean): RunMount => {
+    const type = source.startsWith('/') ? MountType.BIND : MountType.VOLUME
+    return { type, source, target, readOnly }
+  }
+  const binds = textsOf(host, 'Binds').map(bind => {
+    const [source = '', target, options = ''] = bind.split(':')
+    if (target === undefined) return mountOf('', source, false)
+    return mountOf(source, target, options.split(',').includes('ro'))
+  })
+  const mounts = listOf(host, 'Mounts')
+    .map(given => asObject(given, 'HostConfig.Mounts'))
+    .filter(mount => ['volume', 'bind'].includes(textOf(mount, 'Type')))
+    .map(each => mountOf(textOf(each, 'Source'), textOf(each, 'Target'), each['ReadOnly'] === true))
+  return [...binds, ...mounts]
+}
+
 /** The sources of the mounts that are not read-only. */
 export function writableSources(host: CreateBodyObject): readonly string[] {
-  const binds = textsOf(host, 'Binds').flatMap(bind => {
-    const [source = '', , options = ''] = bind.split(':')
-    return options.split(',').includes('ro') ? [] : source
-  })
-  const mounts = listOf(host, 'Mounts').map(given => asObject(given, 'HostConfig.Mounts'))
-  const writable = mounts.filter(mount => mount['ReadOnly'] !== true)
-  return [...binds, ...writable.map(mount => textOf(mount, 'Source'))]
+  return runMounts(host).flatMap(({ source, readOnly }) => (readOnly ? [] : source))
 }
 
 /**

@@ -56,6 +56,7 @@ import { requestedDestination, scheduleWarnings, withRequested } from './destina
 import { volumePasswordWarnings } from '../../../access/backup-password.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
+import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
 
 /**
  * Backs up a volume immediately. Later backups follow the volume's schedule.
@@ -94,6 +95,7 @@ export async function backupVolume(
     const isNew = settings.repository !== stored.repository || settings.secret !== stored.secret
     const changes = [
       ...scheduleWarnings(volume, after),
+      ...backupGapWarnings(tx, after),
       ...volumePasswordWarnings(tx, settings.secret),
     ]
     return {

@@ -22,6 +22,7 @@ import { withOwnData } from './choose-data.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
 import { sourceVolume } from './source.ts'
+import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
 
 /**
  * Lists the backups of a volume, newest first.
@@ -73,6 +74,7 @@ export async function listVolumeBackups(
   })
   const warnings = store.view(tx => [
     ...unlistedWarnings(tx, source, holderId),
+    ...backupGapWarnings(tx, source),
     ...failoverWarnings(tx, sourceVolume(tx, request), listed.backups),
   ])
   return {

@@ -45,6 +45,7 @@ import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
 import { decisionReason } from '../../../../services/model/autoscale-text.ts'
 import { emitAbandonEvent } from './abandoned-data.ts'
+import { emitCheckpointEvents } from './checkpoints.ts'
 
 /**
  * Emits the events for one change. Bookkeeping changes emit no events. This is called for every
@@ -63,12 +64,14 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'network':
     case 'secret':
     case 'config':
-    case 'stack':
     case 'container':
     case 'user':
     case 'role':
     case 'channel':
       return emitObjectEvents(change, to)
+    case 'stack':
+      emitObjectEvents(change, to)
+      return emitCheckpointEvents(change.before, change.after, facts, to)
     case 'link':
       emitObjectEvents(change, to)
       return emitLinkEvents(change.before, change.after, to)

@@ -91,7 +91,10 @@ function restrictionFor(task: Task, mounted: MountedVolume, view: ClusterView): 
     return { rejects: () => summary, summary, isStuck: true }
   }
   if (isHeldForRollback(volume)) {
-    const summary = `volume ${mounted.name} is being rolled back (${volume?.seed?.problem || 'restoring the files'})`
+    const step = volume?.restoringStack
+      ? `restoring a checkpoint of stack ${volume.restoringStack}`
+      : volume?.seed?.problem || 'restoring the files'
+    const summary = `volume ${mounted.name} is being rolled back (${step})`
     return { rejects: () => summary, summary, isStuck: true }
   }
   if (nodeIds.length === 0 && !move && !volume?.leftovers.some(blocksTasks)) return { summary: '' }

@@ -12,6 +12,8 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { hasHookBefore, stepsOf } from '../../../../services/model/pre-start.ts'
+import { isSetAside } from '../../../../services/model/checkpoint.ts'
+import { revisionUndoCommand } from '../../checkpoints/advice.ts'
 
 /** Returns the stacks whose recent automatic rollback may have put older code on newer data. */
 export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerData[] {
@@ -19,14 +21,15 @@ export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerDa
   return [...groupBy(revisions, ({ stackId }) => stackId).values()].flatMap(history => {
     const [failed, restored] = history.slice(-2)
     if (!failed?.outcome?.restoredRevision || !restored?.stack) return []
-    if (nowMs - restored.atMs >= ROLLED_BACK_MS) return []
+    if (restored.restoredCheckpointId || nowMs - restored.atMs >= ROLLED_BACK_MS) return []
     const stack = restored.stack.name
     const services = servicesOf(tx, stack).filter(each => !each.stopped && !each.oneOff)
     const writers = writersOf(tx, services, failed, restored)
     // The rollback has removed a migration that the deploy added.
     const service = services.find(each => writers.includes(nameOf(each))) ?? services[0]
     if (!service || writers.length === 0) return []
-    return { stack, serviceId: service.id, writers, sinceMs: restored.atMs }
+    const undo = revisionUndoCommand(tx, failed)
+    return { stack, serviceId: service.id, writers, sinceMs: restored.atMs, undo }
   })
 }
 
@@ -45,9 +48,17 @@ function writersOf(
         return !hasSameCode(name, failed, restored)
       const service = services.find(each => nameOf(each) === name)
       if (!service || hasSameImage(spec.task, service.spec?.task)) return false
-      return tx.tasksOfService(service.id).some(writesData)
+      return tx.tasksOfService(service.id).some(writesData) && !wasRestored(tx, service, failed)
     })
     .map(specName)
+}
+
+/** Whether the service's volumes were restored automatically after the deploy. */
+function wasRestored(tx: ReadTx, { id }: Service, { stackId, atMs }: Revision): boolean {
+  const { checkpoints = [] } = tx.get('stack', stackId) ?? {}
+  return checkpoints.some(
+    each => isSetAside(each) && each.serviceId === id && each.takenAtMs > atMs,
+  )
 }
 
 function specOf(name: string, { stack }: Revision): ServiceSpec | undefined {

@@ -24,6 +24,8 @@ import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
 import { adviseStackBackup } from '../backup/deploy.ts'
+import { plannedBackupGaps } from '../../../data/volumes/backup/gaps.ts'
+import { backupGapText } from '../../../../services/status/backups.ts'
 
 export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
   const { declared, stored, earlier, groups, before, replaced } = comparison
@@ -50,6 +52,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   }
   plan.warn(backupWarnings(tx, comparison))
   adviseStackBackup(tx, declared, plan)
+  plan.warn(backupGapWarnings(tx, comparison))
   plan.remark(tagRemarks(tx, comparison))
   for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? []))
     plan.remark(layoutNotices(tx, service).map(text => `service ${nameOf(service)}: ${text}`))
@@ -71,4 +74,16 @@ function backupWarnings(tx: ReadTx, { declared, specs }: StackComparison): reado
     ...managed.flatMap(volume => holderWarnings(tx, volume)),
     ...destinationWarnings(tx, volumesOfDeploy(tx, declared.name, specs), declared.nowMs),
   ]
+}
+
+function backupGapWarnings(tx: ReadTx, comparison: StackComparison): readonly string[] {
+  const { declared, specs, before } = comparison
+  const services = [...before.keys()].flatMap(id => tx.get('service', id) ?? [])
+  return volumesOfDeploy(tx, declared.name, specs).flatMap(volume =>
+    services.flatMap(service => {
+      const image = declared.images?.get(nameOf(service))
+      const targets = image?.pinnedVolumeTargets ?? image?.volumeTargets
+      return plannedBackupGaps(tx, volume, service, targets).map(gap => backupGapText(volume, gap))
+    }),
+  )
 }

@@ -1,0 +1,113 @@
+// What checkpoints add to status: a way to undo a failed release, and the restores in progress.
+import { type Checkpoint, type Service, type Stack, type Task, v1 } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { checkpointInRollback, isSetAside, shortCheckpointId } from '../model/checkpoint.ts'
+import { displayName, nameOf } from '../model/object-names.ts'
+import { rollbackAdvice, rollbackRisk } from '../model/serving-text.ts'
+import { isPausedManually } from '../model/update.ts'
+import { hasFailedRevision } from '../model/working-revision.ts'
+import { type Finding, type ProblemCode, REPORT_AFTER_MS, type StatusState } from './problem.ts'
+
+const RELEASE_FAILURES: readonly ProblemCode[] = [
+  'update-failing',
+  'update-paused',
+  'update-rolled-back',
+  'crash-loop',
+  'job-failed',
+  'rollout-stopped',
+]
+/** The number of stacks that the remedy for a full disk names. */
+const NAMED_MAX = 3
+
+/**
+ * A rollback with data discards writes, so it replaces the usual remedy only if that may put old
+ * code on migrated data.
+ * @param undoOf see StatusFacts
+ */
+export function withDataRollback(
+  finding: Finding,
+  service: Service,
+  tasks: readonly Task[],
+  undoOf: (service: Service) => string,
+): Finding {
+  const { code, remedy } = finding
+  const undo = RELEASE_FAILURES.includes(code) && !isPausedManually(service) && undoOf(service)
+  if (!undo) return finding
+  const isRisky =
+    code === 'update-failing' ||
+    (code === 'crash-loop' && hasFailedRevision(service)) ||
+    (code === 'update-paused' && rollbackRisk(service, tasks) !== '')
+  const why = `find the cause with: skein why ${shellQuote(displayName(service))}`
+  return {
+    ...finding,
+    remedy: isRisky ? `${why}; ${rollbackAdvice(service, undo)}` : withUndo(remedy, undo),
+  }
+}
+
+/** @param undo the command for a rollback with data, or '' */
+export function withUndo(remedy: string, undo: string): string {
+  return undo ? `${remedy}; if the release has damaged data, run: ${undo}` : remedy
+}
+
+/** The stack is down meanwhile, so this is reported from the start, and is critical once it waits. */
+export function dataRollbackFinding(
+  stack: string,
+  { id, restore }: Checkpoint,
+  nowMs: number,
+): Finding | undefined {
+  if (!restore) return undefined
+  const { phase, problem, startedAtMs: sinceMs } = restore
+  const isCancelled = phase === v1.CheckpointRestore.Phase.REVERTING
+  const doing = isCancelled
+    ? 'is undoing an abandoned rollback with data'
+    : `is being rolled back with the data of checkpoint ${shortCheckpointId(id)}`
+  return {
+    code: 'data-rollback',
+    severity: isWaiting(restore, nowMs) ? 'critical' : undefined,
+    message: `${doing}${problem && `: ${problem}`}`,
+    remedy: isCancelled
+      ? 'repair or remove the node that it is waiting for; see: skein node ls'
+      : `wait for it, or keep the current data with: skein stack rollback --cancel ${shellQuote(stack)}`,
+    sinceMs,
+  }
+}
+
+/** Reports the stack's rollback with data, or an automatic restore of one service that is stuck. */
+export function restoreFinding(
+  state: StatusState,
+  stack: Stack,
+  nowMs: number,
+): Finding | undefined {
+  const whole = checkpointInRollback(stack)
+  if (whole) return dataRollbackFinding(nameOf(stack), whole, nowMs)
+  const stuck = stack.checkpoints.find(({ restore }) => restore && isWaiting(restore, nowMs))
+  const service = stuck && state.get('service', stuck.serviceId)
+  if (!service || !stuck.restore) return undefined
+  return {
+    code: 'data-rollback',
+    severity: 'critical',
+    message: `is restoring the volumes of service ${displayName(service)} after a failed update: ${stuck.restore.problem}`,
+    remedy: 'repair the node that has the volumes; see: skein node ls',
+    sinceMs: stuck.restore.startedAtMs,
+  }
+}
+
+function isWaiting(restore: NonNullable<Checkpoint['restore']>, nowMs: number): boolean {
+  return restore.problem !== '' && nowMs - restore.startedAtMs >= REPORT_AFTER_MS
+}
+
+/** Continues the remedy for a node that is low on disk space, or returns ''. */
+export function checkpointSpaceAdvice(state: StatusState, nodeId: string): string {
+  const onNode = ({ checkpoints }: Stack): readonly Checkpoint[] =>
+    checkpoints.filter(({ data }) => data.some(each => each.nodeId === nodeId))
+  const stacks = state.list('stack').filter(stack => onNode(stack).length > 0)
+  if (stacks.length === 0) return ''
+  const all = stacks.flatMap(onNode)
+  const kinds = [
+    all.some(each => !isSetAside(each)) && 'checkpoints',
+    all.some(isSetAside) && 'data that rollbacks have set aside',
+  ]
+  const names = stacks.slice(0, NAMED_MAX).map(nameOf).join(', ')
+  const more = stacks.length > NAMED_MAX ? ` and ${stacks.length - NAMED_MAX} more` : ''
+  return `; it has ${kinds.filter(Boolean).join(' and ')} (stacks: ${names}${more}); see: skein stack checkpoints STACK`
+}
