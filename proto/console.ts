@@ -221,6 +221,8 @@ export interface ComposeDeployRequest {
   readonly ignoreMigrationErrors?: boolean
   /** If true, the deploy accepts the risks to data that would otherwise reject it. */
   readonly force?: boolean
+  /** If true, the deploy does not take the checkpoint that the file asks for. */
+  readonly skipCheckpoint?: boolean
 }
 
 /** The body of `POST /api/containers`. */

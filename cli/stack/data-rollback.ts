@@ -11,13 +11,12 @@ import {
 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { STACK_LABEL } from '../../services/compose/stack.ts'
-import { uncoveredText } from '../../services/format/checkpoint.ts'
+import { restoreProgress, restoreSummary } from '../../services/format/checkpoint.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
-import { ago } from '../output/ago.ts'
 import { confirm } from '../output/confirm.ts'
 import { withDisplay } from '../output/progress.ts'
 import { linesText } from '../output/table.ts'
@@ -26,9 +25,6 @@ import { waitLimitMs } from '../wait/poll.ts'
 import { explainUnsupported, unsupported } from './checkpoint-support.ts'
 import { requireUnmarked } from './fail-on.ts'
 import { type ApplyFlags, awaitDeploy, printPlan } from './show-deploy.ts'
-
-/** What the leader is doing, by CheckpointRestore.Phase. */
-const PHASES = ['stopping the stack', 'restoring the data', 'putting the replaced data back']
 
 export async function rollBackWithData(
   context: CommandContext,
@@ -99,22 +95,8 @@ export async function cancelDataRollback(
 }
 
 function restoreLines(name: string, plan: CheckpointPlan, nowMs: number): readonly string[] {
-  const { checkpointId, revision, takenAtMs, covered, uncovered, newerCheckpointId } = plan
-  const time = `${new Date(takenAtMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
-  const newer = shortCheckpointId(newerCheckpointId)
-  return [
-    `This restores ${revision ? `revision ${revision} with ` : ''}the data of checkpoint ${shortCheckpointId(checkpointId)}.`,
-    `It discards everything written since ${time} (${ago(takenAtMs, nowMs).toLowerCase()}) to:`,
-    ...covered.map(each => `  ${each.name} on ${each.nodeName}`),
-    `Not restored: ${uncoveredText(uncovered)}.`,
-    `All services of ${name} stop while the data is restored.`,
-    'The replaced data is set aside until you remove it, and the checkpoint is used up.',
-    ...(newer
-      ? [
-          `Checkpoint ${newer} is newer, but was taken after a release had failed. To restore it instead, add: --checkpoint ${newer}`,
-        ]
-      : []),
-  ]
+  const { restores, discards, discarded, notes } = restoreSummary(name, plan, nowMs)
+  return [restores, discards, ...discarded.map(text => `  ${text}`), ...notes]
 }
 
 /** @param conclude receives the stack's checkpoints once the restore has ended */
@@ -135,7 +117,7 @@ function followRestore<Result>(
       const { checkpoints } = await control.listCheckpoints({ name })
       const restore = checkpoints.find(each => each.id === id)?.restore
       if (!restore) return { result: conclude(checkpoints) }
-      const note = [PHASES[restore.phase], restore.problem].filter(Boolean).join(': ')
+      const note = restoreProgress(restore)
       return { note, percent: restore.phase === v1.CheckpointRestore.Phase.STOPPING ? 0 : 50 }
     },
   }

@@ -3,13 +3,16 @@ import {
   type Checkpoint,
   type CheckpointData,
   type CheckpointPlan,
+  type CheckpointRestore,
   type UncoveredData,
-  v1,
+  CheckpointPlanAction as Action,
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
 import { humanSize } from './size.ts'
+import { humanDuration } from './duration.ts'
+import { shortCheckpointId } from '../model/checkpoint.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
 export const CHECKPOINT_ACTIONS = ['take', 'suggest', 'skip', 'restore'] as const
@@ -22,6 +25,13 @@ export const UNCOVERED_REASONS = [
   'lost-node',
   'added-later',
 ] as const
+
+export const CHECKPOINT_CAUSES = ['request', 'deploy', 'set aside', 'replacement'] as const
+const STATES = ['taking', 'ready', 'failed', 'taking'] as const
+const PHASES = ['stopping the stack', 'restoring the data', 'putting the replaced data back']
+
+export const DELETES_SET_ASIDE =
+  'This deletes the data that a rollback set aside, so that rollback can no longer be undone:'
 
 const REASONS: Readonly<Record<(typeof UNCOVERED_REASONS)[number], string>> = {
   remote: 'network storage or a volume plugin',
@@ -36,8 +46,6 @@ const REASONS: Readonly<Record<(typeof UNCOVERED_REASONS)[number], string>> = {
 export function uncoveredReason(reason: UncoveredData['reason']): string {
   return REASONS[UNCOVERED_REASONS[reason] ?? 'remote']
 }
-
-const { Action } = v1.CheckpointPlan
 
 /** Says what a deploy does about a checkpoint. The first line is the summary. */
 export function checkpointLines(plan: CheckpointPlan | null | undefined): readonly string[] {
@@ -90,4 +98,43 @@ export function uncoveredText(data: readonly UncoveredData[]): string {
 
 export function sizeText({ data }: Checkpoint): string {
   return humanSize(data.reduce((sum, { bytes }) => sum + bytes, 0))
+}
+
+export function checkpointState({ state, restore }: Checkpoint): string {
+  return restore ? 'restoring' : STATES[state]
+}
+
+/** Says what a rollback with data is doing, and what it is waiting for. */
+export function restoreProgress({ phase, problem }: CheckpointRestore): string {
+  return [PHASES[phase], problem].filter(Boolean).join(': ')
+}
+
+/** The sentences with which a user confirms a rollback with data. */
+export interface RestoreSummary {
+  readonly restores: string
+  /** Introduces `discarded`. */
+  readonly discards: string
+  readonly discarded: readonly string[]
+  readonly notes: readonly string[]
+}
+
+export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number): RestoreSummary {
+  const { checkpointId, revision, takenAtMs, covered, uncovered, newerCheckpointId } = plan
+  const time = `${new Date(takenAtMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  const newer = shortCheckpointId(newerCheckpointId)
+  return {
+    restores: `This restores ${revision ? `revision ${revision} with ` : ''}the data of checkpoint ${shortCheckpointId(checkpointId)}.`,
+    discards: `It discards everything written since ${time} (${humanDuration(nowMs - takenAtMs).toLowerCase()} ago) to:`,
+    discarded: covered.map(each => `${each.name} on ${each.nodeName}`),
+    notes: [
+      `Not restored: ${uncoveredText(uncovered)}.`,
+      `All services of ${name} stop while the data is restored.`,
+      'The replaced data is set aside until you remove it, and the checkpoint is used up.',
+      ...(newer
+        ? [
+            `Checkpoint ${newer} is newer, but was taken after a release had failed. To restore it instead, add: --checkpoint ${newer}`,
+          ]
+        : []),
+    ],
+  }
 }

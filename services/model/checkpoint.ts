@@ -1,9 +1,13 @@
 // Checkpoints of a stack's data, as managers, agents and clients see them.
 // @see docs/design/checkpoints.md
-import { type Checkpoint, type CheckpointSettings, type Stack, v1 } from '../../proto/index.ts'
+import {
+  type Checkpoint,
+  type CheckpointSettings,
+  type Stack,
+  CheckpointCause,
+  CheckpointState,
+} from '../../proto/index.ts'
 import { WORKSPACE_PREFIX } from './workspace-volume.ts'
-
-const { Cause, State } = v1.Checkpoint
 
 /** The number of checkpoints that a stack retains, unless its file sets `keep`. */
 export const KEEP_DEFAULT = 2
@@ -34,7 +38,7 @@ export function settingsText(settings: CheckpointSettings | null | undefined): s
 }
 
 export function isSetAside({ cause }: Checkpoint): boolean {
-  return cause === Cause.SET_ASIDE
+  return cause === CheckpointCause.SET_ASIDE
 }
 
 /** Whether the checkpoint has all of the stack's data, so that a user can roll back to it. */
@@ -44,12 +48,12 @@ export function isOfWholeStack({ serviceId }: Checkpoint): boolean {
 
 /** Whether users see the checkpoint. The copy for an automatic restore is only a step of an update. */
 export function isListed({ cause }: Checkpoint): boolean {
-  return cause !== Cause.REPLACEMENT
+  return cause !== CheckpointCause.REPLACEMENT
 }
 
 /** Whether nodes are working on the checkpoint. */
 export function isBusy({ state, restore }: Checkpoint): boolean {
-  return state === State.TAKING || restore !== null
+  return state === CheckpointState.TAKING || restore !== null
 }
 
 /** Returns the checkpoint that a rollback with data is restoring, if there is one. */

@@ -11,7 +11,7 @@ export function problemLook({ code, severity }: Pick<Problem, 'code' | 'severity
 export function problemHref({ code, kind, id, name }: Problem): string {
   if (code.startsWith('backup-')) return '#/backups'
   if (kind === 'cluster' || code === 'manager-unreachable') return '#/managers'
-  if (kind === 'link') return `#/stacks/${name}`
+  if (kind === 'link' || kind === 'stack') return `#/stacks/${name}`
   if (kind === 'channel') return '#/alerts'
   if (kind === 'route' || kind === 'certificate') return '#/domains'
   return kind === 'network' || kind === 'volume' ? `#/${kind}s` : `#/${kind}s/${id}`

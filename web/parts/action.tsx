@@ -56,16 +56,21 @@ export function RemoveAction({ name, remove, ...rest }: RemoveProps) {
   return <Action label="Remove…" title={`Remove ${name}`} isDangerous run={run} {...rest} />
 }
 
-function ConfirmDialog({
+export function ConfirmDialog({
   title,
   label,
   verb = label.replace('…', ''),
   command,
   children,
   isDangerous,
+  isIncomplete = false,
   run,
   close,
-}: ActionProps & { readonly close: () => void }) {
+}: ActionProps & {
+  /** Whether the dialog does not yet show what the user would confirm. */
+  readonly isIncomplete?: boolean
+  readonly close: () => void
+}) {
   const submit = useCall(async () => {
     showToast(await run())
     close()
@@ -85,7 +90,7 @@ function ConfirmDialog({
           <button
             type="submit"
             class={isDangerous ? 'main danger' : 'main'}
-            disabled={submit.isBusy}
+            disabled={submit.isBusy || isIncomplete}
           >
             {submit.isBusy ? 'Working…' : verb}
           </button>

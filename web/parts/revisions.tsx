@@ -13,6 +13,9 @@ import { DeployNotice } from './deploy-notice.tsx'
 import { Section } from './section.tsx'
 import { actionsColumn, type Column, Table } from './table.tsx'
 import { Moment } from './time.tsx'
+import { StackRollback } from './stack-rollback.tsx'
+import { type ListCheckpointsResponse, CheckpointState } from '../../proto/index.ts'
+import { isSetAside } from '../../services/model/checkpoint.ts'
 
 /** Delay before refetching, because a revision is written shortly after its spec. */
 const WRITTEN_MS = 500
@@ -30,6 +33,7 @@ export interface RevisionsProps {
   /** A value that changes with each new revision, to trigger a refetch. */
   readonly at: string | number | undefined
   readonly firstRows?: number | undefined
+  readonly checkpoints?: ListCheckpointsResponse | undefined
 }
 
 export function Revisions(props: RevisionsProps) {
@@ -91,36 +95,55 @@ const COLUMNS: readonly Column<PastRevision>[] = [
   },
 ]
 
-function rollbackColumn(
-  { of, id, name }: RevisionsProps,
-  present: number | undefined,
-): Column<PastRevision> {
+function rollbackColumn(props: RevisionsProps, present: number | undefined): Column<PastRevision> {
   return actionsColumn(
-    ({ number, back }) =>
-      number !== present && (
-        <Action
-          label="Roll back…"
-          title={`Roll back ${name} to revision ${number}`}
-          command={`skein ${of} rollback --to ${number} ${shellQuote(name)}`}
-          run={async () => {
-            if (of === 'service')
-              await control.updateService({ id, rollback: true, revision: number })
-            else await control.rollBackStack({ name, revision: number })
-            return `${name}: rolling back to revision ${number}`
-          }}
-        >
-          {back.length === 0 ? (
-            <p>This revision is identical to the current one.</p>
-          ) : (
-            <>
-              <p>The rollback uses that revision’s secrets and configs, and makes these changes:</p>
-              <Changes changes={back} isOpen />
-            </>
-          )}
-          <DeployNotice
-            objects={services.value.filter(view => view.id === id).map(view => view.service)}
-          />
-        </Action>
-      ),
+    revision => revision.number !== present && <RollBackTo {...props} revision={revision} />,
+  )
+}
+
+function RollBackTo(props: RevisionsProps & { readonly revision: PastRevision }) {
+  const { of, id, name, checkpoints: list } = props
+  const { number, back } = props.revision
+  const changes = (
+    <>
+      {back.length === 0 ? (
+        <p>This revision is identical to the current one.</p>
+      ) : (
+        <>
+          <p>The rollback uses that revision’s secrets and configs, and makes these changes:</p>
+          <Changes changes={back} isOpen />
+        </>
+      )}
+      <DeployNotice
+        objects={services.value.filter(view => view.id === id).map(view => view.service)}
+      />
+    </>
+  )
+  const checkpoint = list?.checkpoints.findLast(
+    each => each.revision === number && each.state === CheckpointState.READY && !isSetAside(each),
+  )
+  if (list && checkpoint)
+    return (
+      <StackRollback
+        label="Roll back…"
+        name={name}
+        checkpoint={checkpoint}
+        withoutData={changes}
+        isAdvised={Object.values(list.undoIds).includes(checkpoint.id)}
+      />
+    )
+  return (
+    <Action
+      label="Roll back…"
+      title={`Roll back ${name} to revision ${number}`}
+      command={`skein ${of} rollback --to ${number} ${shellQuote(name)}`}
+      run={async () => {
+        if (of === 'service') await control.updateService({ id, rollback: true, revision: number })
+        else await control.rollBackStack({ name, revision: number })
+        return `${name}: rolling back to revision ${number}`
+      }}
+    >
+      {changes}
+    </Action>
   )
 }

@@ -5,8 +5,27 @@ import type { ServiceView } from '../model/service.ts'
 import { Action } from './action.tsx'
 import { DeployNotice } from './deploy-notice.tsx'
 import { rollbackCommand } from '../../services/model/rollback-command.ts'
+import { STACK_LABEL } from '../../services/model/compose-project.ts'
+import { useCheckpoints } from '../live/checkpoints.ts'
+import { StackRollback } from './stack-rollback.tsx'
 
-export function RollBack({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
+type RollBackProps = Pick<ServiceView, 'service' | 'name'>
+
+export function RollBack({ service, name }: RollBackProps) {
+  const stack = (service.watch && service.spec?.annotations?.labels[STACK_LABEL]) || ''
+  const list = useCheckpoints(stack, service.meta?.version).data
+  const checkpoint = list?.checkpoints.find(({ id }) => id === list.undoIds[service.id])
+  return (
+    <>
+      {checkpoint && (
+        <StackRollback label="Roll back with data…" name={stack} checkpoint={checkpoint} />
+      )}
+      <RollBackService service={service} name={name} />
+    </>
+  )
+}
+
+function RollBackService({ service, name }: RollBackProps) {
   if (!service.hasPrevious) return null
   return (
     <Action

@@ -2,7 +2,11 @@ import { Command } from 'commander'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { coveredText, uncoveredText } from '../../../services/format/checkpoint.ts'
+import {
+  coveredText,
+  DELETES_SET_ASIDE,
+  uncoveredText,
+} from '../../../services/format/checkpoint.ts'
 import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
@@ -72,7 +76,7 @@ async function remove(
   else {
     context.stdout.write(
       linesText([
-        'This deletes the data that a rollback set aside, so that rollback can no longer be undone:',
+        DELETES_SET_ASIDE,
         ...found.data.map(each => `  ${each.copy} on ${each.nodeName} (was ${each.name})`),
       ]),
     )

@@ -1,6 +1,11 @@
 import { Command } from 'commander'
 import { type Checkpoint, type ListCheckpointsResponse, v1 } from '../../../proto/index.ts'
-import { coveredText, sizeText } from '../../../services/format/checkpoint.ts'
+import {
+  CHECKPOINT_CAUSES,
+  checkpointState,
+  coveredText,
+  sizeText,
+} from '../../../services/format/checkpoint.ts'
 import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
 import type { CommandContext } from '../../context.ts'
 import { ago } from '../../output/ago.ts'
@@ -8,10 +13,6 @@ import { type ListField, renderList } from '../../output/list.ts'
 import { timeReport } from '../../output/report.ts'
 import { explainUnsupported } from '../../stack/checkpoint-support.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
-
-// The names of the enum values in numeric order.
-const CAUSES = ['request', 'deploy', 'set aside', 'replacement'] as const
-const STATES = ['taking', 'ready', 'failed', 'taking'] as const
 
 export function command(context: CommandContext): Command {
   return addListOptions(new Command('checkpoints'))
@@ -39,10 +40,10 @@ function checkpointFields(
     { name: 'Taken', value: each => ago(timeOf(each), nowMs) },
     { name: 'TakenAt', hidden: true, value: each => timeReport(timeOf(each)) ?? '' },
     { name: 'Revision', value: ({ revision }) => String(revision) },
-    { name: 'Cause', value: ({ cause }) => CAUSES[cause] },
+    { name: 'Cause', value: ({ cause }) => CHECKPOINT_CAUSES[cause] },
     { name: 'Size', value: each => (hasSize(each) ? sizeText(each) : '') },
     { name: 'PausedMs', hidden: true, value: ({ pausedMs }) => String(pausedMs) },
-    { name: 'State', value: ({ state, restore }) => (restore ? 'restoring' : STATES[state]) },
+    { name: 'State', value: checkpointState },
     {
       name: 'Default',
       value: ({ id }) => id === defaultId,

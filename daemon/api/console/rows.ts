@@ -32,7 +32,8 @@ const ROWS: { readonly [K in RowKind]: (object: StoreTables[K]) => ConsoleRows[K
   secret: withoutData,
   config: withoutData,
   volume: unchanged,
-  stack: unchanged,
+  // Checkpoints can list hundreds of volumes, and only the stack's page needs them.
+  stack: stack => ({ ...stack, checkpoints: [] }),
 }
 
 export function isRowKind(kind: ObjectKind): kind is RowKind {

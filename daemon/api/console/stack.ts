@@ -28,7 +28,7 @@ export async function deployText(
         (error: unknown) => {
           throw new StatusError(
             'FailedPrecondition',
-            `${messageOf(error)}; nothing was changed; to deploy without a checkpoint, run: skein deploy --no-checkpoint`,
+            `${messageOf(error)}; nothing was changed; to continue, select "Deploy without a checkpoint"`,
           )
         },
       ),
@@ -50,6 +50,7 @@ function parseDeployRequest(body: unknown): ComposeDeployRequest {
     force: given['force'] === true,
     keepImages: given['keepImages'] === true,
     ignoreMigrationErrors: given['ignoreMigrationErrors'] === true,
+    skipCheckpoint: given['skipCheckpoint'] === true,
     // Default to a dry run unless the request explicitly disables it.
     dryRun: given['dryRun'] !== false,
   }

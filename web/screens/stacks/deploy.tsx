@@ -13,6 +13,7 @@ import { showToast } from '../../parts/toast.tsx'
 import { type StackEdit, deployCommand } from './edit.ts'
 import { Errors, Plan } from './plan.tsx'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { takesCheckpoint } from '../../../services/format/checkpoint.ts'
 
 export function Deploy({
   edit,
@@ -30,6 +31,8 @@ export function Deploy({
   const [planned, setPlanned] = useState<{ edit: StackEdit; plan: DeployStackResponse }>()
   const [error, setError] = useState('')
   const [isBusy, setBusy] = useState(false)
+  // The option stays after a checkpoint has failed, which discards the plan.
+  const [maySkip, setMaySkip] = useState(false)
   // A plan is valid only for the edit that it was made for.
   const plan = planned?.edit === edit ? planned.plan : undefined
   const submit = async (dryRun: boolean): Promise<void> => {
@@ -37,6 +40,7 @@ export function Deploy({
     setError('')
     try {
       const response = await deploy({ ...edit, name: edit.name.trim(), dryRun })
+      if (takesCheckpoint(response.checkpoint)) setMaySkip(true)
       if (dryRun) return setPlanned({ edit, plan: response })
       const name = response.services[0]?.spec?.annotations?.labels[STACK_LABEL] ?? edit.name
       showToast(`${name}: deployed`)
@@ -88,6 +92,16 @@ export function Deploy({
           />
           Force a change that is rejected to protect data
         </label>
+        {maySkip && (
+          <label class="check">
+            <input
+              type="checkbox"
+              checked={edit.skipCheckpoint === true}
+              onChange={() => change({ skipCheckpoint: !edit.skipCheckpoint })}
+            />
+            Deploy without a checkpoint
+          </label>
+        )}
         <div class="buttons">
           <Button
             icon={ListChecks}
@@ -107,6 +121,9 @@ export function Deploy({
           </Button>
         </div>
         {isBusy && !plan && <Loading what="the plan" />}
+        {isBusy && takesCheckpoint(plan?.checkpoint) && (
+          <p role="status">Taking a checkpoint. Keep this page open until the deploy has begun.</p>
+        )}
         {error !== '' && <Errors text={error} go={goTo} />}
         {isNew && plan?.stack && (
           <p class="notice wait">

@@ -13,6 +13,7 @@ export interface StackEdit {
   readonly prune: boolean
   readonly force?: boolean
   readonly ignoreMigrationErrors?: boolean
+  readonly skipCheckpoint?: boolean
 }
 
 export type UploadedPart = 'text' | 'variables'
@@ -34,12 +35,14 @@ export function withDraft(saved: StackEdit, draft: string): StackEdit {
   return { ...saved, ...Object.fromEntries(texts.map(key => [key, fields[key]])) }
 }
 
-export function deployCommand({ name, prune, force, ignoreMigrationErrors }: StackEdit): string {
+export function deployCommand(edit: StackEdit): string {
+  const { name, prune, force, ignoreMigrationErrors, skipCheckpoint } = edit
   const flags = [
     name.trim() !== '' && `--name ${shellQuote(name.trim())}`,
     prune && '--prune',
     force && '--force',
     ignoreMigrationErrors && '--ignore-migration-errors',
+    skipCheckpoint && '--no-checkpoint',
   ]
   return ['skein deploy', ...flags.filter(Boolean), 'compose.yaml'].join(' ')
 }

@@ -7,6 +7,7 @@ import {
 } from '../../../services/format/plan.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { Changes } from '../../parts/changes.tsx'
+import { checkpointLines, takesCheckpoint } from '../../../services/format/checkpoint.ts'
 
 const BADGES = new Map<number, readonly [word: string, look: string]>([
   [StackChange.KEEP, ['unchanged', '']],
@@ -34,11 +35,16 @@ export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
   return (
     <div class="stack-plan">
       <h3>{changes.some(isChange) ? 'Planned changes' : 'No changes'}</h3>
-      <Steps steps={[...listed]} />
+      <Steps steps={[...listed]} hasCheckpoint={takesCheckpoint(plan.checkpoint)} />
       {kept > 0 && <p class="soft">{kept} unchanged</p>}
       {paths.map(({ name, location }) => (
         <p key={name}>
           <code>{name}</code> <span class="soft">{location}</span>
+        </p>
+      ))}
+      {checkpointLines(plan.checkpoint).map((line, at) => (
+        <p key={line} class={at === 0 ? '' : 'soft'}>
+          {line}
         </p>
       ))}
       <Warnings texts={caused} />
@@ -63,7 +69,13 @@ function Warnings({ texts }: { readonly texts: readonly string[] }) {
   )
 }
 
-function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
+function Steps({
+  steps,
+  hasCheckpoint,
+}: {
+  readonly steps: readonly StackStep[]
+  readonly hasCheckpoint: boolean
+}) {
   if (steps.length === 0) return null
   return (
     <ul>
@@ -76,7 +88,7 @@ function Steps({ steps }: { readonly steps: readonly StackStep[] }) {
               {kind} <b>{name}</b> <span class={`badge ${look}`}>{word}</span>
               {replacesTasks && <span class="soft"> tasks will be replaced</span>}
             </p>
-            {effectLines(step).map(line => (
+            {effectLines(step, hasCheckpoint).map(line => (
               <p key={line} class="soft">
                 {line}
               </p>

@@ -8,7 +8,11 @@ import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import type { StackView } from './stack-state.tsx'
 
-export function StackActions({ name, services: own }: StackView) {
+export function StackActions({
+  name,
+  services: own,
+  isRollingBack,
+}: StackView & { readonly isRollingBack: boolean | undefined }) {
   const logs = `#${logsPath([STACK_TARGET + name])}`
   const isStopped = own.some(({ service }) => service.stopped)
   return (
@@ -17,7 +21,8 @@ export function StackActions({ name, services: own }: StackView) {
         <LinkButton href={`#/stacks/${name}/edit`} icon={Pencil} isPrimary={!isStopped}>
           Edit
         </LinkButton>
-        {isStopped ? <StartStack name={name} /> : <RestartStack name={name} />}
+        {isStopped && !isRollingBack && <StartStack name={name} />}
+        {!isStopped && <RestartStack name={name} />}
         {own.some(({ service }) => !service.stopped && !service.oneOff) && (
           <StopStack name={name} />
         )}

@@ -21,6 +21,8 @@ import { LinkSection } from '../git/link-section.tsx'
 import { StackVolumes } from '../volumes/volumes.tsx'
 import { StackActions } from './stack-actions.tsx'
 import { StackState, type StackView } from './stack-state.tsx'
+import { Checkpoints, type CheckpointsProps, RunningRollback } from './checkpoints.tsx'
+import { useCheckpoints } from '../../live/checkpoints.ts'
 
 /** The list of deploys already shows most of a linked stack's history. */
 const LINKED_REVISIONS = 2
@@ -50,22 +52,38 @@ export function StackPage({ name }: { readonly name: string }) {
   const found = problems.value.filter(({ stack }) => stack === name)
   const git = useGitLinks(name)
   const hasServices = own.length > 0
+  const { data: list, run: refresh } = useCheckpoints(
+    hasServices ? name : '',
+    own.map(({ service }) => service.meta?.version).join(),
+  )
+  const checkpoints = list && { name, list, refresh }
+  const isRollingBack = list?.checkpoints.some(({ restore }) => restore)
   // A link whose first deploy has not succeeded has no services yet.
   return (
     <Page
       title={name}
       above={[['Stacks', '#/stacks']]}
       lead={hasServices ? <StackState services={own} isCapitalized /> : undefined}
-      actions={hasServices && <StackActions name={name} services={own} />}
+      actions={
+        hasServices && <StackActions name={name} services={own} isRollingBack={isRollingBack} />
+      }
     >
       {found.length > 0 && <ProblemList all={found} />}
+      {checkpoints && <RunningRollback {...checkpoints} />}
       {hasServices && (
         <Section title="Services">
           <Table label="Services" columns={SERVICES} rows={own} />
         </Section>
       )}
       <LinkSection {...git} />
-      {hasServices && <Contents name={name} services={own} isLinked={!!git.links?.length} />}
+      {hasServices && (
+        <Contents
+          name={name}
+          services={own}
+          isLinked={!!git.links?.length}
+          checkpoints={checkpoints}
+        />
+      )}
       {!hasServices && !git.links && <Loading what="the stack" />}
       {!hasServices && git.links?.length === 0 && (
         <Empty
@@ -83,13 +101,24 @@ export function StackPage({ name }: { readonly name: string }) {
   )
 }
 
-function Contents({ name, services: own, isLinked }: StackView & { readonly isLinked: boolean }) {
+interface ContentsProps extends StackView {
+  readonly isLinked: boolean
+  readonly checkpoints: CheckpointsProps | undefined
+}
+
+function Contents({ name, services: own, isLinked, checkpoints }: ContentsProps) {
+  const hasMounts = own.some(({ service }) => service.spec?.task?.container?.mounts.length)
+  const hasData = hasMounts || own.some(({ service }) => service.keptVolumes?.slots.length)
   const routed = own.filter(({ service }) => service.spec?.routes.length).map(({ id }) => id)
   return (
     <>
       {routed.length > 0 && <Domains key={routed.join()} serviceIds={routed} />}
       <StackVolumes stack={name} services={own.map(each => each.name)} />
+      {checkpoints && (hasData || checkpoints.list.checkpoints.length > 0) && (
+        <Checkpoints {...checkpoints} />
+      )}
       <Revisions
+        checkpoints={checkpoints?.list}
         of="stack"
         id={name}
         name={name}

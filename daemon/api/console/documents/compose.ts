@@ -36,6 +36,7 @@ export async function planText(
       avoidEarlierImages: true,
       resolveImage: keepImages ? 'never' : undefined,
       ...(ignoreMigrationErrors && { ignoreMigrationErrors }),
+      ...(input.skipCheckpoint && { checkpoint: false }),
     },
     { queries, warn: warnings => (fileWarnings = warnings) },
   )
