@@ -8,7 +8,7 @@ import type { HostPaths } from '../../runtime/host-paths.ts'
 import type { Barrier } from './barrier.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import { captureVolumes } from './capture/capture.ts'
-import { forEach, type OpenedVolume, type BackupSource } from './capture/source.ts'
+import { forEach, type OpenedVolume, type CaptureSource } from './capture/source.ts'
 import { requireCurrentData } from './moved.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, SET_TAG, withDataIds } from './restic/history.ts'
@@ -130,7 +130,7 @@ async function sourceOf(
   deps: BackupDeps,
   opened: OpenedVolume,
   set: { readonly id: string; readonly atMs: number },
-): Promise<BackupSource> {
+): Promise<CaptureSource> {
   const { volume, order, data } = opened
   const tags = [`volume=${volume}`, `${SET_TAG}${set.id}`, ...historyTags(order, set.atMs)]
   const isSeeded = !data.isHostPath && (await isRecordIncluded(deps, data.path))

@@ -12,7 +12,7 @@ import {
   type FinalPass,
   forEach,
   type SourceRead,
-  type BackupSource,
+  type CaptureSource,
 } from './source.ts'
 
 /**
@@ -48,7 +48,7 @@ interface LiveCapture extends Capture {
 
 export function captureVolumes(
   deps: CaptureDeps,
-  sources: readonly BackupSource[],
+  sources: readonly CaptureSource[],
   options: CaptureOptions,
 ): Promise<Capture> {
   const mayPause = isRequested(sources) || sources.some(({ backup }) => pausesIfNeeded(backup))
@@ -60,7 +60,7 @@ export function captureVolumes(
 
 async function capture(
   deps: CaptureDeps,
-  sources: readonly BackupSource[],
+  sources: readonly CaptureSource[],
   clones: readonly VolumeClone[],
   options: CaptureOptions,
 ): Promise<Capture> {
@@ -102,7 +102,7 @@ async function capture(
 /** @param hasReflinks whether the previous or the next backup may read a clone */
 async function readLive(
   { clock }: CaptureDeps,
-  sources: readonly BackupSource[],
+  sources: readonly CaptureSource[],
   hasReflinks: boolean,
 ): Promise<LiveCapture> {
   const atMs = clock.monotonic()
@@ -145,7 +145,7 @@ async function stagedPass(read: SourceRead): Promise<FinalPass> {
 /** @returns only the pause's duration if the pause failed and the user had not requested it */
 async function runFinalPasses(
   deps: CaptureDeps,
-  sources: readonly BackupSource[],
+  sources: readonly CaptureSource[],
   passes: readonly FinalPass[],
   options: CaptureOptions & { readonly limitMs: number },
 ): Promise<Capture | Pick<Capture, 'pausedMs'>> {
@@ -179,20 +179,20 @@ async function runFinalPasses(
   return { pausedMs }
 }
 
-function isRequested(sources: readonly BackupSource[]): boolean {
+function isRequested(sources: readonly CaptureSource[]): boolean {
   return sources.some(({ backup }) => backup.pause || backup.stop)
 }
 
-function needsPause(torn: readonly BackupSource[]): boolean {
+function needsPause(torn: readonly CaptureSource[]): boolean {
   return torn.some(({ backup }) => pausesIfNeeded(backup))
 }
 
 /** Returns the volumes that have no dump, and whose database has been written since that time. */
 async function tornSources(
   deps: CaptureDeps,
-  sources: readonly BackupSource[],
+  sources: readonly CaptureSource[],
   sinceMs: number,
-): Promise<readonly BackupSource[]> {
+): Promise<readonly CaptureSource[]> {
   const torn = await forEach(
     sources,
     async ({ backup, data }) => backup.before === '' && mayBeTorn(deps, data, sinceMs),

@@ -8,7 +8,7 @@ import { CLONE_PREFIX, type ResticCache } from '../restic/cache.ts'
 import { allFinished } from '../suspension.ts'
 import { requireRsync } from '../transfer.ts'
 import { LONG_MS, runTool } from '../workspace.ts'
-import { type CaptureDeps, type FinalPass, forEach, type BackupSource } from './source.ts'
+import { type CaptureDeps, type FinalPass, forEach, type CaptureSource } from './source.ts'
 
 /** A clone is abandoned if less than this is free, or less than this share of a small disk. */
 const RESERVE_BYTES = 2 ** 30
@@ -24,7 +24,7 @@ const RETRY_MS = 24 * 3_600_000
  */
 export async function withClones<T>(
   deps: CaptureDeps,
-  sources: readonly BackupSource[],
+  sources: readonly CaptureSource[],
   signal: AbortSignal,
   work: (clones: readonly VolumeClone[], signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -46,7 +46,7 @@ export async function withClones<T>(
 export class VolumeClone {
   readonly volume: string
   readonly #deps: CaptureDeps
-  readonly #source: BackupSource
+  readonly #source: CaptureSource
   readonly #cache: ResticCache
   readonly #full: AbortController
   readonly #removed = new AbortController()
@@ -55,7 +55,7 @@ export class VolumeClone {
   /** Stores the time of the last failure, which would probably recur in the next backup. */
   readonly #failureRecord: string
 
-  constructor(deps: CaptureDeps, source: BackupSource, cache: ResticCache, full: AbortController) {
+  constructor(deps: CaptureDeps, source: CaptureSource, cache: ResticCache, full: AbortController) {
     const { path, isHostPath } = source.data
     this.volume = source.volume
     this.#deps = deps

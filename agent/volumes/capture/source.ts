@@ -21,11 +21,11 @@ export interface OpenedVolume {
   readonly knownRepositories: readonly KnownRepository[]
 }
 
-export interface BackupSource extends OpenedVolume {
+export interface CaptureSource extends OpenedVolume {
   readonly options: ReadOptions
 }
 
-export interface SourceRead extends BackupSource {
+export interface SourceRead extends CaptureSource {
   readonly reading: UnverifiedSnapshot
 }
 
