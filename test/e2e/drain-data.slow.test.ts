@@ -1,6 +1,6 @@
 // Goal: a drain takes anonymous and preferred volumes along, and a stack whose data was pruned on
 // its host while it was stopped does not start empty. Edits in a moved directory arrive, and a
-// volume that a new image leaves behind is reported.
+// volume that a new image leaves behind, or hides from a backup, is reported.
 // Method: three lab hosts with real engines. The subtests build on each other.
 import t from 'tap'
 import { ensurePackages } from '../lab/install.ts'
@@ -9,7 +9,7 @@ import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 import { IMAGE, LabProject, sleeper } from './kept-data/project.ts'
 
-await ensurePackages(['rsync'])
+await ensurePackages(['rsync', 'restic'])
 const cluster = await clusterFor(t, 'drain-data', { managers: 1 })
 const [h1, , h3] = cluster.lab.hosts as readonly [Host, Host, Host]
 const skein = (...args: string[]): Promise<string> => cluster.run(h1, ...args)
@@ -117,4 +117,28 @@ await t.test('a deploy names the volume that a new image does not declare', asyn
   t.match(output, /does not declare VOLUME \/srv\/store\/data.*volume \w{64}.*left behind on h1/)
   await skein('stack', 'rollback', 'store')
   t.equal(await store.inside('db', 'cat /srv/store/data/rows'), 'orders')
+})
+
+await t.test('a backup names the data that a VOLUME hides from it', async t => {
+  const books = new LabProject(cluster, h1, 'books')
+  const db = sleeper('node.hostname==h1', { build: '.', volumes: ['data:/srv/books'] })
+  books.write({
+    Dockerfile: `FROM ${IMAGE}\nVOLUME /srv/books/data`,
+    'compose.yml': JSON.stringify({ services: { db }, volumes: { data: {} } }),
+  })
+  await books.deploy()
+  await books.inside('db', 'echo orders > /srv/books/data/rows')
+  const mounts = ['-v', 'ledger:/ledger', '-v', '/ledger/data']
+  const docker = ['docker', '-H', 'unix:///run/skein/skein.sock']
+  await books.run(...docker, 'run', '-d', '--name', 'ledger', ...mounts, IMAGE, 'sleep', '600')
+  const report = (...args: string[]): Promise<string> =>
+    books.run('sh', '-c', '"$@" 2>&1 || true', 'sh', ...cluster.command(...args))
+  for (const [volume, gap] of [
+    ['books_data', 'do not contain /srv/books/data, where service books_db'],
+    ['ledger', 'do not contain /ledger/data, where container ledger'],
+  ] as const) {
+    t.match(await report('volume', 'backup', volume, '--to', `${h1.dir}/backups`), gap)
+    t.match(await report('volume', 'backups', volume), gap)
+    t.match((await report('status')).replaceAll(/\s+/g, ' '), gap)
+  }
 })
