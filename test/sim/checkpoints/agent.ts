@@ -23,6 +23,7 @@ import { type Random, randomBelow } from '../../../runtime/random.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import type { SimEngine } from '../engine.ts'
 import type { Life } from '../time.ts'
+import { nameIn } from './steps.ts'
 import type { Storage } from './storage.ts'
 
 const { Step } = v1.CheckpointOrder
@@ -66,7 +67,7 @@ export class CheckpointAgent {
     stream: AgentFrameStream,
   ): Promise<void> {
     const { clock, storage } = this.#deps
-    const name = Object.entries(Step).find(([, step]) => step === order.step)?.[0]
+    const name = nameIn(Step, order.step)
     await reply(request, stream, async (send, abort) => {
       const { signal } = abort
       const report = (more: Partial<VolumeReport>): void => {
@@ -128,8 +129,10 @@ export class CheckpointAgent {
   }
 
   async #finish(source: CheckpointSource, signal: AbortSignal): Promise<void> {
+    if (this.#deps.storage.finished.has(source.copy)) return
     this.#requireUnused(source)
     await this.#copy([source], signal)
+    this.#deps.storage.finished.add(source.copy)
   }
 
   async #copy(sources: readonly CheckpointSource[], signal: AbortSignal): Promise<void> {

@@ -3,6 +3,7 @@
 // - While any container runs, every volume has its latest write, unless a stored rollback has
 //   replaced all of them. The set-aside data then has those writes.
 // - Only the checkpoint's own release runs on restored data, until the user deploys again.
+// - An automatic restore discards only the writes of tasks that were never ready.
 // - A running daemon leaves no container paused, and only a rollback holds a volume.
 // - A rollback that does not advance says what it is waiting for.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
@@ -12,7 +13,7 @@ import { serviceOf } from '../episode.ts'
 import type { Host } from '../host.ts'
 import { describeReplica, Durations, runningReplicas } from '../promises/observer.ts'
 import { releaseOf } from '../releases/site.ts'
-import { STACK, VOLUMES } from './shop.ts'
+import { isUnready, STACK, VOLUMES } from './shop.ts'
 import type { Contents } from './storage.ts'
 
 const { Cause, State } = v1.Checkpoint
@@ -30,8 +31,11 @@ export class CheckpointChecker {
   readonly #world: World
   readonly #durations = new Durations()
   #latest: Snapshot = VOLUMES.map(() => ({ write: 0, records: 0 }))
+  /** The latest writes of the tasks that can become ready. */
+  #acknowledged = this.#latest
   readonly #instants = new Set([keyOf(this.#latest)])
   readonly #taken = new Map<string, { readonly data: Snapshot; readonly release: string }>()
+  readonly #removed = new Set<string>()
   /** The release that was deployed before the current transaction. */
   #release = ''
   #restoredRelease: string | undefined
@@ -50,6 +54,11 @@ export class CheckpointChecker {
   /** Called before the user deploys another release. */
   deploying(): void {
     this.#restoredRelease = undefined
+  }
+
+  /** Called before the user removes set-aside data. */
+  removing({ id }: Checkpoint): void {
+    this.#removed.add(id)
   }
 
   changed(change: StoreChange): void {
@@ -88,7 +97,7 @@ export class CheckpointChecker {
   }
 
   #ready(checkpoint: Checkpoint): void {
-    const data = this.#copiesOf(checkpoint)
+    const data = this.#copiesOf(checkpoint, this.#latest)
     this.stats.checkpoints += 1
     this.#taken.set(checkpoint.id, { data, release: this.#release })
     if (!this.#instants.has(keyOf(data)))
@@ -96,21 +105,30 @@ export class CheckpointChecker {
   }
 
   #restored(setAside: Checkpoint): void {
-    const [aside, restored] = [this.#copiesOf(setAside), this.#taken.get(setAside.replacedBy)]
+    const aside = this.#copiesOf(setAside, this.#latest)
+    const restored = this.#taken.get(setAside.replacedBy)
     this.stats.rollbacks += 1
     this.#taken.set(setAside.id, { data: aside, release: this.#release })
     this.#expect('the set-aside data', aside, this.#latest)
-    this.#latest = restored?.data ?? []
-    this.#restoredRelease = restored?.release
+    if (setAside.serviceId === '') {
+      this.#acknowledged = restored?.data ?? []
+      this.#restoredRelease = restored?.release
+    }
+    this.#latest = this.#acknowledged
+    this.#instants.add(keyOf(this.#latest))
     this.#expect('the restored data', this.#live(), this.#latest)
   }
 
   /** Like a row for an uploaded file, a record is written only after that of the previous volume. */
   #write(): void {
-    for (const replica of runningReplicas(this.#world)) {
+    const replicas = runningReplicas(this.#world)
+    const restoredId = this.stack?.checkpoints.find(({ restore }) => restore)?.serviceId
+    for (const replica of replicas) {
       const { task } = replica
       if (this.#lost.has(task.id)) continue
-      this.#expect(`the data under ${describeReplica(replica)}`, this.#live(), this.#latest)
+      const isUnaffected = restoredId && restoredId !== task.serviceId
+      if (!isUnaffected)
+        this.#expect(`the data under ${describeReplica(replica)}`, this.#live(), this.#latest)
       if (releaseOf(task) !== (this.#restoredRelease ?? releaseOf(task)))
         this.#fail(
           `${describeReplica(replica)} runs ${releaseOf(task)} on the restored data of ${this.#restoredRelease}`,
@@ -123,7 +141,11 @@ export class CheckpointChecker {
       const records = this.#latest[at]?.records ?? 0
       const available = at === 0 ? records + 1 : (this.#latest[at - 1]?.records ?? 0)
       if (writer?.state !== 'running' || available === records) continue
-      const contents = { write: ++this.stats.writes, records: available }
+      const isMigration = replicas.some(
+        ({ task }) => isUnready(task) && storage.mounts(task.id, name),
+      )
+      const contents = { write: ++this.stats.writes, records: isMigration ? records : available }
+      if (!isMigration) this.#acknowledged = this.#acknowledged.with(at, contents)
       storage.write(name, contents)
       this.#latest = this.#latest.with(at, contents)
       this.#instants.add(keyOf(this.#latest))
@@ -139,8 +161,8 @@ export class CheckpointChecker {
     for (const checkpoint of this.stack?.checkpoints ?? []) {
       const { id, restore } = checkpoint
       const taken = this.#taken.get(id)
-      if (taken && !restore)
-        this.#expect(`checkpoint ${id}`, this.#copiesOf(checkpoint), taken.data)
+      if (taken && !restore && !this.#removed.has(id))
+        this.#expect(`checkpoint ${id}`, this.#copiesOf(checkpoint, taken.data), taken.data)
       if (restore?.problem === '' && world.leader())
         this.#limit(`phase ${restore.phase} of ${id} waits without a reason`, SILENCE_LIMIT_SECONDS)
     }
@@ -159,9 +181,13 @@ export class CheckpointChecker {
     return VOLUMES.map(({ name, nodeId }) => this.#host(nodeId).storage.read(name))
   }
 
-  #copiesOf({ data }: Checkpoint): Snapshot {
-    return VOLUMES.map(({ name, nodeId }) =>
-      this.#host(nodeId).storage.read(data.find(({ volume }) => volume === name)?.copy ?? ''),
+  /** @param others has the volumes of other services, if the checkpoint is of one service */
+  #copiesOf({ data, serviceId }: Checkpoint, others: Snapshot): Snapshot {
+    const owner = this.#world.invariants.services.get(serviceId)?.spec?.annotations?.name
+    return VOLUMES.map(({ name, nodeId, service }, at) =>
+      owner && owner !== `${STACK}_${service}`
+        ? others[at]
+        : this.#host(nodeId).storage.read(data.find(({ volume }) => volume === name)?.copy ?? ''),
     )
   }
 

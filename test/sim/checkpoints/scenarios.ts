@@ -1,19 +1,25 @@
 // Scenarios in which a stack under load is released, rolled back with its data, and rolled forward
 // again. checker.ts has the rules.
+import { type Service, v1 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { KEEP_DEFAULT } from '../../../services/model/checkpoint.ts'
+import { isSetAside, KEEP_DEFAULT } from '../../../services/model/checkpoint.ts'
 import { ORDER_LIMIT_MS } from '../../../services/model/stack-order.ts'
+import { unsettled } from '../calm.ts'
 import type { World } from '../cluster.ts'
+import { serviceOf } from '../episode.ts'
 import type { Host } from '../host.ts'
+import { runningReplicas } from '../promises/observer.ts'
 import { runScripts } from '../releases/site.ts'
 import type { Scenario, Stage } from '../scenarios/stage.ts'
 import { CheckpointChecker } from './checker.ts'
-import { DATABASE_NODE, Shop, VOLUMES } from './shop.ts'
+import { DATABASE_NODE, isUnready, Shop, STACK, VOLUMES } from './shop.ts'
 import { Steps } from './steps.ts'
 
-const OPERATIONS = ['take', 'cancel', 'roll back', 'roll forward'] as const
-/** Each round leaves set-aside data behind, of which a stack may have 16. */
-const ROUNDS_MAX = 16
+const { Stage: AutoStage } = v1.AutoRestore
+
+const OPERATIONS = ['take', 'cancel', 'roll back', 'roll forward']
+const AUTOMATIC = 'restore automatically'
+const ROUNDS_MAX = 30
 const STORM_ROUNDS = 2
 /** Longer than the checker's limits, and than the time after which a node is DOWN. */
 const LONG_MS = 35_000
@@ -32,19 +38,27 @@ const killAgent: Fault = (_world, host) => host.kill()
 const cutPower: Fault = (_world, host) => host.cutPower()
 const isolate: Fault = (world, host) => world.isolate(host)
 
+const PLANS = {
+  leaderKilled: { victim: 'leader', fault: killAgent },
+  leaderIsolated: { victim: 'leader', fault: isolate },
+  agentKilled: { victim: 'node', fault: killAgent },
+  powerCut: { victim: 'node', fault: cutPower },
+  nodeIsolated: { victim: 'node', fault: isolate },
+} satisfies Record<string, FaultPlan>
+
 class Rehearsal {
   readonly stats: Record<string, number> = {}
   readonly checker: CheckpointChecker
   readonly shop: Shop
   readonly steps: Steps
   readonly #stage: Stage
-  readonly #plan: FaultPlan | undefined
+  readonly #plans: readonly FaultPlan[]
   #outage: Promise<void> | undefined
   #victim: Host | undefined
 
-  constructor(stage: Stage, plan?: FaultPlan) {
+  constructor(stage: Stage, plans: readonly FaultPlan[]) {
     this.#stage = stage
-    this.#plan = plan
+    this.#plans = plans
     this.checker = new CheckpointChecker(stage.world)
     this.shop = new Shop(stage.world, () => this.checker.deploying())
     this.steps = new Steps(stage.world)
@@ -67,28 +81,65 @@ class Rehearsal {
       await this.#run('roll forward', () => shop.rollBack(setAside))
   }
 
-  async #run(operation: (typeof OPERATIONS)[number], work: () => Promise<string>): Promise<string> {
+  /** Releases a database that is never ready. Its data must return, unless its node has failed. */
+  async failAndRestore(): Promise<void> {
+    const { shop, checker } = this
+    const database = (): Service | undefined => serviceOf(this.#stage.world, `${STACK}_db`)
+    await this.#run(AUTOMATIC, async () => {
+      await shop.release('unready')
+      const stage = (): number | undefined => database()?.autoRestore?.stage
+      await shop.until('the restore has ended', () => (stage() ?? Infinity) > AutoStage.RESTORING)
+      if (stage() !== AutoStage.RESTORED)
+        shop.errors.push(database()?.autoRestore?.problem ?? 'the protection has ended')
+      else
+        await shop.until('the old database is back', () =>
+          runningReplicas(this.#stage.world).some(
+            ({ task }) => task.serviceId === database()?.id && !isUnready(task),
+          ),
+        )
+      return ''
+    })
+    for (const setAside of checker.stack?.checkpoints.filter(isSetAside) ?? []) {
+      checker.removing(setAside)
+      for (const data of setAside.data) await shop.removeVolume(data)
+    }
+    if (database()?.autoRestore?.stage !== AutoStage.RESTORED) await this.releaseChecked()
+  }
+
+  async releaseChecked(): Promise<void> {
+    this.shop.hasHealthCheck = true
+    await this.shop.release('good')
+    await this.shop.running()
+    await this.shop.until('the release has succeeded', () => !unsettled(this.#stage.world))
+  }
+
+  async #run(operation: string, work: () => Promise<string>): Promise<string> {
     const { shop } = this
     this.#stage.world.trace(`user: ${operation}`)
     shop.errors.length = 0
     this.#victim = undefined
     const result = await this.steps.run(operation, (...at) => this.#strike(...at), work)
     await this.#outage
-    await shop.running()
+    if (operation !== AUTOMATIC) await shop.running()
     const error = shop.errors.find(each => !/^a call failed|was cancelled$/.test(each))
     if (error) this.#count('operations that were repeated')
-    if (error && this.#plan && !VOLUMES.some(({ nodeId }) => nodeId === this.#victim?.id))
+    if (
+      error &&
+      this.#plans.length > 0 &&
+      !VOLUMES.some(({ nodeId }) => nodeId === this.#victim?.id)
+    )
       throw new Error(`${operation} failed although all nodes with data were well: ${error}`)
     return result
   }
 
   #strike(step: string, host?: Host): void {
-    if (!this.#plan) return
+    if (this.#plans.length === 0) return
     const { world, nemesis } = this.#stage
     const { nodeId } = world.pick(VOLUMES)
     const node = host ?? (world.hosts.find(({ id }) => id === nodeId) as Host)
-    this.#victim = (this.#plan.victim === 'leader' && world.leader()) || node
-    this.#plan.fault(world, this.#victim)
+    const { victim, fault } = world.pick(this.#plans)
+    this.#victim = (victim === 'leader' && world.leader()) || node
+    fault(world, this.#victim)
     const outageMs = world.pick(OUTAGES_MS)
     world.trace(`nemesis: ${this.#victim.id} fails for ${outageMs} ms after ${step}`)
     this.#count('faults')
@@ -103,13 +154,13 @@ class Rehearsal {
 
 function scenario(
   script: (rehearsal: Rehearsal, stage: Stage) => Promise<void>,
-  plan?: FaultPlan,
+  plans: readonly FaultPlan[] = [],
 ): Scenario {
   return {
     traits: { hasCheckpoints: true, hasSmallSpecs: true },
     async play(stage) {
       const { world, nemesis } = stage
-      const rehearsal = new Rehearsal(stage, plan)
+      const rehearsal = new Rehearsal(stage, plans)
       const { shop, checker, stats } = rehearsal
       const play = async (): Promise<void> => {
         await shop.release('good')
@@ -129,17 +180,19 @@ function scenario(
   }
 }
 
-function atEachStep(victim: FaultPlan['victim'], fault: Fault): Scenario {
-  const rounds = async (rehearsal: Rehearsal): Promise<void> => {
-    for (let round = 1; ; round++) {
-      const left = OPERATIONS.filter(operation => rehearsal.steps.hasLeft(operation))
-      if (left.length === 0) return
-      if (round > ROUNDS_MAX)
-        throw new Error(`scenario: did not reach all steps of: ${left.join()}`)
-      await rehearsal.round()
-    }
+async function untilAllSteps(
+  { steps }: Rehearsal,
+  operations: readonly string[],
+  round: () => Promise<void>,
+): Promise<void> {
+  for (let rounds = 0; operations.some(operation => steps.hasLeft(operation)); rounds++) {
+    if (rounds === ROUNDS_MAX) throw new Error('scenario: some steps were not reached again')
+    await round()
   }
-  return scenario(rounds, { victim, fault })
+}
+
+function atEachStep(plan: FaultPlan): Scenario {
+  return scenario(each => untilAllSteps(each, OPERATIONS, () => each.round()), [plan])
 }
 
 /** Scenario: the faults that a time limit or a restart has to deal with. */
@@ -173,11 +226,15 @@ export const CHECKPOINTS = {
     await rehearsal.round()
     for (let count = 0; count < KEEP_DEFAULT + 1; count++) await rehearsal.shop.release('good')
   }),
-  'checkpoints-leader-killed': atEachStep('leader', killAgent),
-  'checkpoints-leader-isolated': atEachStep('leader', isolate),
-  'checkpoints-agent-killed': atEachStep('node', killAgent),
-  'checkpoints-power-cut': atEachStep('node', cutPower),
-  'checkpoints-node-isolated': atEachStep('node', isolate),
+  'checkpoints-leader-killed': atEachStep(PLANS.leaderKilled),
+  'checkpoints-leader-isolated': atEachStep(PLANS.leaderIsolated),
+  'checkpoints-agent-killed': atEachStep(PLANS.agentKilled),
+  'checkpoints-power-cut': atEachStep(PLANS.powerCut),
+  'checkpoints-node-isolated': atEachStep(PLANS.nodeIsolated),
+  'checkpoints-automatic': scenario(async rehearsal => {
+    await rehearsal.releaseChecked()
+    await untilAllSteps(rehearsal, [AUTOMATIC], () => rehearsal.failAndRestore())
+  }, Object.values(PLANS)),
   'checkpoints-outages': scenario(outages),
   /** Scenario: the operations run during the storm's random faults. */
   'checkpoints-storm': scenario(async (rehearsal, { world, nemesis }) => {

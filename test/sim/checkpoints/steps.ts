@@ -7,8 +7,11 @@ import type { Host } from '../host.ts'
 /** @param host where the step happened, unless it is a change of the store */
 type StepListener = (step: string, host?: Host) => void
 
-/** Until this step, a rollback that is cancelled is like any other. */
-const FIRST_STEPS: Readonly<Record<string, string>> = { cancel: 'REVERTING is stored' }
+/** Until these steps, an operation is like one of the others. */
+const FIRST_STEPS: Readonly<Record<string, string>> = {
+  cancel: 'REVERTING is stored',
+  'restore automatically': 'REPLACEMENT is TAKING',
+}
 
 export class Steps {
   readonly #listeners = new Set<StepListener>()
@@ -23,6 +26,11 @@ export class Steps {
   }
 
   changed(change: StoreChange): void {
+    if (change.kind === 'service') {
+      const stage = change.after?.autoRestore?.stage
+      if (stage !== undefined && stage !== change.before?.autoRestore?.stage)
+        this.#reached(`the service is ${nameIn(v1.AutoRestore.Stage, stage)}`)
+    }
     if (change.kind !== 'stack') return
     const before = new Map(change.before?.checkpoints.map(each => [each.id, stateOf(each)]))
     for (const checkpoint of change.after?.checkpoints ?? [])
@@ -77,8 +85,10 @@ export class Steps {
 }
 
 function stateOf({ state, cause, restore }: Checkpoint): string {
-  const nameIn = (names: object, value: number): string =>
-    Object.entries(names).find(([, each]) => each === value)?.[0] ?? ''
   if (restore) return `${nameIn(v1.CheckpointRestore.Phase, restore.phase)} is stored`
   return `${nameIn(v1.Checkpoint.Cause, cause)} is ${nameIn(v1.Checkpoint.State, state)}`
+}
+
+export function nameIn(names: object, value: number): string {
+  return Object.entries(names).find(([, each]) => each === value)?.[0] ?? ''
 }
