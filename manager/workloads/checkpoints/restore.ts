@@ -26,7 +26,7 @@ export interface Restoring {
   readonly restore: CheckpointRestore
 }
 
-export type RestoreStep =
+export type CheckpointRestoreStep =
   | { readonly do: 'hold' | 'begin exchange' | 'commit' }
   | { readonly do: 'wait'; readonly problem: string }
   /** Sends the phase's order to the nodes. */
@@ -38,7 +38,7 @@ export function nextRestoreStep(
   tx: ReadTx,
   restoring: Restoring,
   finished: ReadonlySet<string>,
-): RestoreStep {
+): CheckpointRestoreStep {
   const { stack, checkpoint, restore } = restoring
   if (restore.phase === Phase.STOPPING) {
     const lost = restore.targets.filter(({ nodeId }) => isLostNode(tx.get('node', nodeId)))

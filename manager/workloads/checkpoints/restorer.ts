@@ -15,7 +15,7 @@ import {
   nextRestoreStep,
   recordAbandoned,
   recordExchanged,
-  type RestoreStep,
+  type CheckpointRestoreStep,
   type Restoring,
   updateRestore,
 } from './restore.ts'
@@ -70,7 +70,7 @@ export class CheckpointRestorer {
     return operations
   }
 
-  #nextStep(tx: ReadTx, restoring: Restoring): RestoreStep {
+  #nextStep(tx: ReadTx, restoring: Restoring): CheckpointRestoreStep {
     return nextRestoreStep(tx, restoring, this.#progressOf(restoring).finished)
   }
 
@@ -101,7 +101,7 @@ export class CheckpointRestorer {
     })
   }
 
-  #write(tx: Tx, restoring: Restoring, step: RestoreStep): void {
+  #write(tx: Tx, restoring: Restoring, step: CheckpointRestoreStep): void {
     const { clock, random } = this.#deps
     const { stack, restore } = restoring
     const context = { nowMs: clock.now(), newId: (): string => newId(random) }

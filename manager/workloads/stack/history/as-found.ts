@@ -1,4 +1,4 @@
-// A checkpoint is restored together with a revision, so that revision has to be what ran on the data.
+// A checkpoint is restored together with a revision, which has to be the code that ran on the data.
 import type { Stack, StackContent } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
@@ -11,8 +11,8 @@ import { revisionsOf, servicesOf } from '../../revisions/stacks.ts'
 import { contentOf, recordStackRevision, type RevisionMetadata } from './revisions.ts'
 
 /**
- * Adds a revision if commands such as `service update` have changed the stack since its last deploy.
- * Such a revision counts as successful, so none is added for changes that have not worked.
+ * Adds a revision if commands such as `service update` have changed the stack since its last
+ * deploy. Such a revision counts as successful, so none is added for changes that have not worked.
  */
 export function recordAsFound(
   tx: Tx,
