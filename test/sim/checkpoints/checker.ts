@@ -119,7 +119,7 @@ export class CheckpointChecker {
     this.#expect('the restored data', this.#live(), this.#latest)
   }
 
-  /** Like a row for an uploaded file, a record is written only after that of the previous volume. */
+  /** As with a file and its row, a record is written only after that of the previous volume. */
   #write(): void {
     const replicas = runningReplicas(this.#world)
     const restoredId = this.stack?.checkpoints.find(({ restore }) => restore)?.serviceId

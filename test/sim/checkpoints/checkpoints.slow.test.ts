@@ -1,5 +1,5 @@
-// Goal: checkpoints and rollbacks with data keep checker.ts's rules, whatever fails at whichever step.
-// Method: run one seed of each scenario. The seed chooses the host and the length of each outage, so
+// Goal: checkpoints and rollbacks with data keep checker.ts's rules, whatever fails at any step.
+// Method: run one seed of each scenario. The seed chooses the host and length of each outage, so
 // after a change, also run: npm run sim -- --scenario checkpoints-power-cut --seeds 10
 import t from 'tap'
 import { withBundle } from '../bundle.ts'

@@ -170,7 +170,7 @@ function scenario(
       }
       await runScripts(world, [play()])
       await stage.settle()
-      // A deletion that has failed is repeated after the next inventory, with which a leader begins.
+      // A deletion that has failed is repeated after an inventory, with which a leader begins.
       if (checker.leak()) nemesis.transfer()
       await world.run(SWEEP_MS, () => !checker.leak())
       const leak = checker.leak()

@@ -1,4 +1,4 @@
-// A stack with volumes on three hosts, one of them a manager, and the calls that the CLI makes for it.
+// A stack with volumes on three hosts, one of them a manager, and the CLI's calls for it.
 import { make } from '../../../proto/codec.ts'
 import {
   type Checkpoint,

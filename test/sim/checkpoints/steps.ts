@@ -51,7 +51,7 @@ export class Steps {
     })
   }
 
-  /** Runs an operation. The first run has no fault, and each further one has one at the next step. */
+  /** Runs an operation, first without a fault, and then each time with one at the next step. */
   async run<T>(operation: string, strike: StepListener, work: () => Promise<T>): Promise<T> {
     const left = this.#left.get(operation)
     if (!left) {
