@@ -67,7 +67,8 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
     'the containers that mount this data are paused briefly',
     omitted,
     ...automaticServices.map(
-      name => `if ${name} fails before it is ready, it is undone automatically, with its data`,
+      name =>
+        `if ${name} fails before it is ready, it is undone automatically, with its data but not that of other services`,
     ),
   ]
 }

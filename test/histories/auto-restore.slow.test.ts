@@ -425,3 +425,11 @@ for (const waitsFor of ['its exchange', 'a task'])
     t.same([store.data(), store.records(), store.seenByOld], ['damaged', [], []])
     t.match((await cluster.skein('status')).output, /there is no copy to restore/)
   })
+
+t.test('another attempt with the failed image takes a checkpoint too', async t => {
+  const store = await aStore(t)
+  await store.deploy('crashes')
+  const { output } = await store.deploy('crashes')
+  t.match(output, /Took checkpoint[^]*a failure is undone with its data[^]*--with-data app/)
+  expectRestored(t, store)
+})

@@ -46,7 +46,13 @@ export function planAutoRestores(
     const service = isUnbuilt ? withUnbuiltImage(tx, old, staged, declared.nowMs) : staged
     const image = service.spec?.task
     const isReturn = isProtected(service) && hasWorkingImage(service, image)
-    if (isReturn || hasSameImage(old.spec?.task, image)) continue
+    if (isReturn) continue
+    if (hasSameImage(old.spec?.task, image)) {
+      // Another attempt with the same image keeps the protection of the first.
+      if (isProtected(service) || service.autoRestore?.stage === Stage.RESTORED)
+        describe(name, plan)
+      continue
+    }
     const isTaken = checkpoint?.action === v1.CheckpointPlan.Action.TAKE
     if (!isTaken || !qualifies(tx, stack, service, plan)) {
       // A restore that has begun is finished, because the failed release has run on the data.

@@ -8,9 +8,11 @@ import { nameOf } from '../../../../services/model/object-names.ts'
 import { hasHookBefore } from '../../../../services/model/pre-start.ts'
 import { hasSameImage, hasSameTasks } from '../../../../services/model/same-tasks.ts'
 import { isJob } from '../../../../services/model/service.ts'
+import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { stackData } from '../../checkpoints/coverage.ts'
 import { newestRevision, withNodeNames } from '../../checkpoints/records.ts'
+import { runningTasks } from '../effects/order.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 
@@ -62,12 +64,20 @@ function newCode(tx: ReadTx, { declared, before, specs }: StackComparison): read
     if (!after?.spec) return []
     const { spec } = after
     const hasNewImage =
-      !hasSameImage(old?.spec?.task, spec.task) || declared.pendingBuilds?.has(nameOf(after))
+      !hasSameImage(old?.spec?.task, spec.task) ||
+      declared.pendingBuilds?.has(nameOf(after)) ||
+      (old !== undefined && retriesImage(tx, old, after))
     const isOneShot = migrations.has(nameOf(after)) || (isJob(spec) && !spec.schedule)
     const mayMigrate = isOneShot || hasHookBefore(spec) || Boolean(spec.rollout?.after)
     const runsMigration = mayMigrate && (hasNewImage || !hasSameTasks(old?.spec, spec))
     return hasNewImage || runsMigration ? { before: old, after, runsMigration } : []
   })
+}
+
+/** After a fallback, the spec still has the failed image, but another one runs on the data. */
+function retriesImage(tx: ReadTx, old: Service, { spec }: Service): boolean {
+  if (!hasFailedRevision(old)) return false
+  return runningTasks(tx, old).some(task => !hasSameImage(task.spec, spec?.task))
 }
 
 /** Any new image may migrate a database over the network, but saying so in every plan is noise. */
