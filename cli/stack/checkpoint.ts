@@ -77,9 +77,22 @@ export function takenText(checkpoint: Checkpoint): string {
   return `Took checkpoint ${shortCheckpointId(id)} of revision ${revision} (${sizeText(checkpoint)}, paused for ${elapsedText(pausedMs)})`
 }
 
-/** Adds the way back to the failure of a deploy that has taken a checkpoint. */
-export function withDataRollback(error: unknown, stack: string): unknown {
+/**
+ * Adds the way back to the failure of a deploy that has taken a checkpoint, or that was meant to
+ * repair a failed release which has one.
+ */
+export async function withDataRollback(
+  error: unknown,
+  { control }: Api,
+  stack: string,
+  plan: CheckpointPlan | null | undefined,
+): Promise<unknown> {
   if (!(error instanceof Failure) || error.exit === Exit.INTERRUPTED) return error
+  if (!plan?.checkpointId) {
+    // The deploy's own failure matters more than one of this call.
+    const listed = await control.listCheckpoints({ name: stack }).catch(() => undefined)
+    if (!listed || !Object.values(listed.undoIds).includes(listed.defaultId)) return error
+  }
   const { message, why, next, exit, cause } = error
   return new Failure(message, { why, next: [dataRollbackAdvice(stack), ...next], exit, cause })
 }

@@ -57,7 +57,7 @@ export async function rollBackWithData(
   if (!setAsideId) throw unsupported()
   const aside = shortCheckpointId(setAsideId)
   const afterwards = linesText([
-    `The replaced data is set aside as checkpoint ${aside}.`,
+    `The replaced data is set aside as checkpoint ${aside}, and uses disk space until you delete it.`,
     `  To undo this rollback: skein stack rollback --checkpoint ${aside} ${stack}`,
     `  To delete that data:   skein stack checkpoint --remove ${aside} ${stack}`,
   ])

@@ -51,6 +51,7 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   const command = advised(failed.output, 'with its data, run:')
   const unconfirmed = await cluster.skein(...command)
   t.match(unconfirmed.output, /discards everything written since .* ago\) to:\n {2}app_db on n2\n/)
+  t.match(unconfirmed.output, 'a failure is not undone (no revision to fall back to)')
   t.match(unconfirmed, { exit: Exit.FAILED, output: /no terminal/ })
   t.equal((await cluster.skein(...command, '--dry-run', '--yes')).exit, 0)
   const marked = await cluster.skein(...command, '--yes', '--fail-on', 'interruption')
@@ -71,6 +72,17 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   t.same([shop.read(), shop.images()], [all('two'), ['site:2', 'store:1']])
   const removed = await cluster.skein('stack', 'rm', STACK)
   t.match(removed.output, /set aside is kept; to delete it, run: skein volume rm app_db\S+ /)
+})
+
+t.test('a failed repair without a new image prints the rollback with data too', async t => {
+  const shop = await aShop(t)
+  await shop.cluster.run(WATCHED_MS)
+  crashOn(shop, 'site:2')
+  await shop.cluster.deploy(withKey(2))
+  const { exit, output } = await shop.cluster.deploy(withKey(2))
+  t.equal(exit, Exit.PAUSED)
+  t.notMatch(output, 'Took checkpoint')
+  t.same(advised(output, 'its data, run:'), ['stack', 'rollback', '--with-data', STACK])
 })
 
 t.test('an atomic deploy that is rolled back prints the rollback with data', async t => {

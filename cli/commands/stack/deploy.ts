@@ -166,7 +166,7 @@ export async function deploy(
       dryRun || atomic || response.revision === 1
         ? error
         : withChangedFiles(error, stack, [...new Set(changed)])
-    throw response.checkpoint?.checkpointId ? withDataRollback(failure, stack) : failure
+    throw dryRun ? failure : await withDataRollback(failure, api, stack, response.checkpoint)
   }
 }
 

@@ -22,12 +22,15 @@ export function checkpointBeforeFailure(tx: ReadTx, service: Service): Checkpoin
   const [stack] = tx.byName('stack', stackOf(service) ?? '')
   if (!stack || stack.checkpoints.length === 0) return undefined
   const revisions = revisionsOf(tx, stack.id)
-  const isSettled = (each: Revision): boolean => hasSucceeded(each) || !!each.restoredCheckpointId
-  const failed = revisions.slice(revisions.findLastIndex(isSettled) + 1)
   const isAffected = ({ outcome, meta }: Revision): boolean =>
     // A later update of the service has nothing to do with a deploy whose spec worked.
     (service.watch?.workingVersion ?? 0) < (meta?.specVersion ?? 0) &&
     (outcome?.services.some(({ name }) => name === nameOf(service)) ?? false)
+  // A deploy that only resumes a failed update may count as a success before its task fails again.
+  const hasWorked = (each: Revision): boolean =>
+    hasSucceeded(each) && !(hasFailedRevision(service) && isAffected(each))
+  const isSettled = (each: Revision): boolean => hasWorked(each) || !!each.restoredCheckpointId
+  const failed = revisions.slice(revisions.findLastIndex(isSettled) + 1)
   if (!failed.some(isAffected)) return undefined
   return failed.map(each => checkpointBefore(tx, stack, each)).findLast(Boolean)
 }

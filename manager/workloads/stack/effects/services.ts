@@ -60,6 +60,8 @@ export function addServiceEffects(
     const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
     const { order, orderReason } = step.effects ?? own
     const requested = requests.get(subject.name)
+    // A rollback with data restarts every service, and never falls back to the newer code.
+    const isRestored = old && declared.restoredCheckpointId !== undefined
     const effects = {
       ...own,
       order,
@@ -68,6 +70,8 @@ export function addServiceEffects(
           ? orderSource(requested, service.spec, declared.isRollback)
           : orderReason,
       interrupts: own.interrupts || isMarked,
+      ...(isRestored && { onFailure: OnFailure.NO_WORKING_REVISION }),
+      ...(isRestored && order === Order.NO_RESTART && { order: Order.START }),
       ...(isAtomic && { onFailure: OnFailure.STACK_ROLLS_BACK }),
       ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
     }
