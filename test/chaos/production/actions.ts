@@ -30,6 +30,12 @@ import {
   scaleDatabase,
 } from './replacement-actions.ts'
 import type { Site } from './site.ts'
+import {
+  backUpStack,
+  deployWithCheckpoint,
+  restoreStack,
+  undoRelease,
+} from './stack-data-actions.ts'
 import { type Team, WAIT } from './team.ts'
 
 export interface StepContext {
@@ -155,6 +161,9 @@ const HANDLERS: {
       await perform({ do: 'edit', app: app.id, from: 'laptop', part }, context)
     return rollBack(context, target)
   },
+
+  'deploy-with-checkpoint': deployWithCheckpoint,
+  'undo-release': undoRelease,
 
   async restart({ team, episode, app, oracle }, { via }) {
     episode.changed.add(app.id)
@@ -299,6 +308,9 @@ const HANDLERS: {
     const backup = (await oracle.checkBackups(app, volume)).at(snapshot === 'newest' ? 0 : -1)
     return backup !== undefined && restore(context, backup, `--snapshot ${backup.id}`)
   },
+
+  'back-up-stack': backUpStack,
+  'restore-stack': restoreStack,
 
   'add-destination': addDestination,
 

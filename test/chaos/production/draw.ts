@@ -65,6 +65,9 @@ const PARAMETERS: {
   },
   'sync-commit': () => ({}),
   'roll-back': () => ({}),
+  'deploy-with-checkpoint': app => hasVolume(app) && {},
+  // The shop's web application has no data, but its database does.
+  'undo-release': app => app.program === 'web' && (hasVolume(app) || app.stack === 'shop') && {},
   restart: (_, choose) => ({ via: choose('cli', 'console') }),
   'restart-stack': () => ({}),
   'stop-and-start': (_, choose) => ({ by: choose('start', 'start', 'deploy') }),
@@ -97,11 +100,20 @@ const PARAMETERS: {
   move: app => hasVolume(app) && {},
   'back-up': app => hasVolume(app) && {},
   restore: (app, choose) => hasVolume(app) && { snapshot: choose('oldest', 'newest') },
+  'back-up-stack': app => hasVolume(app) && {},
+  'restore-stack': app => hasVolume(app) && {},
   'add-destination': app => hasVolume(app) && {},
   'restore-at': (app, choose) => hasVolume(app) && { from: choose('cluster', 'offsite') },
 }
 export const ACTIONS = Object.keys(PARAMETERS) as readonly Action['do'][]
-export const BACKUP_ACTIONS = ['back-up', 'restore', 'add-destination', 'restore-at'] as const
+export const BACKUP_ACTIONS = [
+  'back-up',
+  'restore',
+  'back-up-stack',
+  'restore-stack',
+  'add-destination',
+  'restore-at',
+] as const
 
 /** Every kind of step is drawn once before any is repeated. */
 export function drawPlan({ seed, steps: count, only }: DrawOptions): Plan {

@@ -59,6 +59,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   push: { part, crashes: 'boolean' },
   'sync-commit': {},
   'roll-back': {},
+  'deploy-with-checkpoint': {},
+  'undo-release': {},
   restart: { via: ['cli', 'console'] },
   'restart-stack': {},
   'stop-and-start': { by: ['start', 'deploy'] },
@@ -90,6 +92,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   move: {},
   'back-up': {},
   restore: { snapshot: ['oldest', 'newest'] },
+  'back-up-stack': {},
+  'restore-stack': {},
   'add-destination': {},
   'restore-at': { from: ['cluster', 'offsite'] },
 }

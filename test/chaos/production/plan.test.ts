@@ -18,12 +18,14 @@ t.test('a seed determines the plan, which includes every action and fault', asyn
 })
 
 t.test('--only backups draws every backup action', async t => {
-  const { steps } = planOf(3, { steps: '4', only: 'backups' })
+  const { steps } = planOf(3, { steps: '6', only: 'backups' })
   t.strictSame(steps.map(step => step.do).toSorted(), [
     'add-destination',
     'back-up',
+    'back-up-stack',
     'restore',
     'restore-at',
+    'restore-stack',
   ])
 })
 

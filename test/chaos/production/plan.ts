@@ -78,6 +78,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'push'; readonly part: Part; readonly crashes: boolean }
   | { readonly do: 'sync-commit' }
   | { readonly do: 'roll-back' }
+  | { readonly do: 'deploy-with-checkpoint' }
+  | { readonly do: 'undo-release' }
   | { readonly do: 'restart'; readonly via: 'cli' | 'console' }
   | { readonly do: 'restart-stack' }
   | { readonly do: 'stop-and-start'; readonly by: 'start' | 'deploy' }
@@ -109,6 +111,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'move' }
   | { readonly do: 'back-up' }
   | { readonly do: 'restore'; readonly snapshot: 'oldest' | 'newest' }
+  | { readonly do: 'back-up-stack' }
+  | { readonly do: 'restore-stack' }
   | { readonly do: 'add-destination' }
   | { readonly do: 'restore-at'; readonly from: 'cluster' | 'offsite' }
 )

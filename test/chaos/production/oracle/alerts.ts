@@ -95,7 +95,8 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
   if (step?.do.startsWith('mistype-') || step?.do === 'scale-database') return true
-  if (['release-bug', 'move-route', 'split-path'].includes(step?.do ?? '')) return true
+  if (['release-bug', 'undo-release', 'move-route', 'split-path'].includes(step?.do ?? ''))
+    return true
   if (step?.do === 'remove-label') return apps.some(app => app.id === step.app && hasData(app))
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')
 }
