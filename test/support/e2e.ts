@@ -112,6 +112,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   staging: '10.80.125',
   placement: '10.80.113',
   'sick-node': '10.80.231',
+  undo: '10.80.158',
+  'undo-local': '10.80.159',
 }
 
 /** Returns the subnet prefix of a test file's lab. */
