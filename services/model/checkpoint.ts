@@ -51,6 +51,13 @@ export function isListed({ cause }: Checkpoint): boolean {
   return cause !== CheckpointCause.REPLACEMENT
 }
 
+/** Returns the checkpoints that were taken of the whole stack, oldest first. */
+export function takenCheckpoints({ checkpoints }: Stack): readonly Checkpoint[] {
+  return checkpoints.filter(
+    each => each.state === CheckpointState.READY && isOfWholeStack(each) && !isSetAside(each),
+  )
+}
+
 /** Whether nodes are working on the checkpoint. */
 export function isBusy({ state, restore }: Checkpoint): boolean {
   return state === CheckpointState.TAKING || restore !== null

@@ -52,7 +52,7 @@ async function report(migrationMs: number, printed: string[] = []): Promise<Fail
 t.test('an atomic deploy waits for its delayed rollback', async t => {
   const printed: string[] = []
   t.equal((await report(40_000, printed))?.exit, Exit.ROLLED_BACK)
-  t.match(printed.join(''), /^Waiting for migrate, .*stack rollback shop\n$/)
+  t.match(printed.join(''), /^Waiting for migrate, .*stack rollback shop \(add --with-data/)
   t.match((await report(Infinity))?.message, /has failed.*waiting for migrate/)
 })
 

@@ -366,3 +366,24 @@ t.test('no checkpoint is stored while a manager runs 0.5', async t => {
   await describeNode(shop, 'n3', { skeinVersion: '0.5.0' })
   await t.rejects(shop.take(), /manager n3 runs Skein 0.5.0; run: skein upgrade/)
 })
+
+t.test('undoing a rollback restores the code that was serving after a fallback', async t => {
+  const shop = await aShop(t)
+  const { cluster } = shop
+  const withApi = (version: number) => ({
+    'compose.yml': shopFile(1)['compose.yml'].replace(
+      '  web:',
+      `  api: { image: "api:${version}" }\n  web:`,
+    ),
+  })
+  await cluster.deploy(withApi(1))
+  await cluster.run(WATCHED_MS)
+  await shop.take()
+  crashOn(shop, 'api:2')
+  t.not((await cluster.deploy(withApi(2))).exit, 0)
+  shop.write('later')
+  const { checkpoint } = await shop.rollBack()
+  await shop.rollBack({ checkpointId: checkpoint?.setAsideId ?? '' })
+  await cluster.run(WATCHED_MS)
+  t.same([shop.read(), shop.images()], [all('later'), ['api:1', 'site:1', 'store:1']])
+})

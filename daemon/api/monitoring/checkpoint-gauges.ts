@@ -1,7 +1,6 @@
 import type { GaugeText } from '../../../manager/metrics/gauge-text.ts'
-import { takenCheckpoints } from '../../../manager/workloads/checkpoints/retention.ts'
 import type { Stack } from '../../../proto/index.ts'
-import { isSetAside } from '../../../services/model/checkpoint.ts'
+import { isSetAside, takenCheckpoints } from '../../../services/model/checkpoint.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 
 /** Only stacks that use checkpoints produce time series. */

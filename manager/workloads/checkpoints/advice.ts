@@ -6,11 +6,12 @@ import {
   type Service,
   type Stack,
 } from '../../../proto/index.ts'
+import { takenCheckpoints } from '../../../services/model/checkpoint.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { dataRollbackCommand } from '../../../services/model/rollback-command.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { revisionsOf, stackOf } from '../revisions/stacks.ts'
-import { defaultCheckpoint, hasSucceeded, isGood, takenCheckpoints } from './retention.ts'
+import { defaultCheckpoint, hasSucceeded, isGood } from './retention.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import { dataFinding } from '../../../services/status/updates.ts'
 

@@ -9,9 +9,9 @@ import {
 } from '../../../proto/index.ts'
 import {
   isListed,
-  isOfWholeStack,
   isSetAside,
   KEEP_DEFAULT,
+  takenCheckpoints,
 } from '../../../services/model/checkpoint.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { revisionId } from '../revisions/history.ts'
@@ -22,13 +22,6 @@ const { State } = v1.Checkpoint
 
 /** How long disk pressure spares the default checkpoint, because a bad release may be the cause. */
 export const SPARED_MS: number = 24 * 3_600_000
-
-/** Returns the checkpoints that were taken of the whole stack, oldest first. */
-export function takenCheckpoints({ checkpoints }: Stack): readonly Checkpoint[] {
-  return checkpoints.filter(
-    each => each.state === State.READY && isOfWholeStack(each) && !isSetAside(each),
-  )
-}
 
 /** Returns the newest checkpoint that was taken after a release had worked, or else the newest. */
 export function defaultCheckpoint(tx: ReadTx, stack: Stack): Checkpoint | undefined {

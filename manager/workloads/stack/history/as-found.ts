@@ -1,13 +1,14 @@
 // A checkpoint is restored together with a revision, which has to be the code that ran on the data.
-import type { Stack, StackContent } from '../../../../proto/index.ts'
+import type { ServiceSpec, Stack } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { effectiveService } from '../../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../../services/model/service.ts'
 import { isUpdating } from '../../../../services/model/update.ts'
 import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
-import type { Tx } from '../../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { hasSucceeded } from '../../checkpoints/retention.ts'
-import { revisionsOf, servicesOf } from '../../revisions/stacks.ts'
+import { portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
 import { contentOf, recordStackRevision, type RevisionMetadata } from './revisions.ts'
 
 /**
@@ -23,11 +24,21 @@ export function recordAsFound(
   const services = servicesOf(tx, nameOf(stack))
   if (!hasSucceeded(newest) || services.some(each => hasFailedRevision(each) || isUpdating(each)))
     return
-  if (newest?.stack && equal(codeOf(newest.stack), codeOf(contentOf(tx, stack)))) return
+  if (newest?.stack && equal(codeOf(newest.stack.services), codeOf(contentOf(tx, stack).services)))
+    return
   recordStackRevision(tx, stack, { ...about, message: 'changes made outside of deploys' })
 }
 
-function codeOf({ services }: StackContent): object {
+/** Returns the newest revision, unless a failed release has fallen back to all of an earlier one. */
+export function runningRevision(tx: ReadTx, stack: Stack): number {
+  const specs = servicesOf(tx, nameOf(stack)).flatMap(each => effectiveService(each).spec ?? [])
+  const running = codeOf(specs.map(spec => portable(tx, spec)))
+  const revisions = revisionsOf(tx, stack.id)
+  const same = revisions.findLast(each => equal(codeOf(each.stack?.services ?? []), running))
+  return (same ?? revisions.at(-1))?.number ?? 0
+}
+
+function codeOf(services: readonly ServiceSpec[]): object {
   return Object.fromEntries(
     services.map(spec => [
       specName(spec),

@@ -15,6 +15,7 @@ import {
   isOfWholeStack,
   isSetAside,
   shortCheckpointId,
+  takenCheckpoints,
 } from '../../../../services/model/checkpoint.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { earlierManager } from '../../../state/earlier-manager.ts'
@@ -22,15 +23,15 @@ import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { stackData } from '../../checkpoints/coverage.ts'
 import {
   changeCheckpoints,
-  newestRevision,
   requireNoRollback,
   resolveCheckpoint,
   withNodeNames,
 } from '../../checkpoints/records.ts'
-import { defaultCheckpoint, takenCheckpoints } from '../../checkpoints/retention.ts'
+import { defaultCheckpoint } from '../../checkpoints/retention.ts'
 import { failed } from '../../checkpoints/take.ts'
 import { restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
+import { runningRevision } from '../history/as-found.ts'
 import { stopServices } from '../lifecycle/stop.ts'
 
 const { State } = v1.Checkpoint
@@ -127,7 +128,7 @@ export function beginRollback(
   const restore = make(v1.CheckpointRestore, {
     ...request,
     targets: restoreTargets(tx, checkpoint, request.setAsideId),
-    replacedRevision: newestRevision(tx, stack),
+    replacedRevision: runningRevision(tx, stack),
     wasStopped: servicesOf(tx, nameOf(stack)).some(({ stopped }) => stopped),
   })
   stopServices(tx, nameOf(stack))
