@@ -74,7 +74,7 @@ export async function checkpointForDeploy(
 
 export function takenText(checkpoint: Checkpoint): string {
   const { id, revision, pausedMs } = checkpoint
-  return `Took checkpoint ${shortCheckpointId(id)} of revision ${revision} (${sizeText(checkpoint)}, paused for ${elapsedText(pausedMs)})`
+  return `Took checkpoint ${shortCheckpointId(id)} of stack revision ${revision} (${sizeText(checkpoint)}, paused for ${elapsedText(pausedMs)})`
 }
 
 /**
@@ -88,13 +88,14 @@ export async function withDataRollback(
   plan: CheckpointPlan | null | undefined,
 ): Promise<unknown> {
   if (!(error instanceof Failure) || error.exit === Exit.INTERRUPTED) return error
-  if (!plan?.checkpointId) {
-    // The deploy's own failure matters more than one of this call.
-    const listed = await control.listCheckpoints({ name: stack }).catch(() => undefined)
-    if (!listed || !Object.values(listed.undoIds).includes(listed.defaultId)) return error
-  }
+  // The deploy's own failure matters more than one of this call.
+  const listed = await control.listCheckpoints({ name: stack }).catch(() => undefined)
+  const { defaultId = '', undoIds = {} } = listed ?? {}
+  const takenId = plan?.checkpointId ?? ''
+  if (!takenId && !Object.values(undoIds).includes(defaultId)) return error
+  const advice = dataRollbackAdvice(stack, defaultId !== '', takenId)
   const { message, why, next, exit, cause } = error
-  return new Failure(message, { why, next: [dataRollbackAdvice(stack), ...next], exit, cause })
+  return new Failure(message, { why, next: [advice, ...next], exit, cause })
 }
 
 /** Converts a plan for `--format json`. See docs/reference/json-output.md. */

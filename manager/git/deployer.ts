@@ -13,6 +13,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { type LeaderOperation, type OperationPlan, OperationRunner } from '../loops/operations.ts'
 import type { LoopWriter } from '../loops/writer.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
+import { defaultCheckpoint } from '../workloads/checkpoints/retention.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome/state.ts'
 import { hasFailedRollout, isHalted } from './attempt.ts'
@@ -140,9 +141,12 @@ function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
   for (const line of [...attempt.output, ...failureLines(tx, revision)]) output.add(line)
   const droppedLines = attempt.droppedLines + output.count - output.lines.length
   const previous = revisionOf(tx, link, revision.number - 1)
+  const { checkpointId, stackId } = revision
+  const stack = tx.get('stack', stackId)
+  const hasDefault = Boolean(stack && defaultCheckpoint(tx, stack))
   const message = [
     attempt.message,
-    ...(revision.checkpointId ? [dataRollbackAdvice(nameOf(link))] : []),
+    ...(checkpointId ? [dataRollbackAdvice(nameOf(link), hasDefault, checkpointId)] : []),
     ...migrationErrorLines(link, revision),
     ...keptVariablesLines(tx, link, revision, previous),
   ].join('\n')

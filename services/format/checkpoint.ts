@@ -5,6 +5,7 @@ import {
   type CheckpointPlan,
   type CheckpointRestore,
   type UncoveredData,
+  type UnrestoredData,
   CheckpointPlanAction as Action,
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
@@ -12,7 +13,7 @@ import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
 import { humanSize } from './size.ts'
 import { humanDuration } from './duration.ts'
-import { shortCheckpointId } from '../model/checkpoint.ts'
+import { isOfWholeStack, shortCheckpointId } from '../model/checkpoint.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
 export const CHECKPOINT_ACTIONS = ['take', 'suggest', 'skip', 'restore'] as const
@@ -50,7 +51,7 @@ export function uncoveredReason(reason: UncoveredData['reason']): string {
 /** Says what a deploy does about a checkpoint. The first line is the summary. */
 export function checkpointLines(plan: CheckpointPlan | null | undefined): readonly string[] {
   if (!plan || plan.action === Action.RESTORE) return []
-  const { action, covered, uncovered, automaticServices } = plan
+  const { action, covered, uncovered, automaticServices, unrestored } = plan
   const names = namesText([...new Set(covered.map(({ name }) => name))], 3)
   if (action === Action.SUGGEST)
     return [
@@ -66,11 +67,15 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
     `Checkpoint before the deploy: ${coveredText(covered)}`,
     'the containers that mount this data are paused briefly',
     omitted,
-    ...automaticServices.map(
-      name =>
-        `if ${name} fails before it is ready, it is undone automatically, with its data but not that of other services`,
-    ),
+    ...automaticServices.map(name => {
+      const others = namesText(unrestoredNames(unrestored[name]))
+      return `if ${name} fails before it is ready, it is undone automatically, with its data${others && ` but not ${others}`}`
+    }),
   ]
+}
+
+export function unrestoredNames(data: UnrestoredData | undefined): readonly string[] {
+  return data ? [...data.covered, ...data.uncovered] : []
 }
 
 /** Whether a rollback with data can undo the deploy. */
@@ -78,8 +83,13 @@ export function takesCheckpoint(plan: CheckpointPlan | null | undefined): boolea
   return plan?.action === Action.TAKE && plan.covered.length > 0
 }
 
-/** Returns the next step after the failure of a deploy that has taken a checkpoint. */
-export function dataRollbackAdvice(stack: string): string {
+/**
+ * Returns the next step after the failure of a deploy that has taken a checkpoint.
+ * @param takenId that checkpoint, which is advised if no release with a checkpoint has succeeded
+ */
+export function dataRollbackAdvice(stack: string, hasDefault: boolean, takenId: string): string {
+  if (!hasDefault)
+    return `to restore the code and the data from before this deploy, run: skein stack rollback --checkpoint ${shortCheckpointId(takenId)} ${shellQuote(stack)}`
   return `to restore the last working version with its data, run: skein stack rollback --with-data ${shellQuote(stack)}`
 }
 
@@ -101,8 +111,9 @@ export function sizeText({ data }: Checkpoint): string {
   return humanSize(data.reduce((sum, { bytes }) => sum + bytes, 0))
 }
 
-export function checkpointState({ state, restore }: Checkpoint): string {
-  return restore ? 'restoring' : STATES[state]
+export function checkpointState(checkpoint: Checkpoint): string {
+  if (checkpoint.restore) return 'restoring'
+  return isOfWholeStack(checkpoint) ? STATES[checkpoint.state] : 'not restorable'
 }
 
 /** Says what a rollback with data is doing, and what it is waiting for. */
@@ -124,7 +135,7 @@ export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number
   const time = `${new Date(takenAtMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
   const newer = shortCheckpointId(newerCheckpointId)
   return {
-    restores: `This restores ${revision ? `revision ${revision} with ` : ''}the data of checkpoint ${shortCheckpointId(checkpointId)}.`,
+    restores: `This restores ${revision ? `stack revision ${revision} with ` : ''}the data of checkpoint ${shortCheckpointId(checkpointId)}.`,
     discards: `It discards everything written since ${time} (${humanDuration(nowMs - takenAtMs).toLowerCase()} ago) to:`,
     discarded: covered.map(each => `${each.name} on ${each.nodeName}`),
     notes: [
@@ -136,6 +147,7 @@ export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number
             `Checkpoint ${newer} is newer, but was taken after a release had failed. To restore it instead, add: --checkpoint ${newer}`,
           ]
         : []),
+      ...(plan.warning ? [`Warning: ${plan.warning}.`] : []),
     ],
   }
 }

@@ -1,7 +1,8 @@
 // Describes which revision serves after an update has failed, judging by the tasks that run.
 import { type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
-import { pluralize } from '../format/counted.ts'
+import { unrestoredNames } from '../format/checkpoint.ts'
+import { namesText, pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
 import { isDirty } from './outdated.ts'
 import { rolloutOf } from './rollout-record.ts'
@@ -29,7 +30,7 @@ export function servingText(service: Service, tasks: readonly Task[], undo = '')
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service, undo)}`
 }
 
-/** For example, `revision 3 is serving`. */
+/** For example, `service revision 3 is serving`. */
 export function servingRevisions(service: Service, tasks: readonly Task[]): string {
   const serving = tasks.filter(task => isDesired(task) && isServing(task))
   const groups = [...groupBy(serving, task => revisionName(service, task))]
@@ -41,8 +42,16 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
   const working = workingName(service)
   const isRestoring = first?.[0] !== working && tasks.some(task => isReturning(service, task))
   const hasOldData = first?.[0] === working && service.autoRestore?.stage === Stage.RESTORED
-  if (hasOldData) return `${working} is serving again on its restored data`
+  if (hasOldData)
+    return `${working} is serving again on its restored data${unrestoredText(service)}`
   return `${first?.[0] ?? 'no task'} is serving${isRestoring ? `, and ${working} is being restored` : ''}`
+}
+
+/** Only the application knows whether the failed release has changed the stack's other data. */
+function unrestoredText({ autoRestore }: Service): string {
+  const names = unrestoredNames(autoRestore?.unrestored)
+  if (names.length === 0) return ''
+  return `, but ${namesText(names)} ${names.length === 1 ? 'was' : 'were'} not restored`
 }
 
 function isReturning(service: Service, task: Task): boolean {

@@ -29,6 +29,9 @@ export function migrationText(service: Service): string {
   return `${workingName(service)} is not restored automatically, because ${cause}`
 }
 
+/** A stack numbers its revisions separately, and both numbers can appear in one output. */
 export function workingName({ watch }: Service): string {
-  return watch?.workingRevision ? `revision ${watch.workingRevision}` : 'the last working revision'
+  return watch?.workingRevision
+    ? `service revision ${watch.workingRevision}`
+    : 'the last working revision'
 }

@@ -1,6 +1,7 @@
 // What checkpoints add to status: a way to undo a failed release, and the restores in progress.
 import { type Checkpoint, type Service, type Stack, type Task, v1 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
+import { namesText } from '../format/counted.ts'
 import { checkpointInRollback, isSetAside, shortCheckpointId } from '../model/checkpoint.ts'
 import { displayName, nameOf } from '../model/object-names.ts'
 import { rollbackAdvice, rollbackRisk } from '../model/serving-text.ts'
@@ -38,9 +39,15 @@ export function withDataRollback(
     (code === 'crash-loop' && hasFailedRevision(service)) ||
     (code === 'update-paused' && rollbackRisk(service, tasks) !== '')
   const why = `find the cause with: skein why ${shellQuote(displayName(service))}`
+  if (isRisky) return { ...finding, remedy: `${why}; ${rollbackAdvice(service, undo)}` }
+  // After an automatic restore, the usual remedy would clear the problem and leave any damage.
+  const { stage, unrestored } = service.autoRestore ?? {}
+  const others = stage === v1.AutoRestore.Stage.RESTORED && namesText(unrestored?.covered ?? [])
   return {
     ...finding,
-    remedy: isRisky ? `${why}; ${rollbackAdvice(service, undo)}` : withUndo(remedy, undo),
+    remedy: others
+      ? `if the release also changed ${others}, run: ${undo}; otherwise: ${remedy}`
+      : withUndo(remedy, undo),
   }
 }
 

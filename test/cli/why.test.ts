@@ -105,15 +105,15 @@ t.test('after a fallback, `why`, `ls` and `ps` show the revision that serves', a
   const { stdout } = await skein('why', 'web')
   t.match(
     stdout,
-    /cause: a new task failed\n +web\.host-n1 .*no such table\nrevision 1 is serving/s,
+    /cause: a new task failed\n +web\.host-n1 .*no such table\nservice revision 1 is serving/s,
   )
   t.match(stdout, /^web\.host-n1 +running/m)
   t.match(JSON.parse((await skein('why', 'web', '--format', 'json')).stdout), {
-    Service: { FailedUpdate: { Serving: 'revision 1 is serving', Task: { ID: 'bad' } } },
+    Service: { FailedUpdate: { Serving: 'service revision 1 is serving', Task: { ID: 'bad' } } },
   })
   t.match((await skein('service', 'ls')).stdout, /2\/2 \(update failed\) +img:1/)
   t.equal((await skein('service', 'ls', '--format', '{{.Image}}')).stdout, 'img:2\n')
-  t.match((await skein('service', 'ps', 'web')).stderr, 'web: revision 1 is serving')
+  t.match((await skein('service', 'ps', 'web')).stderr, 'web: service revision 1 is serving')
 })
 
 t.test('while an update waits, `ls` shows the image that serves', async t => {

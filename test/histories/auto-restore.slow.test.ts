@@ -115,7 +115,7 @@ t.test('the previous version serves again with its last write', async t => {
   const { exit, output } = await store.deploy('crashes')
   t.not(exit, 0)
   expectRestored(t, store)
-  const restored = /revision 1 is serving again on its restored data/i
+  const restored = /service revision 1 is serving again on its restored data(?!, but)/i
   t.match(output, restored)
   t.match((await cluster.skein('status')).output, restored)
   t.match((await cluster.skein('why', SERVICE)).output, restored)
@@ -128,6 +128,33 @@ t.test('the previous version serves again with its last write', async t => {
   t.ok(checkpoints.some(({ id }) => id === aside?.id))
   const request = { name: STACK, withData: true, checkpointId: aside?.id ?? '' }
   await t.rejects(cluster.during(control.rollBackStack(request)), /a failed update of one service/)
+  const { output: list } = await cluster.skein('stack', 'checkpoints', STACK)
+  t.match(list, /set aside +unknown +not restorable .*a failed update of one service/)
+})
+
+t.test("the stack's other data is reported as not restored", async t => {
+  const others = 'files: { image: "files:1", volumes: ["./files:/files", "share:/share"] }'
+  const store = await aStore(t, { others })
+  const { output } = await store.deploy('crashes')
+  expectRestored(t, store)
+  t.match(output, 'undone automatically, with its data but not ./files, app_share\n')
+  const status = (await store.cluster.skein('status')).output.replaceAll(/\s+/g, ' ')
+  for (const text of [output, status])
+    t.match(text, 'on its restored data, but ./files, app_share were not restored')
+  t.match(
+    status,
+    'next: if the release also changed ./files, run: skein stack rollback --with-data app; otherwise',
+  )
+})
+
+t.test('a task that opens its port too late is reported with the setting for that', async t => {
+  const store = await aStore(t)
+  await store.hang()
+  store.node.report(store.hanging(), TaskState.STARTING, 'not-listening', 'port 80 is closed')
+  await store.cluster.run(30_000)
+  expectRestored(t, store)
+  const { output } = await store.cluster.skein('status')
+  t.match(output, /port 80 is closed.*deploy\.update_config\.monitor/s)
 })
 
 t.test('a resumed update is protected again, until too much data is set aside', async t => {

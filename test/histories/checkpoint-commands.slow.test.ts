@@ -44,7 +44,7 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   crashOn(shop, 'site:2')
   const failed = await cluster.deploy(withKey(2))
   t.equal(failed.exit, Exit.PAUSED)
-  t.match(failed.output, /Took checkpoint \w{8} of revision 1 \(3MB/)
+  t.match(failed.output, /Took checkpoint \w{8} of stack revision 1 \(3MB/)
   t.match(failed.output, 'on the data; to undo it, run: skein stack rollback --with-data')
   shop.write('two')
 
@@ -52,6 +52,7 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   const unconfirmed = await cluster.skein(...command)
   t.match(unconfirmed.output, /discards everything written since .* ago\) to:\n {2}app_db on n2\n/)
   t.match(unconfirmed.output, 'a failure is not undone (no revision to fall back to)')
+  t.notMatch(unconfirmed.output, /no restart|Warning/)
   t.match(unconfirmed, { exit: Exit.FAILED, output: /no terminal/ })
   t.equal((await cluster.skein(...command, '--dry-run', '--yes')).exit, 0)
   const marked = await cluster.skein(...command, '--yes', '--fail-on', 'interruption')
@@ -72,6 +73,62 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   t.same([shop.read(), shop.images()], [all('two'), ['site:2', 'store:1']])
   const removed = await cluster.skein('stack', 'rm', STACK)
   t.match(removed.output, /set aside is kept; to delete it, run: skein volume rm app_db\S+ /)
+})
+
+t.test('a failed revision is restored only on request, and with a warning', async t => {
+  const shop = await aShop(t)
+  const { cluster } = shop
+  const stack = (...args: string[]) => cluster.skein('stack', ...args, STACK)
+  await cluster.run(WATCHED_MS)
+  crashOn(shop, 'site:2')
+  await cluster.deploy(withKey(2))
+  shop.write('damaged')
+  await cluster.run(1_000)
+  await cluster.deploy(withKey(22))
+  const undone = await stack('rollback', '--with-data', '--yes')
+  t.equal(undone.exit, 0)
+
+  const again = await stack('rollback', '--with-data', '--yes')
+  t.match(again, { exit: Exit.FAILED, output: 'has no checkpoint of a revision that succeeded' })
+  t.same([shop.read(), shop.images()], [all('one'), ['site:1', 'store:1']])
+  t.match((await stack('checkpoints')).output, /set aside +unknown +ready *\n.*3MB +ready *\n$/)
+
+  const warning = /Warning: stack revision 2 did not succeed \(failed\)/
+  const [, id = ''] = /(\w+) \(stack revision 2, failed\)/.exec(again.output) ?? []
+  const chosen = advised(again.output.replace(' ID ', ` ${id} `), 'anyway, run:')
+  t.match(await cluster.skein(...chosen, '--dry-run'), { exit: 0, output: warning })
+  t.match((await stack('rollback', '--with-data', '--to=2', '--dry-run')).output, warning)
+  const aside = await cluster.skein(...advised(undone.output, 'this rollback:'), '--dry-run')
+  t.match(aside.output, 'This restores stack revision 3 with')
+  t.notMatch(aside.output, 'did not succeed')
+
+  const plan = async (version: number) =>
+    (await cluster.deploy(withKey(version), '--dry-run')).output
+  t.match(
+    await plan(22),
+    /app_web: image site:22 did not succeed in stack revision 3, which was rolled/,
+  )
+  t.match(await plan(2), /app_web: image site:2 did not succeed in stack revision 2/)
+  for (const version of [1, 3]) t.notMatch(await plan(version), 'did not succeed in stack revision')
+  t.equal((await cluster.deploy(withKey(3))).exit, 0)
+  t.notMatch(await plan(2), 'did not succeed in stack revision')
+})
+
+t.test('without a good checkpoint, the printed commands specify one', async t => {
+  const shop = await aShop(t)
+  const { cluster } = shop
+  await cluster.run(WATCHED_MS)
+  crashOn(shop, 'site:2')
+  await cluster.deploy(shopFile(2))
+  const taken = await cluster.skein('stack', 'checkpoint', STACK)
+  const failed = await cluster.deploy(withKey(22))
+  await cluster.run(WATCHED_MS)
+  t.notMatch(failed.output, /last working version|--with-data app/)
+  for (const command of [
+    advised(taken.output, 'To restore it, run:'),
+    advised(failed.output, 'from before this deploy, run:'),
+  ])
+    t.match(await cluster.skein(...command, '--dry-run'), { exit: 0, output: 'did not succeed' })
 })
 
 t.test('a failed repair without a new image prints the rollback with data too', async t => {

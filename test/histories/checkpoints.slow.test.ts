@@ -68,7 +68,7 @@ t.test('a rollback restores code and data, and can itself be undone', async t =>
 
   crashOn(shop)
   shop.write('after the rollback')
-  await t.rejects(shop.rollBack(), /has no checkpoint to return to; choose one with --checkpoint/)
+  await t.rejects(shop.rollBack(), /has no checkpoint of a revision that succeeded.*--checkpoint/s)
   await shop.rollBack({ checkpointId: aside?.id.slice(0, 8) ?? '' })
   t.same(shop.read(), all('written by 2'))
   t.same(shop.images(), ['site:2', 'store:1'])

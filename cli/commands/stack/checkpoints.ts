@@ -33,15 +33,14 @@ function checkpointFields(
 ): readonly ListField<Checkpoint>[] {
   const timeOf = (each: Checkpoint): number => each.takenAtMs || each.requestedAtMs
   // Set-aside data is moved, so nothing has measured it.
-  const hasSize = (each: Checkpoint): boolean =>
-    each.state === v1.Checkpoint.State.READY && !isSetAside(each)
+  const sizeOf = (each: Checkpoint): string => (isSetAside(each) ? 'unknown' : sizeText(each))
   return [
     { name: 'ID', value: ({ id }) => (trunc ? shortCheckpointId(id) : id) },
     { name: 'Taken', value: each => ago(timeOf(each), nowMs) },
     { name: 'TakenAt', hidden: true, value: each => timeReport(timeOf(each)) ?? '' },
     { name: 'Revision', value: ({ revision }) => String(revision) },
     { name: 'Cause', value: ({ cause }) => CHECKPOINT_CAUSES[cause] },
-    { name: 'Size', value: each => (hasSize(each) ? sizeText(each) : '') },
+    { name: 'Size', value: each => (each.state === v1.Checkpoint.State.READY ? sizeOf(each) : '') },
     { name: 'PausedMs', hidden: true, value: ({ pausedMs }) => String(pausedMs) },
     { name: 'State', value: checkpointState },
     {

@@ -1,5 +1,6 @@
 // Handlers that take, list and remove the checkpoints of a stack.
 import {
+  type Checkpoint,
   type CheckpointRequest,
   type CheckpointStackRequest,
   type CheckpointStackResponse,
@@ -24,7 +25,7 @@ import {
 } from '../../workloads/checkpoints/records.ts'
 import { defaultCheckpoint } from '../../workloads/checkpoints/retention.ts'
 import { beginCheckpoint } from '../../workloads/checkpoints/take.ts'
-import { restoreObstacle } from '../../workloads/checkpoints/targets.ts'
+import { ONE_SERVICE_ONLY, restoreObstacle } from '../../workloads/checkpoints/targets.ts'
 import { partsOf } from '../../workloads/revisions/stacks.ts'
 import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
 import { PARTS_MAX } from '../../workloads/stack/model/declared.ts'
@@ -82,9 +83,11 @@ export async function listCheckpoints(
   if (waitForId !== '') await untilTrue(deps, WAIT_MS, () => !deps.store.view(isAwaited))
   return deps.store.view(tx => {
     const stack = requireStack(tx, name)
+    const obstacleOf = (each: Checkpoint): string =>
+      isOfWholeStack(each) ? restoreObstacle(tx, stack, each) : ONE_SERVICE_ONLY
     const obstacles = stack.checkpoints
-      .filter(each => isOfWholeStack(each) && each.state === State.READY && !each.restore)
-      .map(each => [each.id, restoreObstacle(tx, stack, each)] as const)
+      .filter(each => isListed(each) && each.state === State.READY && !each.restore)
+      .map(each => [each.id, obstacleOf(each)] as const)
     const undoIds = partsOf(tx, 'service', name).flatMap(service => {
       const checkpoint = checkpointBeforeFailure(tx, service)
       const isFailed = checkpoint && hasFailedRelease(tx, stack, service, deps.clock.now())

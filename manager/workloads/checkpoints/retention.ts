@@ -23,10 +23,9 @@ const { State } = v1.Checkpoint
 /** How long disk pressure spares the default checkpoint, because a bad release may be the cause. */
 export const SPARED_MS: number = 24 * 3_600_000
 
-/** Returns the newest checkpoint that was taken after a release had worked, or else the newest. */
+/** Returns the newest checkpoint that was taken after a release had worked. */
 export function defaultCheckpoint(tx: ReadTx, stack: Stack): Checkpoint | undefined {
-  const taken = takenCheckpoints(stack)
-  return taken.findLast(each => isGood(tx, stack, each)) ?? taken.at(-1)
+  return takenCheckpoints(stack).findLast(each => isGood(tx, stack, each))
 }
 
 /** Returns the checkpoints whose records are to be deleted now. */
@@ -36,7 +35,8 @@ export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): rea
   const taking = own.filter(({ state }) => state === State.TAKING)
   const room = (stack.checkpointSettings?.keep || KEEP_DEFAULT) - taking.length
   const isRelease = (each: Checkpoint): boolean => !isPlainRollback(revisionOf(tx, stack, each))
-  const preferred = defaultCheckpoint(tx, stack)
+  // Without a good checkpoint, the newest one is the only way back, so it is protected instead.
+  const preferred = defaultCheckpoint(tx, stack) ?? taken.at(-1)
   const kept = new Set([
     ...taken.slice(Math.max(0, taken.length - room)),
     preferred,
@@ -80,6 +80,10 @@ function isPlainRollback(revision: Revision | undefined): boolean {
   return revision?.outcome?.rollback === true && !revision.restoredCheckpointId
 }
 
-function revisionOf(tx: ReadTx, stack: Stack, { revision }: Checkpoint): Revision | undefined {
+export function revisionOf(
+  tx: ReadTx,
+  stack: Stack,
+  { revision }: Pick<Checkpoint, 'revision'>,
+): Revision | undefined {
   return tx.get('revision', revisionId(stack.id, revision))
 }

@@ -76,7 +76,7 @@ t.test('a failed release loses no acknowledged write', { timeout: 300_000 }, asy
   const { code, stdout, stderr } = await deploy(2)
   t.comment(stdout + stderr)
   t.not(code, 0, 'the deploy fails')
-  t.match(stdout + stderr, /revision 1 is serving again on its restored data/)
+  t.match(stdout + stderr, /service revision 1 is serving again on its restored data/)
   await moreWrites()
   done.abort()
   await Promise.all(clients)

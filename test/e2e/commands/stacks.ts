@@ -78,7 +78,7 @@ export const STACKS: readonly CommandScenario[] = [
     }
     const file = c.file('notes.yml', JSON.stringify({ services: { app }, volumes: { data: {} } }))
     await c.skein(`stack deploy -c ${file} notes`)
-    await c.ok('notes', /Took checkpoint \w+ of revision 1 .*covered: notes_data on h\d/s)
+    await c.ok('notes', /Took checkpoint \w+ of stack revision 1 .*covered: notes_data on h\d/s)
     await c.skein('stack rollback --with-data --yes notes')
     const setAside = (await c.skein('stack checkpoints -q notes')).trim()
     await c.fails(`--remove ${setAside} notes`, /--yes/)

@@ -28,7 +28,7 @@ t.test('a commit is undone with its data', async t => {
   await release(1)
   await skein(`git link shop ${repository.url} --token-file ${tokenFile} --ca-file ${gitea.caFile}`)
   await release(2)
-  t.match(await skein('git sync shop'), /Took checkpoint \w+ of revision 1/)
+  t.match(await skein('git sync shop'), /Took checkpoint \w+ of stack revision 1/)
   t.equal(await schema(), '2')
   const undone = await skein('stack rollback --with-data --yes shop')
   t.equal(await schema(), '1')

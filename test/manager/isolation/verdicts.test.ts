@@ -303,7 +303,10 @@ t.test('errors from before a maintenance page do not excuse the release that end
   await s.release('web:closed')
   await s.serve(100)
   const { steps } = await s.release('web:2')
-  t.match(JSON.stringify(steps), /a failed update returns to revision 1 .*failure_action: continue/)
+  t.match(
+    JSON.stringify(steps),
+    /a failed update returns to service revision 1 .*failure_action: continue/,
+  )
   await s.serve(50)
   t.ok(s.hasFailed())
 })

@@ -29,5 +29,9 @@ for (const [name, hookRan, running, warns] of [
     const web = transition(watched, { kind: 'pause', reason }, 1)
     const tasks = [aTask(running)]
     for (const text of [servingText(web, tasks), pauseFinding(web, tasks)?.message ?? ''])
-      t.equal(/restores revision 1, but a migration may have changed/.test(text), warns, text)
+      t.equal(
+        /restores service revision 1, but a migration may have changed/.test(text),
+        warns,
+        text,
+      )
   })

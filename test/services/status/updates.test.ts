@@ -81,18 +81,21 @@ async function site(t: Test, more: ServiceSpecInit = {}, mounts: typeof DATA = [
 t.test('a revision that fails while it is watched is one alert', async t => {
   const { w, control, service, release, crash, alerts } = await site(t)
   await release(TaskState.RUNNING, 20_000)
-  t.match(watchText(service(), w.clock.now()), /another 4\ds; if it fails, revision 1 is restored/)
+  t.match(
+    watchText(service(), w.clock.now()),
+    /another 4\ds; if it fails, service revision 1 is restored/,
+  )
   await crash(10_000)
   t.same(await problemsIn(w), [])
   await crash(20_000)
-  const message = /paused because .* exited with code 3; revision 1 is serving$/
+  const message = /paused because .* exited with code 3; service revision 1 is serving$/
   t.match(await problemsIn(w), { length: 1, 0: { message, output: { 1: 'password=hunter2' } } })
   t.match(alerts(), [{ code: 'update-paused', message }])
   await w.run(60_000)
   t.equal(alerts().length, 1)
   t.notMatch(JSON.stringify(alerts()), /hunter2/)
   const { revisions } = await control.listRevisions({ id: 'web' }, caller)
-  t.match(revisions?.[1]?.result, /^failed: .*; revision 1 is serving$/)
+  t.match(revisions?.[1]?.result, /^failed: .*; service revision 1 is serving$/)
   for (const forMs of [10_000, 1_000]) await crash(forMs)
   t.match(await problemsIn(w), [{ code: 'crash-loop' }], 'the working revision fails too')
   await w.run(15_000)
@@ -108,7 +111,7 @@ for (const [name, outcome] of [
     const { release, crash, alerts } = await site(t, {}, DATA)
     await release(outcome, 23_000)
     await crash(22_000)
-    const message = /is serving; revision 1 is not restored automatically/
+    const message = /is serving; service revision 1 is not restored automatically/
     t.match(alerts(), [{ message, remedy: /skein service rollback web$/ }])
     await crash(45_000)
     t.equal(alerts().length, 1)

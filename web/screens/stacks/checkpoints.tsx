@@ -16,7 +16,11 @@ import {
   restoreProgress,
   uncoveredText,
 } from '../../../services/format/checkpoint.ts'
-import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
+import {
+  isOfWholeStack,
+  isSetAside,
+  shortCheckpointId,
+} from '../../../services/model/checkpoint.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { size } from '../../model/text.ts'
@@ -85,7 +89,9 @@ function columns({ defaultId, obstacles }: ListCheckpointsResponse): readonly Co
     { head: 'Cause', cell: ({ cause }) => CHECKPOINT_CAUSES[cause] },
     {
       head: 'Data',
-      cell: ({ data }) => {
+      cell: checkpoint => {
+        const { data } = checkpoint
+        if (isSetAside(checkpoint)) return `${coveredText(data)} (size unknown)`
         const bytes = data.reduce((sum, each) => sum + each.bytes, 0)
         return `${coveredText(data)}${bytes > 0 ? ` (${size(bytes)})` : ''}`
       },
@@ -104,7 +110,7 @@ function columns({ defaultId, obstacles }: ListCheckpointsResponse): readonly Co
 function checkpointActions({ name, refresh }: CheckpointsProps): Column<Checkpoint> {
   return actionsColumn(checkpoint => (
     <div class="actions">
-      {checkpoint.state === CheckpointState.READY && (
+      {checkpoint.state === CheckpointState.READY && isOfWholeStack(checkpoint) && (
         <StackRollback label="Restore…" name={name} checkpoint={checkpoint} />
       )}
       <RemoveAction

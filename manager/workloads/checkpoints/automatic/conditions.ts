@@ -6,6 +6,8 @@ import {
   type Service,
   type Stack,
   type TaskSpec,
+  type UnrestoredData,
+  v1,
 } from '../../../../proto/index.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { isSetAside } from '../../../../services/model/checkpoint.ts'
@@ -36,6 +38,23 @@ export function serviceData(tx: ReadTx, stack: Stack, service: Service): readonl
   const { covered, uncovered } = stackData(tx, nameOf(stack), { services: [service], exclude })
   const isOnOneNode = new Set(covered.map(({ nodeId }) => nodeId)).size === 1
   return isOnOneNode && uncovered.length === 0 ? covered : []
+}
+
+/** Returns the stack's data other than `restored`. Absolute paths belong to the host. */
+export function unrestoredData(
+  tx: ReadTx,
+  stack: Stack,
+  restored: readonly CheckpointData[],
+): UnrestoredData {
+  const exclude = stack.checkpointSettings?.exclude ?? []
+  const { covered, uncovered } = stackData(tx, nameOf(stack), { exclude })
+  const others = covered.filter(({ volume }) => !restored.some(each => each.volume === volume))
+  return {
+    covered: [...new Set(others.map(({ name }) => name))],
+    uncovered: uncovered
+      .filter(({ reason }) => reason !== v1.UncoveredData.Reason.ABSOLUTE_PATH)
+      .map(({ name }) => name),
+  }
 }
 
 export function hasRoomToSetAside({ checkpoints }: Stack, { id }: Service): boolean {

@@ -7,6 +7,7 @@ import { servicesOf } from '../../revisions/stacks.ts'
 import { restoreFilesOf } from '../../rollout/returning-files.ts'
 import { findCheckpoint } from '../records.ts'
 import type { RestoreEndings } from '../restorer.ts'
+import { unrestoredData } from './conditions.ts'
 
 const { Stage } = v1.AutoRestore
 
@@ -33,7 +34,9 @@ export function withAutomaticEndings(clock: Clock, ofStack: RestoreEndings): Res
       const restoredOrder = Math.max(1, ...tx.tasksOfService(serviceId).map(t => t.createdOrder))
       // Without migrated slots, the orchestrator falls back as it does for a service without data.
       const watch = service.watch && { ...service.watch, migratedSlots: [], restoredOrder }
-      tx.update('service', withRestoreStage({ ...service, watch }, Stage.RESTORED, clock.now()))
+      const change = { unrestored: unrestoredData(tx, restoring.stack, restoring.restore.targets) }
+      const restored = withRestoreStage({ ...service, watch }, Stage.RESTORED, clock.now(), change)
+      tx.update('service', restored)
       restoreFilesOf(tx, service)
       return 0
     },

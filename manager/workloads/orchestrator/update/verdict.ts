@@ -115,7 +115,8 @@ function failureText(task: Task): string {
   const { container, error, reason } = task.status ?? {}
   if (container?.oomKilled) return 'ran out of memory'
   if (reason === 'unhealthy') return 'failed its health check'
-  if (hasFailedToListen(task)) return `did not become ready: ${error}`
+  if (hasFailedToListen(task))
+    return `did not become ready: ${error} (to allow more time, raise deploy.update_config.monitor above 2m)`
   if (observedState(task) === TaskState.REJECTED) return `could not start: ${error}`
   const hasExited = container?.exitCode || observedState(task) === TaskState.COMPLETE
   return hasExited ? `exited with code ${container?.exitCode ?? 0}` : 'failed'

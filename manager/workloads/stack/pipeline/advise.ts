@@ -13,6 +13,7 @@ import { addServiceEffects } from '../effects/services.ts'
 import { addVolumeSteps } from '../effects/volumes.ts'
 import { groupWarnings, quorumWarnings } from '../groups/checks.ts'
 import { groupSteps } from '../groups/steps.ts'
+import { failedImageWarnings } from '../history/failed-images.ts'
 import { StackPeers } from '../services/peers.ts'
 import { adviseHandovers } from '../handover/steps.ts'
 import { volumesOfDeploy, volumesWithPolicy } from '../data/backup-settings.ts'
@@ -50,6 +51,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
     const texts = autoscaleWarnings(old, tx.get('service', id))
     plan.warn(texts.map(text => `service ${nameOf(old)}: ${text}`))
   }
+  plan.warn(failedImageWarnings(tx, comparison))
   plan.warn(backupWarnings(tx, comparison))
   adviseStackBackup(tx, declared, plan)
   plan.warn(backupGapWarnings(tx, comparison))

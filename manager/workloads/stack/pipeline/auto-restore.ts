@@ -1,7 +1,13 @@
 // Decides which services of a deploy get their data back automatically if the new image fails.
 // @see docs/design/checkpoints.md#the-automatic-restore
 import { make } from '../../../../proto/codec.ts'
-import { type CheckpointPlan, type Service, type Stack, v1 } from '../../../../proto/index.ts'
+import {
+  type CheckpointPlan,
+  type Service,
+  type Stack,
+  type UnrestoredData,
+  v1,
+} from '../../../../proto/index.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import {
   hasWorkingImage,
@@ -20,6 +26,7 @@ import {
   serviceData,
   SET_ASIDE_PER_SERVICE,
   specObstacle,
+  unrestoredData,
 } from '../../checkpoints/automatic/conditions.ts'
 import { sourcesTakenOver } from '../../orchestrator/facts.ts'
 import { withUnbuiltImage } from '../effects/services.ts'
@@ -37,7 +44,7 @@ export function planAutoRestores(
   plan: StackPlanBuilder,
 ): CheckpointPlan | undefined {
   const [stack] = tx.byName('stack', declared.name)
-  const automaticServices: string[] = []
+  const unrestored = new Map<string, UnrestoredData>()
   for (const [id, old] of before) {
     const staged = tx.get('service', id)
     if (!stack || !old || !staged) continue
@@ -60,11 +67,14 @@ export function planAutoRestores(
         tx.update('service', withoutAutoRestore(staged))
       continue
     }
-    automaticServices.push(name)
+    unrestored.set(name, unrestoredData(tx, stack, serviceData(tx, stack, service)))
     describe(name, plan)
     if (!hasCopy(service)) tx.update('service', withAutoRestore(staged, service, declared.nowMs))
   }
-  return checkpoint && { ...checkpoint, automaticServices }
+  const automaticServices = [...unrestored.keys()]
+  return (
+    checkpoint && { ...checkpoint, automaticServices, unrestored: Object.fromEntries(unrestored) }
+  )
 }
 
 /** The copy from before an earlier image is still complete if that image was never ready. */

@@ -128,7 +128,7 @@ function maintenanceAdvice(_: ReadTx, { before, after }: ServiceReplacement): re
   if (!before.watch?.doubtful || hasFailedRevision(before)) return []
   if (!after.watch || !mayReturn(after) || !mayFailRevision(after)) return []
   return [
-    `the running revision returns mostly 5xx, so a failed update returns to revision ${after.watch.workingRevision} instead; if that must not serve, as during maintenance, set deploy.update_config.failure_action: continue`,
+    `the running revision returns mostly 5xx, so a failed update returns to service revision ${after.watch.workingRevision} instead; if that must not serve, as during maintenance, set deploy.update_config.failure_action: continue`,
   ]
 }
 

@@ -29,10 +29,11 @@ import {
 } from '../../checkpoints/records.ts'
 import { defaultCheckpoint } from '../../checkpoints/retention.ts'
 import { failed } from '../../checkpoints/take.ts'
-import { restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
+import { ONE_SERVICE_ONLY, restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { runningRevision } from '../history/as-found.ts'
 import { stopServices } from '../lifecycle/stop.ts'
+import { noCheckpoint, restoreWarning } from './choices.ts'
 
 const { State } = v1.Checkpoint
 
@@ -51,7 +52,7 @@ export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoic
     : revision
       ? takenCheckpoints(stack).findLast(each => each.revision === revision)
       : defaultCheckpoint(tx, stack)
-  if (!checkpoint) throw noCheckpoint(stack, revision)
+  if (!checkpoint) throw noCheckpoint(tx, stack, revision)
   const obstacle =
     checkpoint.state === State.READY
       ? stackObstacle(tx, stack, checkpoint) || restoreObstacle(tx, stack, checkpoint)
@@ -63,18 +64,8 @@ export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoic
   )
 }
 
-function noCheckpoint(stack: Stack, revision: number): StatusError {
-  const name = shellQuote(nameOf(stack))
-  const problem = revision ? `no checkpoint of revision ${revision}` : 'no checkpoint to return to'
-  const advice = stack.checkpoints.some(({ state }) => state === State.READY)
-    ? `choose one with --checkpoint (see: skein stack checkpoints ${name})`
-    : `to roll back only the code, run: skein stack rollback ${name}`
-  return new StatusError('NotFound', `stack ${nameOf(stack)} has ${problem}; ${advice}`)
-}
-
 function stackObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
-  if (!isOfWholeStack(checkpoint))
-    return 'it has only the data that a failed update of one service left behind'
+  if (!isOfWholeStack(checkpoint)) return ONE_SERVICE_ONLY
   const manager = earlierManager(tx)
   if (manager) return `manager ${nodeName(manager)} runs an earlier release; run: skein upgrade`
   if (stack.checkpoints.some(({ restore }) => restore))
@@ -104,13 +95,16 @@ export function restorePlan(
   ]
   const newest = takenCheckpoints(stack).at(-1)
   const isDefault = !choice.checkpointId && !choice.revision
+  const revision = choice.revision || checkpoint.revision
+  const warning = restoreWarning(tx, stack, checkpoint, revision)
   return make(v1.CheckpointPlan, {
     action: v1.CheckpointPlan.Action.RESTORE,
     covered: withNodeNames(tx, data),
     uncovered: uncovered.filter(({ name }) => !restored.has(name)),
     checkpointId: id,
     takenAtMs,
-    revision: choice.revision || checkpoint.revision,
+    revision,
+    ...(warning && { warning }),
     newerCheckpointId: isDefault && newest && newest.id !== id ? newest.id : '',
   })
 }
