@@ -7,6 +7,7 @@ import { parseConstraint } from '../../services/constraint/parse.ts'
 import type { World } from './cluster.ts'
 import { lacksImage } from './engine.ts'
 import { Feasibility } from './feasibility.ts'
+import { isMigration } from './hooks.ts'
 import type { Host } from './host.ts'
 import { type Invariants, takesTasks } from './invariants.ts'
 
@@ -21,7 +22,9 @@ const FAILURE = 0.3
 export function workAt(world: World, host: Host, taskId: string, begun: Set<string>): void {
   const container = host.engine.containers.get(taskId)
   const task = world.invariants.tasks.get(taskId)
-  if (container?.phase !== 'running' || task?.desiredState !== TaskState.COMPLETE) return
+  if (container?.phase !== 'running' || !task) return
+  // A hook that its node starts just before it is cancelled is allowed to finish.
+  if (task.desiredState !== TaskState.COMPLETE && !isMigration(task)) return
   const key = `${host.id}/${container.id}`
   if (begun.has(key)) return
   begun.add(key)
