@@ -18,6 +18,7 @@ const read = (page: string): string => readFileSync(join(root, page), 'utf8')
 /** The directory in docs/ for each section of the index. */
 const SECTIONS: Readonly<Record<string, string>> = {
   Start: 'start',
+  Guide: 'guide',
   'How-to guides': 'how-to',
   Workloads: 'workloads',
   Operations: 'operations',
