@@ -41,6 +41,8 @@ import { autoscaler } from './workloads/autoscale/loop.ts'
 import { isDrill } from '../services/model/drill.ts'
 import { groupHealth } from './workloads/group-health/loop.ts'
 import { slotDataMover } from './workloads/slot-data/loop.ts'
+import { recordReplacedData } from './workloads/stack/backup/replaced.ts'
+import { awaitsStackData } from './workloads/stack/backup/unstarted.ts'
 import { keptVolumeRecorder } from './workloads/slot-data/records.ts'
 import { fileCopyChecker } from './workloads/containers/file-copies.ts'
 import { stackBackupMembers } from './workloads/stack/backup/members.ts'
@@ -63,7 +65,7 @@ export function leaderLoops(given: LeaderDeps): {
   const nodeDeps = { ...deps, openStream }
   const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
-  const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps)
+  const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps, awaitsStackData)
   const checkpoints = checkpointLoop(nodeDeps, rollbackEndings(deps, declaredSettings))
   const unlessDrill = (loop: LeaderLoop) => (deps.store.view(isDrill) ? [] : [loop])
   return {
@@ -97,7 +99,7 @@ export function leaderLoops(given: LeaderDeps): {
       rootRotation(deps),
       ...unlessDrill(floatingAssigner(deps)),
       certificateKeeper(deps),
-      volumeMover(nodeDeps, recreateContainer),
+      volumeMover(nodeDeps, recreateContainer, recordReplacedData),
       drainFinisher(deps),
       slotDataMover(nodeDeps, addresses),
       keptVolumeRecorder(nodeDeps),
@@ -105,7 +107,7 @@ export function leaderLoops(given: LeaderDeps): {
       seedReverts(nodeDeps),
       ...unlessDrill(backupLoop),
       stackBackupMembers(deps),
-      backupHolders(nodeDeps),
+      backupHolders(nodeDeps, awaitsStackData),
       volumeFailovers(deps),
       failoverEvaluator(deps),
     ],

@@ -24,6 +24,8 @@ const CLEARED = 'cleared'
  * on this node.
  */
 const NEW_HERE = 'io.skein.move.created'
+/** Marks a volume that has all of its data on disk. Markers are empty, so they need no blocks. */
+export const COMPLETE = 'complete'
 /** Maximum number of candidate names to try when creating the volume that stores replaced data. */
 const NAMES_MAX = 10
 
@@ -89,7 +91,10 @@ export class Replacement {
       await this.#mark(workspace, CLEARED)
     }
     if (await this.#exists(workspace.path)) await moveData(this.#deps, workspace, target)
-    return (await this.#aside()) !== undefined
+    const aside = await this.#aside()
+    // The undoing of a stack's restore uses this volume as a checkpoint's copy.
+    if (aside) await this.#mark(aside, COMPLETE)
+    return aside !== undefined
   }
 
   /**

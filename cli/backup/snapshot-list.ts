@@ -27,6 +27,11 @@ export function snapshotList(
       hidden: !hasMixedData(backups),
     },
     {
+      name: 'Lacks',
+      value: ({ lacks = '' }) => lacks,
+      hidden: !backups.some(({ lacks }) => lacks),
+    },
+    {
       name: 'Warning',
       value: ({ torn }) => (torn ? 'may be inconsistent' : ''),
       hidden: !backups.some(({ torn }) => torn),

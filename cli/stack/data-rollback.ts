@@ -3,7 +3,6 @@
 import { make } from '../../proto/codec.ts'
 import {
   type Checkpoint,
-  type CheckpointPlan,
   type DeployStackResponse,
   type RollBackStackRequest,
   StackChange,
@@ -11,7 +10,11 @@ import {
 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { STACK_LABEL } from '../../services/compose/stack.ts'
-import { restoreProgress, restoreSummary } from '../../services/format/checkpoint.ts'
+import {
+  restoreProgress,
+  type RestoreSummary,
+  restoreSummary,
+} from '../../services/format/checkpoint.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
@@ -40,7 +43,7 @@ export async function rollBackWithData(
   if (plan?.action !== v1.CheckpointPlan.Action.RESTORE) throw unsupported()
   printPlan(context, name, preview, { ...flags, dryRun: true })
   if (flags.format === undefined)
-    context.stdout.write(linesText(restoreLines(name, plan, context.clock.now())))
+    context.stdout.write(summaryText(restoreSummary(name, plan, context.clock.now())))
   const stop = `stack ${name}: interruption: all services stop while the data is restored`
   requireUnmarked(preview.steps, flags, request.failOnInterruption ? [stop] : [])
   if (flags.dryRun && flags.exitCode)
@@ -55,12 +58,6 @@ export async function rollBackWithData(
   const begun = await api.control.rollBackStack(confirmed)
   const setAsideId = begun.checkpoint?.setAsideId
   if (!setAsideId) throw unsupported()
-  const aside = shortCheckpointId(setAsideId)
-  const afterwards = linesText([
-    `The replaced data is set aside as checkpoint ${aside}, and uses disk space until you delete it.`,
-    `  To undo this rollback: skein stack rollback --checkpoint ${aside} ${stack}`,
-    `  To delete that data:   skein stack checkpoint --remove ${aside} ${stack}`,
-  ])
   if (flags.detach)
     return context.stdout.write(
       `${name} is being rolled back. To follow it, run: skein stack checkpoints ${stack}\n`,
@@ -78,7 +75,7 @@ export async function rollBackWithData(
     const deployed = await deployedState(api, name, begun, nextRevision)
     await awaitDeploy(context, api, name, deployed, { ...flags, ...left() })
   } finally {
-    context.stdout.write(afterwards)
+    context.stdout.write(setAsideText(name, setAsideId, 'rollback'))
   }
 }
 
@@ -94,9 +91,18 @@ export async function cancelDataRollback(
   context.stdout.write(`The rollback of ${name} ${state}.\n`)
 }
 
-function restoreLines(name: string, plan: CheckpointPlan, nowMs: number): readonly string[] {
-  const { restores, discards, discarded, notes } = restoreSummary(name, plan, nowMs)
-  return [restores, discards, ...discarded.map(text => `  ${text}`), ...notes]
+export function summaryText({ restores, discards, discarded, notes }: RestoreSummary): string {
+  return linesText([restores, discards, ...discarded.map(text => `  ${text}`), ...notes])
+}
+
+export function setAsideText(name: string, id: string, action: 'rollback' | 'restore'): string {
+  const [aside, stack] = [shortCheckpointId(id), shellQuote(name)]
+  const undo = `To undo this ${action}:`
+  return linesText([
+    `The replaced data is set aside as checkpoint ${aside}, and uses disk space until you delete it.`,
+    `  ${undo} skein stack rollback --checkpoint ${aside} ${stack}`,
+    `  ${'To delete that data:'.padEnd(undo.length)} skein stack checkpoint --remove ${aside} ${stack}`,
+  ])
 }
 
 /** @param conclude receives the stack's checkpoints once the restore has ended */

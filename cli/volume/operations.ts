@@ -84,12 +84,14 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
       const [from, aside] = [names.of(fromNodeId), setAsideName(name, id)]
       const result = [
         `volume ${name} was restored on ${names.of(toNodeId)} from snapshot ${snapshot.slice(0, 8)}`,
-        directoryNotes(initial, names)[0] ??
-          (restore?.homeLost === true
-            ? `if ${from} comes back online, its data will be kept as volume ${aside}`
-            : `the replaced data is kept on ${from} as volume ${aside} until the tasks are healthy`),
       ]
-      return { result }
+      const note =
+        directoryNotes(initial, names)[0] ??
+        (restore?.homeLost === true
+          ? `if ${from} comes back online, its data will be kept as volume ${aside}`
+          : !restore?.stack &&
+            `the replaced data is kept on ${from} as volume ${aside} until the tasks are healthy`)
+      return { result: note ? [...result, note] : result }
     },
   }
 }

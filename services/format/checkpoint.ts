@@ -4,6 +4,7 @@ import {
   type CheckpointData,
   type CheckpointPlan,
   type CheckpointRestore,
+  type RestoreStackResponse,
   type UncoveredData,
   type UnrestoredData,
   CheckpointPlanAction as Action,
@@ -32,7 +33,7 @@ const STATES = ['taking', 'ready', 'failed', 'taking'] as const
 const PHASES = ['stopping the stack', 'restoring the data', 'putting the replaced data back']
 
 export const DELETES_SET_ASIDE =
-  'This deletes the data that a rollback set aside, so that rollback can no longer be undone:'
+  'This deletes the data that a rollback or restore set aside, so that it can no longer be undone:'
 
 const REASONS: Readonly<Record<(typeof UNCOVERED_REASONS)[number], string>> = {
   remote: 'network storage or a volume plugin',
@@ -130,14 +131,51 @@ export interface RestoreSummary {
   readonly notes: readonly string[]
 }
 
-export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number): RestoreSummary {
-  const { checkpointId, revision, takenAtMs, covered, uncovered, newerCheckpointId } = plan
+function discardedWrites(
+  { takenAtMs, covered }: CheckpointPlan,
+  nowMs: number,
+): Pick<RestoreSummary, 'discards' | 'discarded'> {
   const time = `${new Date(takenAtMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  return {
+    discards: `It discards everything written since ${time} (${humanDuration(nowMs - takenAtMs).toLowerCase()} ago) to:`,
+    discarded: covered.map(each => `${each.name} on ${each.nodeName}`),
+  }
+}
+
+/** Like restoreSummary(), for the restore of a stack's backup. */
+export function backupRestoreSummary(
+  name: string,
+  { backup, stoppedServices, runningServices }: RestoreStackResponse,
+  plan: CheckpointPlan,
+  nowMs: number,
+): RestoreSummary {
+  const isLacking = ({ reason }: UncoveredData): boolean =>
+    UNCOVERED_REASONS[reason] === 'added-later'
+  const lacking = plan.uncovered.filter(isLacking).map(each => each.name)
+  const stack = shellQuote(name)
+  const notes = [
+    lacking.length > 0 &&
+      `Not in this backup: ${lacking.join(', ')}. That data stays as it is now, and may not match the restored data.`,
+    `Not restored: ${uncoveredText(plan.uncovered.filter(each => !isLacking(each)))}.`,
+    stoppedServices.length > 0 &&
+      `These services stop while the data is restored: ${stoppedServices.join(', ')}.`,
+    runningServices.length > 0 &&
+      `These keep running, with whatever they have cached: ${runningServices.join(', ')}. To restart them too, restore between "skein stack stop ${stack}" and "skein stack start ${stack}".`,
+    'The replaced data is set aside until you remove it.',
+  ]
+  return {
+    restores: `This restores the data of backup ${backup?.id.slice(0, 8)}.`,
+    ...discardedWrites(plan, nowMs),
+    notes: notes.filter(each => each !== false),
+  }
+}
+
+export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number): RestoreSummary {
+  const { checkpointId, revision, uncovered, newerCheckpointId } = plan
   const newer = shortCheckpointId(newerCheckpointId)
   return {
     restores: `This restores ${revision ? `stack revision ${revision} with ` : ''}the data of checkpoint ${shortCheckpointId(checkpointId)}.`,
-    discards: `It discards everything written since ${time} (${humanDuration(nowMs - takenAtMs).toLowerCase()} ago) to:`,
-    discarded: covered.map(each => `${each.name} on ${each.nodeName}`),
+    ...discardedWrites(plan, nowMs),
     notes: [
       `Not restored: ${uncoveredText(uncovered)}.`,
       `All services of ${name} stop while the data is restored.`,

@@ -61,7 +61,7 @@ async function numbers(): Promise<number[]> {
   return lines.flatMap(text => text.trimEnd().split('\n')).map(Number)
 }
 
-let [set, restored] = ['', [0]]
+let [set, undo, restored] = ['', '', [0]]
 
 await t.test('the volumes of a restored set agree across hosts', async t => {
   const services = {
@@ -81,11 +81,27 @@ await t.test('the volumes of a restored set agree across hosts', async t => {
   set = (await skein('stack backups -q shop')).split('\n')[0] ?? ''
   await inside('shop_db', 'echo 999999999 > /wal/log')
 
-  await skein('stack restore shop')
+  const output = await skein('stack restore --yes shop')
+  undo = /To undo this restore: skein (.*)/.exec(output)?.[1] ?? ''
   restored = await numbers()
   const [sent = 0, inDb = 0, inWal = 0] = restored
   t.ok(inWal > 100 && sent < later, `${sent} was restored, ${later} had been written`)
   t.ok(sent >= inDb && inDb >= inWal && sent - inWal <= 1, `they agree: ${restored.join(', ')}`)
+})
+
+await t.test('the printed command brings the replaced data back', async t => {
+  await skein(`${undo} --yes`)
+  const [sent = 0, inDb = 0, inWal = 0] = await numbers()
+  const [restoredSent = 0, restoredInDb = 0] = restored
+  t.ok(sent > restoredSent && inDb > restoredInDb, `${sent} and ${inDb} are the later writes`)
+  t.equal(inWal, 999999999)
+
+  const output = await skein(`stack restore --yes shop --snapshot ${set}`)
+  t.same(await numbers(), restored)
+  const [, remove, id = ''] = /To delete that data: +skein (.* (\w{8}) shop)/.exec(output) ?? []
+  t.match(await h2.docker('volume', 'ls', '-q'), `shop_db-before-${id}`)
+  await skein(`${remove} --yes`)
+  t.notMatch(await h2.docker('volume', 'ls', '-q'), `-before-${id}`)
 })
 
 await t.test(
@@ -100,7 +116,7 @@ await t.test(
       () => 'the task was not replaced',
     )
     await inside('shop_db', 'echo 999999999 > /wal/log')
-    await skein('stack restore shop --from cluster')
+    await skein('stack restore --yes shop --from cluster')
     t.same(await numbers(), restored)
   },
 )
@@ -120,6 +136,6 @@ await t.test('a new deployment on other hosts restores the same set', async t =>
   await deploy('/srv/again', { services })
   t.notOk((await numbers()).some(Boolean))
   t.match(await skein(`stack backups -q shop --from ${to}`), set)
-  await skein(`stack restore shop --from ${to}`)
+  await skein(`stack restore --yes shop --from ${to}`)
   t.same(await numbers(), restored)
 })

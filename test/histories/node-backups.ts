@@ -13,6 +13,7 @@ import { errorFrame } from '../../proto/status.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
 import type { Disk } from './disk.ts'
 import { sha256 } from './node-requests.ts'
 
@@ -90,7 +91,7 @@ export class SimulatedBackups {
     this.onStep(restore ? 'stage' : 'swap')
     if (!restore) {
       if (this.#workspaces.get(moveId)?.isSwapped === false) this.#exchange(volume, moveId)
-      return { setAside: true }
+      return { setAside: this.#disk.volumes.has(setAsideName(volume, moveId)) }
     }
     const backup = make(v1.VolumeBackup, { repository: restore.repository })
     const found = this.#snapshots({ backup, link }).find(({ id }) => id === restore.snapshot)
@@ -100,6 +101,8 @@ export class SimulatedBackups {
   }
 
   #cleanUp(volume: string, moveId: string, kind: number): void {
+    if (kind === v1.VolumeLeftover.Kind.REPLACED)
+      this.#disk.volumes.delete(setAsideName(volume, moveId))
     const isUndone = kind === v1.VolumeLeftover.Kind.ROLLBACK
     if (isUndone && this.#workspaces.get(moveId)?.isSwapped) this.#exchange(volume, moveId)
   }
@@ -108,6 +111,12 @@ export class SimulatedBackups {
     const { content = '', isSwapped = false } = this.#workspaces.get(moveId) ?? {}
     const replaced = this.#disk.contents.get(volume) ?? ''
     this.#workspaces.set(moveId, { content: replaced, isSwapped: !isSwapped })
+    const aside = setAsideName(volume, moveId)
+    if (isSwapped) this.#disk.volumes.delete(aside)
+    else if (this.#disk.volumes.has(volume)) {
+      this.#disk.volume(aside, { [SET_ASIDE_LABEL]: volume }).isWritten = true
+      this.#disk.contents.set(aside, replaced)
+    }
     this.#disk.volume(volume).isWritten = true
     this.#disk.contents.set(volume, content)
   }

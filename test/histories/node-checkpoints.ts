@@ -53,7 +53,7 @@ export class SimulatedCheckpoints {
     this.onStep(name)
     const bytes: Record<string, number> = {}
     for (const source of sources) {
-      if (step === Step.VERIFY) this.#require(source.copy)
+      if (step === Step.VERIFY) this.#verify(source)
       else if (step === Step.EXCHANGE) this.#exchange(source)
       else if (step === Step.REVERT) this.#revert(source)
       else if (step === Step.REMOVE) this.#remove(source.copy)
@@ -65,8 +65,13 @@ export class SimulatedCheckpoints {
     return { bytes }
   }
 
-  #exchange({ volume, directory, copy, aside, labels }: CheckpointSource): void {
+  #verify({ copy, leftAt }: CheckpointSource): void {
+    if (!leftAt) this.#require(copy)
+  }
+
+  #exchange({ volume, directory, copy, aside, labels, leftAt }: CheckpointSource): void {
     if (this.#disk.volumes.has(aside)) return
+    if (leftAt) this.#put(copy, leftAt)
     this.#require(copy)
     this.#put(aside, directory || volume, { [SET_ASIDE_LABEL]: volume })
     this.#put(directory || volume, copy, labels)

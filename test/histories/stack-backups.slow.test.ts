@@ -1,9 +1,11 @@
 // Goal: one setting backs up all of a stack's data as one set, and one command restores it.
 // Method: run the real CLI and leader against simulated nodes that share their repositories.
 import t, { type Test } from 'tap'
+import { TaskState } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { backupsOf } from '../../services/model/backup-destinations.ts'
 import { nameOf } from '../../services/model/object-names.ts'
+import { stackSetSize } from '../../services/model/stack-backup.ts'
 import { isDesired, isServing } from '../../services/model/task.ts'
 import { aCluster, STACK } from './cluster.ts'
 import type { Repositories } from './node-backups.ts'
@@ -83,9 +85,9 @@ t.test('one key backs up a named volume, an anonymous one and a relative path', 
   await shop.cluster.run(MINUTE)
   t.match(await shop.stack('backup'), { exit: 0, output: /app_db: \w+ in .*verified/ })
   shop.write('damaged')
-  t.match(await shop.stack('restore'), { exit: 0 })
+  t.match(await shop.stack('restore', '--yes'), { exit: 0 })
   t.same(shop.read(), all('two'))
-  t.match(await shop.stack('restore', '--at', '50s'), { exit: 0 })
+  t.match(await shop.stack('restore', '--yes', '--at', '50s'), { exit: 0 })
   t.same(shop.read(), all('one'))
 })
 
@@ -113,12 +115,12 @@ t.test('a set that a node did not finish is never restored', async t => {
   t.same(await shop.sets(), complete)
 
   failAt('swap')
-  t.match(await shop.stack('restore'), { exit: 1, output: /the disk is full/ })
+  t.match(await shop.stack('restore', '--yes'), { exit: 1, output: /the disk is full/ })
   await shop.cluster.run(MINUTE)
   t.same(shop.read(), all('two'), 'a restore that fails on one node changes nothing')
   failAt('')
   t.equal((await shop.stack('stop')).exit, 0)
-  t.match(await shop.stack('restore'), { exit: 0 })
+  t.match(await shop.stack('restore', '--yes'), { exit: 0 })
   t.equal((await shop.stack('start')).exit, 0)
   t.same(shop.read(), all('one'))
 })
@@ -129,18 +131,22 @@ t.test('a new cluster restores the set, although its volumes are elsewhere', asy
   await lost.stack('backup')
   const [id = ''] = await lost.sets()
   const bare = await aShop(t, { dbNode: '== n3' }, lost.repositories)
-  t.match(await bare.stack('restore'), { exit: 1, output: /--from/ })
-  t.match(await bare.stack('restore', '--from', '/mnt/other'), {
+  t.match(await bare.stack('restore', '--yes'), { exit: 1, output: /--from/ })
+  t.match(await bare.stack('restore', '--yes', '--from', '/mnt/other'), {
     exit: 1,
     output: /no backup repo/,
   })
-  t.match(await bare.stack('restore', '--from', NAS.to), { exit: 0 })
+  t.match(await bare.stack('restore', '--yes', '--from', NAS.to), { exit: 0 })
   t.same(bare.read(), all('one'))
 
   const scheduled = await aShop(t, { backup: NAS, dbNode: '== n3' }, lost.repositories)
   const choice = `--snapshot ${id} (earlier data`
-  t.match(await scheduled.stack('restore'), { exit: 1, output: choice }, 'the newest set is empty')
-  t.match(await scheduled.stack('restore', '--snapshot', id), { exit: 0 })
+  t.match(
+    await scheduled.stack('restore', '--yes'),
+    { exit: 1, output: choice },
+    'the newest set is empty',
+  )
+  t.match(await scheduled.stack('restore', '--yes', '--snapshot', id), { exit: 0 })
   t.same(scheduled.read(), all('one'))
 })
 
@@ -159,8 +165,11 @@ t.test('a lost node fails the set, and its data is restored from other nodes', a
   cluster.agent(homeId).cut()
   await cluster.run(11 * MINUTE)
   t.match(shop.backupOf('app_path-uploads')?.error, `is on ${homeId}, which is down`)
-  t.match(await shop.stack('restore'), { exit: 1, output: /may still be writing.*--force/ })
-  t.match(await shop.stack('restore', '--force'), { exit: 0 })
+  t.match(await shop.stack('restore', '--yes'), {
+    exit: 1,
+    output: /may still be writing.*--force/,
+  })
+  t.match(await shop.stack('restore', '--yes', '--force'), { exit: 0 })
   t.same(shop.read(), all('one'))
 })
 
@@ -205,9 +214,9 @@ t.test('later data joins, and the settings are part of the history', async t => 
   t.match(added.output, 'its backups leave out /opt/host (an absolute path)')
   await cluster.run(MINUTE)
   t.same(members(), ['anonymous', 'app_cache', 'app_db', 'app_path-uploads'])
-  t.match(await shop.stack('restore', '--snapshot', first), {
+  t.match(await shop.stack('restore', '--yes', '--snapshot', first), {
     exit: 0,
-    output: /app_cache is not in the backup, so it keeps/,
+    output: /Not in this backup: app_cache\./,
   })
 
   const backup = { ...NAS, exclude: ['cache', './uploads'] }
@@ -243,7 +252,7 @@ t.test('a restore never falls back to a set of fewer volumes', async t => {
   await shop.cluster.run(MINUTE)
   shop.repositories.delete('/mnt/nas/app_path-uploads')
   const output = /does not include \.\/uploads.*no backup repository/s
-  t.match(await shop.stack('restore', '--force'), { exit: 1, output })
+  t.match(await shop.stack('restore', '--yes', '--force'), { exit: 1, output })
 })
 
 t.test('a stack that is removed and deployed again finds its anonymous volume', async t => {
@@ -256,7 +265,7 @@ t.test('a stack that is removed and deployed again finds its anonymous volume', 
   await shop.cluster.run(MINUTE)
   await shop.cluster.deploy(shopFile(options))
   t.same(shop.read().toSorted(), ['', 'one', 'one'])
-  t.match(await shop.stack('restore', '--snapshot', id), { exit: 0 })
+  t.match(await shop.stack('restore', '--yes', '--snapshot', id), { exit: 0 })
   t.same(shop.read(), all('one'))
 })
 
@@ -285,7 +294,7 @@ t.test('the volumes of a removed node are restored', async t => {
   const shop = await aShopWithLostNode(t, { backup: { ...NAS, to: 's3://backups' } })
   await shop.cluster.store.update(tx => tx.delete('node', shop.homeId))
   await shop.cluster.run(MINUTE)
-  t.match(await shop.stack('restore'), { exit: 0 })
+  t.match(await shop.stack('restore', '--yes'), { exit: 0 })
   t.same(shop.read(), all('one'))
 })
 
@@ -298,11 +307,123 @@ t.test('a backup and a restore can be cancelled, and a destination removed', asy
       throw new StatusError('Unavailable', 'try again')
     }
   for (const verb of ['backup', 'restore']) {
-    t.match(await shop.stack(verb, '--detach'), { exit: 0 })
+    t.match(await shop.stack(verb, '--detach', ...(verb === 'restore' ? ['--yes'] : [])), {
+      exit: 0,
+    })
     t.match(await shop.stack(verb, '--cancel'), { exit: 0 })
     t.match(await shop.stack(verb, '--cancel'), { exit: 1, output: /no running|not being/ })
   }
   t.same(shop.read(), all('one'))
   t.match(await shop.stack('backup', '--remove', NAS.to), { exit: 0, output: /next deploy adds/ })
   t.equal(shop.backupOf('app_db')?.everyMs, 0)
+})
+
+/** Deploys a database, and a service that depends on it and takes a minute to start. */
+async function aSlowStack(t: Test, web: object, { to = NAS.to, db = {} } = {}) {
+  const cluster = await aCluster(t)
+  const repositories: Repositories = new Map()
+  for (const node of cluster.nodes) {
+    const { outcome } = node
+    node.backups.repositories = repositories
+    node.imageVolumes.set('declares:1', ['/data'])
+    node.outcome = task => {
+      if (task.serviceName !== 'app_web') return outcome(task)
+      cluster.clock.after(MINUTE, () => node.report(task, outcome(task) ?? TaskState.RUNNING))
+      return TaskState.PREPARING
+    }
+  }
+  const services = {
+    db: { image: 'store:1', volumes: ['db:/db'], deploy: on('n2') },
+    web: { image: 'site:1', depends_on: ['db'], deploy: on('n1'), ...web },
+  }
+  const backup = { to, every: '10m' }
+  const file = { 'x-skein': { backup }, services, volumes: { db, repos: {} } }
+  await cluster.deploy({ 'compose.yml': JSON.stringify(file) }, '--detach')
+  const setSizes = () => [...repositories.values()].flat().map(({ setId }) => stackSetSize(setId))
+  return { cluster, setSizes }
+}
+
+const on = (node: string) => ({ placement: { constraints: [`node.hostname == ${node}`] } })
+
+for (const [what, web, options] of [
+  ['a named volume', { volumes: ['repos:/data'] }, { to: 'cluster' }],
+  ['an anonymous volume', { volumes: ['/data'] }, {}],
+  ["an image's volume", { image: 'declares:1' }, {}],
+  ['a relative path', { volumes: ['./repos:/data'] }, {}],
+] as const)
+  t.test(`the first backup waits for a service with ${what}`, async t => {
+    const { cluster, setSizes } = await aSlowStack(t, web, options)
+    await cluster.run(3 * MINUTE)
+    t.same(setSizes(), [2, 2])
+  })
+
+t.test("a volume's own backups do not wait for the stack's other services", async t => {
+  const db = { 'x-skein': { backup: { to: NAS.to, every: '10m' } } }
+  const { cluster, setSizes } = await aSlowStack(t, { volumes: ['/data'] }, { db })
+  await cluster.run(MINUTE / 2)
+  t.same(setSizes(), [0])
+  await cluster.run(3 * MINUTE)
+  t.same(setSizes().toSorted(), [0, 2, 2])
+})
+
+t.test('a service that never starts delays the backup by ten minutes, and is reported', async t => {
+  const { cluster, setSizes } = await aSlowStack(t, { volumes: ['repos:/data'], deploy: on('n9') })
+  const problem = /do not contain the data of service app_web, which has not started/
+  await cluster.run(9 * MINUTE)
+  t.same(setSizes(), [])
+  t.notMatch((await cluster.skein('status')).output, problem)
+  await cluster.run(3 * MINUTE)
+  t.same(setSizes(), [1])
+  t.match((await cluster.skein('status')).output, problem)
+})
+
+t.test('a restore shows its plan and what the backup lacks, and needs confirmation', async t => {
+  const shop = await aShop(t, { backup: { ...NAS, exclude: ['./uploads'] } })
+  const [id = ''] = await shop.sets()
+  await shop.cluster.deploy(shopFile({ backup: NAS, more: { cache: { image: 'cache:1' } } }))
+  await shop.cluster.run(MINUTE)
+  shop.write('one')
+  const { output: list } = await shop.stack('backups')
+  t.match(list, new RegExp(`LACKS\\n.* ago *\\n${id} .* \\./uploads\\n`))
+  const plan = await shop.stack('restore', '--snapshot', id, '--dry-run')
+  t.equal(plan.exit, 0)
+  for (const text of [
+    `This restores the data of backup ${id}.`,
+    /discards everything written since .* to:\n {2}app_db on n2\n {2}app_db:\/wal on n2\n/,
+    'Not in this backup: ./uploads.',
+    'stop while the data is restored: app_db.',
+    /keep running, with whatever they have cached: (app_(web|cache)(, )?){2}\./,
+  ])
+    t.match(plan.output, text)
+  t.match(await shop.stack('restore', '--snapshot', id, '--from', NAS.to), {
+    exit: 1,
+    output: `skein stack restore --snapshot ${id} --from /mnt/nas app --yes`,
+  })
+  await shop.cluster.run(MINUTE)
+  t.same(shop.read(), all('one'))
+})
+
+t.test('the replaced data stays until the user brings it back', async t => {
+  const shop = await aShop(t, { backup: { ...NAS, every: '1m' } })
+  const { cluster } = shop
+  const restore = async () => {
+    shop.write('one')
+    await shop.stack('backup')
+    shop.write('two')
+    const { output } = await shop.stack('restore', '--yes')
+    const sets = await shop.sets()
+    await cluster.run(20 * MINUTE)
+    t.same(shop.read(), all('one'))
+    t.not((await shop.sets())[0], sets[0], 'the schedule has resumed')
+    return (label: string) =>
+      new RegExp(`${label}.*: +skein (.*)`).exec(output)?.[1]?.split(' ') ?? []
+  }
+  const first = await restore()
+  t.match(await cluster.skein(...first('To undo'), '--yes'), {
+    exit: 0,
+    output: 'To undo this rollback',
+  })
+  t.same(shop.read(), all('two'))
+  const second = await restore()
+  t.match(await cluster.skein(...second('To delete')), { output: /deletes .*app_db-before-/s })
 })

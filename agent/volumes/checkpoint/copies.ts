@@ -4,11 +4,10 @@ import type { CheckpointSource } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { isCopyName } from '../../../services/model/checkpoint.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
-import { removeVolume } from '../replacement.ts'
+import { COMPLETE, removeVolume } from '../replacement.ts'
 import { LONG_MS, runTool, type WorkspaceDeps } from '../workspace.ts'
 
-/** Marks a volume that has all of its data on disk. Markers are empty, so they need no blocks. */
-export const COMPLETE = 'complete'
+export { COMPLETE }
 /** A file that an exchange deletes first, so that it can create a volume on a full disk. */
 export const SPARE = 'spare'
 export const SPARE_BYTES: number = 4 * 2 ** 20

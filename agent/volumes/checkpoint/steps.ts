@@ -5,6 +5,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { withDirectories } from '../directories.ts'
 import { removeCopies } from './copies.ts'
 import { Exchange, verifyAll } from './exchange.ts'
+import { copyLeftPath, requireLeftPath } from './left-path.ts'
 import { type CheckpointContext, type CheckpointDeps, takeCopies } from './take.ts'
 
 const { Step } = v1.CheckpointOrder
@@ -31,7 +32,7 @@ export function runCheckpointStep(
   if (step === Step.REMOVE) return removeCopies(engine, sources)
   const run = (deps: CheckpointDeps): Promise<void> => {
     if (COPYING_STEPS.has(step)) return takeCopies(deps, order, context)
-    if (step === Step.VERIFY) return verifyAll(deps, sources, signal)
+    if (step === Step.VERIFY) return verifySources(deps, sources, signal)
     if (step === Step.EXCHANGE) return exchangeAll(deps, sources, signal)
     if (step === Step.REVERT) return revertAll(deps, sources, signal)
     throw new StatusError('Unimplemented', 'this node does not support this checkpoint operation')
@@ -39,6 +40,16 @@ export function runCheckpointStep(
   const paths = sources.filter(({ directory }) => directory !== '')
   const directories = new Map(paths.map(({ volume, directory }) => [volume, directory]))
   return withDirectories(engine, directories, run, 'checkpoint')
+}
+
+async function verifySources(
+  deps: CheckpointDeps,
+  sources: readonly CheckpointSource[],
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { leftAt } of sources) if (leftAt) await requireLeftPath(deps, leftAt)
+  const copied = sources.filter(({ leftAt }) => !leftAt)
+  await verifyAll(deps, copied, signal)
 }
 
 /** Checks all sources before it changes any of them. */
@@ -54,6 +65,7 @@ async function exchangeAll(
     if (phase !== 'exchanged') await exchange.requireUnused()
     if (phase === undefined) untouched.push(source)
   }
+  for (const source of untouched) await copyLeftPath(deps, source, signal)
   await verifyAll(deps, untouched, signal)
   for (const source of sources) await new Exchange(deps, source, signal).run()
 }

@@ -8,7 +8,7 @@ import { addListOptions, type ListFlags } from '../list-options.ts'
 /** `stack backups shop` lists the IDs that `stack restore --snapshot` accepts. */
 export function command(context: CommandContext): Command {
   return addSourceOptions(addListOptions(new Command('backups')))
-    .description('List the complete backups of a stack, newest first')
+    .description('List the backups of a stack, newest first, and the current data that each lacks')
     .argument('<stack>')
     .action(async (name: string, flags: StackSourceFlags & ListFlags) => {
       const { control } = await context.connect()

@@ -77,7 +77,11 @@ async function remove(
     context.stdout.write(
       linesText([
         DELETES_SET_ASIDE,
-        ...found.data.map(each => `  ${each.copy} on ${each.nodeName} (was ${each.name})`),
+        ...found.data.map(({ copy, leftAt, nodeName, name: was }) =>
+          leftAt
+            ? `  (${leftAt} on ${nodeName} was ${was}, and stays until you delete it there)`
+            : `  ${copy} on ${nodeName} (was ${was})`,
+        ),
       ]),
     )
     if (!yes)

@@ -1,11 +1,16 @@
 import { Command } from 'commander'
-import { timestamp } from '../../../services/docker/json.ts'
+import type { RestoreStackResponse } from '../../../proto/index.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { backupRestoreSummary } from '../../../services/format/checkpoint.ts'
+import { SHORT_SNAPSHOT_ID } from '../../backup/snapshot-list.ts'
 import { printWarnings } from '../../backup/settings.ts'
 import { addSourceOptions, sourceOf, type StackSourceFlags } from '../../backup/stack-source.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
+import { confirm } from '../../output/confirm.ts'
 import { timeoutOption } from '../../spec/options.ts'
+import { setAsideText, summaryText } from '../../stack/data-rollback.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
 import { volumeReplacement } from '../../volume/operations.ts'
 import { restoredTasks } from '../../volume/restored-tasks.ts'
@@ -18,6 +23,8 @@ interface RestoreFlags extends StackSourceFlags, WaitFlags {
   readonly at?: string
   readonly force?: boolean
   readonly cancel?: boolean
+  readonly dryRun?: boolean
+  readonly yes?: boolean
 }
 
 /** `stack restore shop` replaces the data of all of the stack's volumes with one backup. */
@@ -35,16 +42,19 @@ export function command(context: CommandContext): Command {
       '--force',
       "restore even though the backup may be inconsistent, user ID ranges differ, or a volume's node is down (make sure that it is powered off)",
     )
+    .option('--dry-run', 'show what would be restored and discarded, without changing anything')
+    .option('-y, --yes', 'do not prompt for confirmation')
     .option('--cancel', 'cancel a restore that is in progress')
     .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')
     .addOption(timeoutOption('no limit for the data, then 10m when not run in a terminal'))
     .action(async (name: string, flags: RestoreFlags) => {
       if (flags.at !== undefined && flags.snapshot !== undefined)
         throw usage('use only one of --at and --snapshot')
+      if (flags.cancel && flags.dryRun) throw usage('use only one of --cancel and --dry-run')
       const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
       const api = await context.connect()
-      if (flags.cancel === true) await cancelRestore(api, name)
-      else await restoreStack(context, api, name, { ...flags, atMs })
+      if (flags.cancel !== true) return restoreStack(context, api, name, { ...flags, atMs })
+      await cancelRestore(api, name)
       context.stdout.write(`${name}\n`)
     })
 }
@@ -61,18 +71,46 @@ async function restoreStack(
     atMs === undefined
       ? (flags.snapshot ?? '')
       : backupAt(`stack ${name}`, (await api.control.listStackBackups(source)).backups, atMs).id
-  const { volumes, backup, warnings } = await api.control.restoreStack({
-    ...source,
-    snapshot,
-    force,
-  })
+  const preview = await api.control.restoreStack({ ...source, snapshot, force, dryRun: true })
+  const { plan, backup } = preview
+  if (!plan || !backup) throw new Failure(`the leader returned no plan for stack ${name}`)
+  context.stdout.write(summaryText(backupRestoreSummary(name, preview, plan, context.clock.now())))
+  printWarnings(context, preview.warnings)
+  if (flags.dryRun) return
+  if (!flags.yes) await confirm(context, commandFor(name, backup.id, flags))
+  // A newer backup may have been made since the plan was shown.
+  const begun = await api.control.restoreStack({ ...source, snapshot: backup.id, force })
+  printWarnings(
+    context,
+    begun.warnings.filter(each => !preview.warnings.includes(each)),
+  )
+  if (!flags.detach) return followRestore(context, api, name, begun, flags)
+  context.stdout.write(
+    `${name} is being restored. To find the replaced data afterwards, run: skein stack checkpoints ${shellQuote(name)}\n`,
+  )
+}
+
+/** Returns the command line that restores the same backup. */
+function commandFor(name: string, id: string, flags: RestoreFlags): string {
+  const source = (['from', 'secret', 'node'] as const).flatMap(flag =>
+    flags[flag] ? [`--${flag}`, flags[flag]] : [],
+  )
+  const words = [...source, ...(flags.force ? ['--force'] : []), name]
+  return `skein stack restore --snapshot ${id.slice(0, SHORT_SNAPSHOT_ID)} ${words.map(each => shellQuote(each)).join(' ')}`
+}
+
+async function followRestore(
+  context: CommandContext,
+  api: Api,
+  name: string,
+  { volumes, plan }: RestoreStackResponse,
+  flags: WaitFlags,
+): Promise<void> {
   const report = (lines: readonly string[]): void => {
     for (const line of lines) context.stderr.write(`${line}\n`)
   }
-  report([`restoring the backup from ${timestamp(backup?.atMs ?? 0)}`])
-  printWarnings(context, warnings)
   const [first] = volumes
-  if (!first || flags.detach === true) return
+  if (!first) return
   const left = countdown(context, flags)
   const continues = `stack ${name} is still being restored`
   const next = [`skein stack restore --cancel ${name}`]
@@ -80,8 +118,14 @@ async function restoreStack(
     const operation = { ...volumeReplacement(api, volume), continues, next }
     report(await waitForOperation(context, operation, { timeoutMs: timeoutOf(left()) }))
   }
-  const timeoutMs = waitLimitMs(context, timeoutOf(left()))
-  report(await waitForOperation(context, restoredTasks(api, first), { timeoutMs }))
+  const { checkpoints } = await api.control.listCheckpoints({ name })
+  const setAside = checkpoints.find(({ id }) => id === plan?.setAsideId)
+  try {
+    const timeoutMs = waitLimitMs(context, timeoutOf(left()))
+    report(await waitForOperation(context, restoredTasks(api, first), { timeoutMs }))
+  } finally {
+    if (setAside) context.stdout.write(setAsideText(name, setAside.id, 'restore'))
+  }
 }
 
 /** Cancelling the restore of one volume cancels that of all. */

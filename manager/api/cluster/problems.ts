@@ -37,6 +37,7 @@ import type { ControlDeps } from '../deps.ts'
 import { listRoutes } from '../route/list.ts'
 import { managerReports } from './manager-status.ts'
 import { backupGaps } from '../../data/volumes/backup/gaps.ts'
+import { unstartedGaps } from '../../workloads/stack/backup/unstarted.ts'
 import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
 
 /** How long status waits for another manager's report. */
@@ -96,7 +97,10 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
     certificates: certificateListings(tx),
     newerData: stacksWithNewerData(tx, deps.clock.now()),
     backupGapsOf: (volume: Volume): readonly BackupGap[] =>
-      deps.store.view(latest => backupGaps(latest, volume)),
+      deps.store.view(latest => [
+        ...backupGaps(latest, volume),
+        ...unstartedGaps(latest, volume, deps.clock.now()),
+      ]),
     undoOf: (service: Service): string =>
       deps.store.view(latest => serviceUndoCommand(latest, service)),
     newerFilesOf: (service: Service): Finding | undefined =>

@@ -25,11 +25,19 @@ export function checkpointOrders(
   step: CheckpointOrder['step'],
   data: readonly DataCopies[],
 ): ReadonlyMap<string, VolumeOrder> {
-  const sourceOf = ({ volume, nodeId, copy, aside = '' }: DataCopies): CheckpointSource => {
+  const sourceOf = ({ volume, nodeId, copy, aside = '', leftAt }: DataCopies): CheckpointSource => {
     const [stored] = tx.byName('volume', volume)
     const directory = directoryOn(stored, nodeId) ?? ''
     const labels = stored?.spec?.annotations?.labels ?? {}
-    return { volume, directory, dataMark: markOn(stored, nodeId), copy, aside, labels }
+    return {
+      volume,
+      directory,
+      dataMark: markOn(stored, nodeId),
+      copy,
+      aside,
+      labels,
+      ...(leftAt && { leftAt }),
+    }
   }
   const byNode = [...groupBy(data, ({ nodeId }) => nodeId)]
   return new Map(byNode.map(([nodeId, own]) => [nodeId, checkpointOrder(step, own.map(sourceOf))]))

@@ -84,11 +84,10 @@ function stopProblem(tx: ReadTx, task: Task): string {
 }
 
 export function exchangedData({ checkpoint, restore }: Restoring): readonly DataCopies[] {
-  return restore.targets.map((target, index) => ({
-    ...target,
-    copy: checkpoint.data[index]?.copy ?? '',
-    aside: target.copy,
-  }))
+  return restore.targets.map((target, index) => {
+    const { copy = '', leftAt } = checkpoint.data[index] ?? {}
+    return { ...target, copy, aside: target.copy, ...(leftAt && { leftAt }) }
+  })
 }
 
 export function updateRestore(

@@ -46,7 +46,8 @@ export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): rea
     each === preferred &&
     (nowMs < each.takenAtMs + SPARED_MS || !hasSucceeded(revisionsOf(tx, stack.id).at(-1)))
   const expired = own.filter(each => {
-    if (isSetAside(each)) return each.data.every(({ copy }) => !tx.byName('volume', copy)[0])
+    if (isSetAside(each))
+      return each.data.every(({ copy, leftAt }) => !leftAt && !tx.byName('volume', copy)[0])
     // Its client has to be able to read the error, even if another request has superseded it.
     if (each.state === State.FAILED) return own.slice(0, -2).includes(each)
     if (each.state !== State.READY) return false

@@ -38,7 +38,7 @@ export function restoreTargets(
   { data }: Checkpoint,
   setAsideId: string,
 ): readonly CheckpointData[] {
-  return data.map(each => {
+  return data.map(({ leftAt: _, ...each }) => {
     const volume = slotOf(tx, each)?.volumes[each.target] ?? each.volume
     return { ...each, volume, copy: setAsideName(volume, setAsideId), bytes: 0 }
   })
@@ -54,8 +54,8 @@ export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): 
   const targets = restoreTargets(tx, checkpoint, '')
   const obstacleOf = (target: CheckpointData, index: number): string => {
     const [volume] = tx.byName('volume', target.volume)
-    const copy = checkpoint.data[index]?.copy ?? ''
-    if (isSetAside(checkpoint) && !tx.byName('volume', copy)[0])
+    const { copy = '', leftAt } = checkpoint.data[index] ?? {}
+    if (isSetAside(checkpoint) && !leftAt && !tx.byName('volume', copy)[0])
       return `volume ${copy} has been removed`
     if (volume?.move) return busyReason(volume)
     if (volume && hasPendingCleanup(volume))

@@ -38,7 +38,7 @@ export async function restoreStack(context: StepContext): Promise<boolean> {
     episode.changed.add(id)
     episode.moved.add(id)
   }
-  const { code, stderr } = await team.skein(`stack restore ${team.stack}`)
+  const { code, stderr } = await team.skein(`stack restore --yes ${team.stack}`)
   if (code === 0) recordRestore(context, Date.parse(backup?.['CreatedAt'] ?? ''))
   else oracle.report({ check: 'restore-failed', app, evidence: stderr.trim() })
   return code === 0

@@ -84,7 +84,7 @@ export const STACKS: readonly CommandScenario[] = [
     await c.fails(`--remove ${setAside} notes`, /--yes/)
     await c.ok(
       `--remove ${setAside} --yes notes`,
-      /This deletes the data that a rollback set aside/,
+      /This deletes the data that a rollback or restore set aside/,
     )
     await c.fails('shop', /no local data/)
   }),

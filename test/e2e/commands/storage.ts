@@ -54,7 +54,12 @@ export const VOLUMES: readonly CommandScenario[] = [
   }),
   scenario('stack restore', async c => {
     await c.fails('notes --snapshot nope', /nope/)
-    await c.ok('notes', /^notes$/m)
+    await c.ok(
+      'notes --dry-run',
+      /discards everything written since.*\n {2}notes_app:\/data on h\d/,
+    )
+    await c.fails('notes', /skein stack restore --snapshot \w{8} notes --yes/)
+    await c.ok('notes --yes', /was restored on h\d/)
     await c.skein('stack rm notes')
   }),
   scenario('volume failover', async c => {

@@ -11,10 +11,10 @@ import type { LoopWriter } from '../../../loops/writer.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
-import { awaitsFirstData } from './first-backup.ts'
+import { awaitsFirstData, type StackWait } from './first-backup.ts'
 import { BackupGroupWaits, GROUP_POLL_MS, groupKeys } from './groups.ts'
 import { backupOperation, type SetSummary } from './operation.ts'
-import { isLate, nextCheckMs, plannedBackup } from './schedule.ts'
+import { CHECK_INTERVAL_MS, isLate, nextCheckMs, plannedBackup } from './schedule.ts'
 import {
   exclusionKey,
   isCurrent,
@@ -48,7 +48,10 @@ export interface BackupQueue {
 }
 
 /** Runs the requested and scheduled volume backups. */
-export function volumeBackups(deps: NodeLoopDeps): {
+export function volumeBackups(
+  deps: NodeLoopDeps,
+  awaitsStackData: StackWait,
+): {
   readonly loop: LeaderLoop
   readonly queue: BackupQueue
 } {
@@ -75,11 +78,18 @@ export function volumeBackups(deps: NodeLoopDeps): {
         .flatMap(perDestination)
         .filter(each => !isScheduleSuspended(each))
       const filled = volumes.filter(
-        volume => !awaitsFirstData(tx, volume, clock.now()) && !awaitsStackStart(tx, volume),
+        volume =>
+          !awaitsFirstData(tx, volume, clock.now(), awaitsStackData) &&
+          !awaitsStackStart(tx, volume),
       )
-      awaitsTasks = filled.length < volumes.length
+      awaitsTasks =
+        filled.length < volumes.length || filled.some(each => isStackWaiting(each.backup, tx))
       return filled
     })
+
+  /** A volume's own backups continue while those of its stack wait. */
+  const isStackWaiting = (backup: VolumeBackup, tx: ReadTx): boolean =>
+    Boolean(backup.stackSet?.everyMs) && awaitsStackData(tx, backup, clock.now())
 
   const plan = async (writer: LoopWriter): Promise<OperationPlan<SetSummary>> => {
     const nowMs = clock.now()
@@ -92,10 +102,10 @@ export function volumeBackups(deps: NodeLoopDeps): {
     for (const key of interruptions.keys()) if (!keys.has(key)) interruptions.delete(key)
     const operations = sets.map(set => runner.active(runKey(set)) ?? operationOf(set))
     const backups = configured().map(({ backup }) => backup)
-    const dueMs =
-      groupWaits.isWaiting || cancelled.size > 0
-        ? nowMs + GROUP_POLL_MS
-        : nextCheckMs(backups, nowMs)
+    const checkMs =
+      store.view(tx => nextCheckMs(backups, nowMs, each => isStackWaiting(each, tx))) ??
+      (awaitsTasks ? nowMs + CHECK_INTERVAL_MS : undefined)
+    const dueMs = groupWaits.isWaiting || cancelled.size > 0 ? nowMs + GROUP_POLL_MS : checkMs
     return { operations, dueMs }
   }
 
@@ -169,9 +179,9 @@ export function volumeBackups(deps: NodeLoopDeps): {
   const schedule = async (writer: LoopWriter, member: SetMember, nowMs: number): Promise<void> => {
     const planned = (tx: ReadTx): VolumeBackup | undefined => {
       const stored = storedRun(tx, member)
-      return (
-        stored && plannedBackup(stored.backup, isLate(stored, nowMs), nowMs, () => newId(random))
-      )
+      if (!stored) return undefined
+      const [isOverdue, isWaiting] = [isLate(stored, nowMs), isStackWaiting(stored.backup, tx)]
+      return plannedBackup(stored.backup, isOverdue, nowMs, () => newId(random), isWaiting)
     }
     if (!store.view(planned)) return
     const after = await writer.one({ kind: 'volume', id: member.id }, tx => {

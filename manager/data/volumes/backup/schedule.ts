@@ -8,7 +8,7 @@ import { nextStackRunMs, withStackRun } from './stack-set.ts'
 /** Retry interval after a failed backup, unless the scheduled interval is shorter. */
 const RETRY_MS = 600_000
 /** Maximum interval between checks for overdue backups. */
-const CHECK_INTERVAL_MS = 60_000
+export const CHECK_INTERVAL_MS = 60_000
 /** The first backup uploads everything, so it may run for this long without being overdue. */
 const FIRST_RUN_MS = 3_600_000
 
@@ -50,13 +50,23 @@ export function isLate(volume: Volume, nowMs: number): boolean {
 /**
  * Returns the time at which to check the backup schedules again, in Unix milliseconds, or undefined
  * if there are no schedules.
+ * @param isStackWaiting whether a volume with its own schedule must not start its stack's backup yet
  */
-export function nextCheckMs(backups: readonly VolumeBackup[], nowMs: number): number | undefined {
+export function nextCheckMs(
+  backups: readonly VolumeBackup[],
+  nowMs: number,
+  isStackWaiting: (backup: VolumeBackup) => boolean = () => false,
+): number | undefined {
   if (backups.length === 0) return undefined
   return backups
     .filter(({ runId }) => runId === '')
     .reduce(
-      (first, backup) => Math.min(first, nextBackupMs(backup) ?? Infinity, nextStackRunMs(backup)),
+      (first, backup) =>
+        Math.min(
+          first,
+          nextBackupMs(backup) ?? Infinity,
+          isStackWaiting(backup) ? Infinity : nextStackRunMs(backup),
+        ),
       nowMs + CHECK_INTERVAL_MS,
     )
 }
@@ -70,13 +80,14 @@ export function plannedBackup(
   isOverdue: boolean,
   nowMs: number,
   newRunId: () => string,
+  isStackWaiting = false,
 ): VolumeBackup | undefined {
   const isFirstRun = backup.runId !== '' && backup.succeededAtMs === 0 && backup.error === ''
   const isExcused = isFirstRun && !backup.late && nowMs < backup.askedAtMs + FIRST_RUN_MS
   const late = isOverdue && !isExcused
   const requested = startNextRequest(backup, nowMs)
   if (requested) return { ...requested, late }
-  if (backup.runId === '' && nowMs >= nextStackRunMs(backup))
+  if (backup.runId === '' && !isStackWaiting && nowMs >= nextStackRunMs(backup))
     return { ...withStackRun({ ...backup, runId: newRunId(), askedAtMs: nowMs }), late }
   const isDue = backup.runId === '' && nowMs >= (nextBackupMs(backup) ?? Infinity)
   if (isDue) return { ...backup, runId: newRunId(), askedAtMs: nowMs, late }

@@ -12,7 +12,7 @@ import {
 } from '../../../loops/operations.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
-import { awaitsFirstData } from '../backup/first-backup.ts'
+import { awaitsFirstData, type StackWait } from '../backup/first-backup.ts'
 import { isPruning } from '../backup/schedule.ts'
 import { backupSources } from '../backup/sources.ts'
 import { isTransient, type NodeLoopDeps } from '../node-orders.ts'
@@ -52,7 +52,7 @@ const FAILURE_MS = 24 * 3_600_000
 const copyKey = ({ volumes }: BackupPlacement, nodeId: string): string =>
   `${volumes[0]?.id}/${nodeId}`
 
-export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
+export function backupHolders(deps: NodeLoopDeps, awaitsStackData: StackWait): LeaderLoop {
   const { store, clock, random, log } = deps
   const sweeps = new RepositorySweeper(deps)
   /**
@@ -142,7 +142,9 @@ export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
     const holderFailures = backup.holderFailures.filter(
       each => exists(each) && (copiesError !== '' || clock.now() < each.atMs + FAILURE_MS),
     )
-    const isDue = needsBackup(tx, volume, placement) && !awaitsFirstData(tx, volume, clock.now())
+    const isDue =
+      needsBackup(tx, volume, placement) &&
+      !awaitsFirstData(tx, volume, clock.now(), awaitsStackData)
     const run = isDue && { runId: newId(random), askedAtMs: clock.now() }
     const damage = backup.damage.filter(each => each.nodeId === '' || exists(each))
     return { ...rest, ...copying, holders, damage, copiesError, holderFailures, ...run }

@@ -66,7 +66,7 @@ export function withMoveEnded(
   volume: Volume,
   error: string,
   nowMs: number,
-  left: readonly Pick<VolumeLeftover, 'nodeId' | 'kind'>[],
+  left: readonly Pick<VolumeLeftover, 'nodeId' | 'kind' | 'kept'>[],
 ): Volume {
   const { move } = volume
   if (!move) return volume

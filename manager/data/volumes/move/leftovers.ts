@@ -195,7 +195,7 @@ function dueOf(tx: ReadTx, volume: Volume, leftover: VolumeLeftover): ScheduledR
     tasksUsing(tx, nameOf(volume), nodeId).some(task => observedState(task) === TaskState.RUNNING),
   )
   const atMs = isRemovable ? removableAtMs(leftover, isUsed) : Infinity
-  return { volume, leftover, atMs, isSkipped: !node }
+  return { volume, leftover, atMs, isSkipped: !node || leftover.kept === true }
 }
 
 /**

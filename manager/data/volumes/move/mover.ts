@@ -32,7 +32,7 @@ import { finalCheckOperation, needsFinalCheck, restartOperations } from './conta
 import { copyOperation, type MoveJob } from './copy.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { hasWrongDataOn, isRestoreInPlace } from '../restore/state.ts'
-import { type RecreateContainer, Restorer } from '../restore/restorer.ts'
+import { type RecordReplaced, type RecreateContainer, Restorer } from '../restore/restorer.ts'
 import {
   endSuccessors,
   requestSuccessors,
@@ -53,9 +53,13 @@ import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
 const RECHECK_MS = 2_000
 
 /** Executes the moves and restores that are recorded on volumes. A new leader resumes them. */
-export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): LeaderLoop {
+export function volumeMover(
+  deps: NodeLoopDeps,
+  remake: RecreateContainer,
+  recordReplaced: RecordReplaced,
+): LeaderLoop {
   const { store, clock, random, registry, log } = deps
-  const restorer = new Restorer(deps, remake)
+  const restorer = new Restorer(deps, remake, recordReplaced)
   /** Volume move jobs, keyed by move ID. */
   const jobs = new Map<string, MoveJob>()
 

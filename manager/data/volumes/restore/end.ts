@@ -39,7 +39,7 @@ export function commitRestore(
   const { fromNodeId, toNodeId, restore } = move
   const { hasSetAside, id, nowMs } = how
   const isElsewhere = fromNodeId !== toNodeId
-  const left: Pick<VolumeLeftover, 'nodeId' | 'kind'>[] = [
+  const left: Pick<VolumeLeftover, 'nodeId' | 'kind' | 'kept'>[] = [
     { nodeId: toNodeId, kind: Kind.WORKSPACE },
   ]
   const isBound = boundDirectory(volume) !== undefined
@@ -47,7 +47,9 @@ export function commitRestore(
   // A lost node's data is kept, because it is newer than the backup and no user chose to discard
   // it.
   const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside || isBound
-  if (isReplaced) left.push({ nodeId: fromNodeId, kind: Kind.REPLACED })
+  // A stack's restore keeps that data, but needs the record to suspend the backup schedule.
+  if (isReplaced)
+    left.push({ nodeId: fromNodeId, kind: Kind.REPLACED, ...(restore?.stack && { kept: true }) })
   const { lastMove, leftovers } = withMoveEnded(volume, '', nowMs, left)
   tx.update('volume', {
     ...withRestoredData(volume, nowMs),

@@ -27,15 +27,20 @@ export type RecreateContainer = (
   newId: string,
 ) => void
 
+/** Runs before a restore is committed. See manager/workloads/stack/backup/replaced.ts. */
+export type RecordReplaced = (tx: Tx, members: readonly RestoreMember[], nowMs: number) => void
+
 export class Restorer {
   readonly #deps: NodeLoopDeps
   readonly #remake: RecreateContainer
+  readonly #recordReplaced: RecordReplaced
   /** Volume restore jobs, keyed by move ID. */
   readonly #jobs = new Map<string, RestoreJob>()
 
-  constructor(deps: NodeLoopDeps, remake: RecreateContainer) {
+  constructor(deps: NodeLoopDeps, remake: RecreateContainer, recordReplaced: RecordReplaced) {
     this.#deps = deps
     this.#remake = remake
+    this.#recordReplaced = recordReplaced
   }
 
   get isBusy(): boolean {
@@ -147,6 +152,7 @@ export class Restorer {
       })
       if (wait) return
     }
+    if (step.do === 'commit') this.#recordReplaced(tx, members, nowMs)
     for (const { volume, move, job } of members) {
       if (step.do === 'give up') abandonRestore(tx, volume, step.error, nowMs)
       if (step.do === 'commit')

@@ -70,12 +70,17 @@ function stackObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string
   if (manager) return `manager ${nodeName(manager)} runs an earlier release; run: skein upgrade`
   if (stack.checkpoints.some(({ restore }) => restore))
     return "a service's volumes are being restored automatically; try again in a moment"
+  return setAsideObstacle(stack, checkpoint)
+}
+
+/** Returns '' if the stack can set aside more data. @param checkpoint the one that this uses up */
+export function setAsideObstacle(stack: Stack, checkpoint?: Checkpoint): string {
   const others = stack.checkpoints.filter(
     each => isSetAside(each) && isOfWholeStack(each) && each !== checkpoint,
   )
   return others.length < SET_ASIDE_MAX
     ? ''
-    : `the data of ${others.length} earlier rollbacks is still set aside; remove some with: skein stack checkpoint --remove ID ${shellQuote(nameOf(stack))}`
+    : `the data of ${others.length} earlier rollbacks or restores is still set aside; remove some with: skein stack checkpoint --remove ID ${shellQuote(nameOf(stack))}`
 }
 
 export function restorePlan(

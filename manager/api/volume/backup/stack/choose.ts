@@ -4,7 +4,7 @@ import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
 import { dataIdOf } from '../../../../data/volumes/identity.ts'
 import { failedPrecondition } from '../../../sequence.ts'
 import { defaultBackups, isLatest } from '../choose-data.ts'
-import type { StackListing } from './list.ts'
+import { missingFrom, type StackListing } from './list.ts'
 
 const CHOICES_MAX = 5
 
@@ -30,13 +30,6 @@ export function chooseSet(stack: string, listing: StackListing, snapshot: string
     : `has ${set ? 'several backups' : 'no complete backup'} with the ID ${snapshot.slice(0, 100)}`
   const message = `stack ${stack} ${problem}; to list its backups, run: skein stack backups ${stack}`
   throw new StatusError('NotFound', [message, ...warnings].join('\n'))
-}
-
-/** Returns the names of the stack's data that it did not have, or left out, at the time. */
-export function missingFrom({ members }: StackListing, { id }: VolumeSnapshot): readonly string[] {
-  return members.flatMap(({ name, backups }) =>
-    backups.some(({ setId }) => setId === id) ? [] : name,
-  )
 }
 
 /** As for one volume, the newest backup is no safe default if others are of different data. */

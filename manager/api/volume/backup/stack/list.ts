@@ -75,8 +75,16 @@ export async function listStackBackups(
   request: ListStackBackupsRequest,
   caller: Caller,
 ): Promise<ListVolumeBackupsResponse> {
-  const { sets, warnings } = await listStack(deps, request, caller)
-  return { backups: sets, warnings }
+  const listing = await listStack(deps, request, caller)
+  const backups = listing.sets.map(set => ({ ...set, lacks: missingFrom(listing, set).join(', ') }))
+  return { backups, warnings: listing.warnings }
+}
+
+/** Returns the names of the stack's data that it did not have, or left out, at the time. */
+export function missingFrom({ members }: StackListing, { id }: VolumeSnapshot): readonly string[] {
+  return members.flatMap(({ name, backups }) =>
+    backups.some(({ setId }) => setId === id) ? [] : name,
+  )
 }
 
 /** @throws StatusError if a repository exists but cannot be read, or the caller may not read it */

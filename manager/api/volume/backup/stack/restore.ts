@@ -15,15 +15,18 @@ import { beginRestore, type RestorePlan } from '../../../../data/volumes/restore
 import { homeNodeId } from '../../../../data/volumes/restore/state.ts'
 import type { ReadTx, Tx } from '../../../../state/store/types.ts'
 import { backedUpData } from '../../../../workloads/stack/backup/data.ts'
+import { setAsideObstacle } from '../../../../workloads/stack/undo/begin.ts'
 import type { ControlDeps } from '../../../deps.ts'
 import { failedPrecondition } from '../../../sequence.ts'
+import { inDryRun } from '../../../stack/dry-run.ts'
 import { authorizeRestore } from '../access.ts'
 import { wrongOwners } from '../check-selected.ts'
 import { restoredData } from '../choose-data.ts'
 import { checkContainers } from '../restore.ts'
 import { otherNode, requireCapable, requireStopped } from '../restore-in-place.ts'
-import { chooseSet, missingFrom } from './choose.ts'
+import { chooseSet } from './choose.ts'
 import { listStack, requireStack, type SourcedBackup } from './list.ts'
+import { describeRestore } from './plan.ts'
 
 /** @throws StatusError NotFound, or FailedPrecondition if the restore is unsafe or cannot succeed */
 export async function restoreStack(
@@ -38,12 +41,7 @@ export async function restoreStack(
   const risks = set.torn
     ? ['the backup may be inconsistent, because a database changed while it was read']
     : []
-  const notes = [
-    ...listing.warnings,
-    ...missingFrom(listing, set).map(
-      each => `${each} is not in the backup, so it keeps its current data`,
-    ),
-  ]
+  const notes = [...listing.warnings]
   for (const member of listing.members) {
     const backup = member.backups.find(({ setId }) => setId === set.id)
     if (!backup) continue
@@ -51,7 +49,10 @@ export async function restoreStack(
     notes.push(...(await checkContainers(deps, member.volume, force)))
   }
   const [id, nowMs] = [newId(deps.random), deps.clock.now()]
-  const { begun, accepted } = await deps.store.update(tx => {
+  const begin = (tx: Tx): RestoreStackResponse => {
+    const stack = requireStack(tx, name)
+    const obstacle = setAsideObstacle(stack)
+    if (obstacle !== '') throw failedPrecondition(`cannot restore stack ${name}: ${obstacle}`)
     const members = storedVolumes(tx, name, new Set(backups.keys()))
     const nodeIds = destinations(tx, members, request, nowMs)
     const user = userOf(tx, caller, nowMs)
@@ -69,14 +70,18 @@ export async function restoreStack(
     const owners = begun.flatMap(each => wrongOwners(tx, each, backups.get(each.id), {}))
     const all = [...risks, ...owners.map(({ text }) => text)]
     if (all.length > 0 && !force)
-      throw needsForce(all.join('\n'), `skein stack restore --force ${name}`)
-    return { begun, accepted: all }
-  })
-  return {
-    volumes: begun.map(each => redact('volume', each)),
-    backup: set,
-    warnings: [...new Set([...notes, ...accepted])],
+      throw needsForce(
+        all.join('\n'),
+        `skein stack restore --force --snapshot ${set.id.slice(0, 8)} ${name}`,
+      )
+    return {
+      ...describeRestore(tx, stack, members, { takenAtMs: set.atMs, setAsideId: id }),
+      volumes: begun.map(each => redact('volume', each)),
+      backup: set,
+      warnings: [...new Set([...notes, ...all])],
+    }
   }
+  return request.dryRun ? inDryRun(deps.store, begin) : deps.store.update(begin)
 }
 
 /** Returns the volumes with these IDs. Anonymous ones get an object if they have none. */

@@ -1,0 +1,136 @@
+// A deploy starts services one after another, and their data joins the stack's backups only then.
+// A scheduled backup in the meantime would hold only part of the data, so it waits.
+import {
+  type Mount,
+  MountType,
+  type Service,
+  type ServiceSpec,
+  type Stack,
+  type Task,
+  TaskState,
+  type Volume,
+  type VolumeBackup,
+} from '../../../../proto/index.ts'
+import { shellQuote } from '../../../../runtime/text.ts'
+import { backupsOf } from '../../../../services/model/backup-destinations.ts'
+import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
+import {
+  isAnonymousMount,
+  isScratchTarget,
+  keptVolumesOf,
+} from '../../../../services/model/kept-volumes.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { desiredReplicas, isJob } from '../../../../services/model/service.ts'
+import { isDesired, isSameSlot, observedState } from '../../../../services/model/task.ts'
+import { isRemote } from '../../../../services/model/volume-driver.ts'
+import { hasFallenBack } from '../../../../services/model/working-revision.ts'
+import type { BackupGap } from '../../../../services/status/backups.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { partsOf, revisionsOf } from '../../revisions/stacks.ts'
+import { adoptablePaths } from '../paths/adopt.ts'
+import { backedUpData } from './data.ts'
+
+/** The longest wait, unless the backup interval is shorter. */
+const WAIT_MS = 600_000
+
+/**
+ * Whether the stack's next scheduled backup has to wait. Any service counts, because the volumes
+ * that an image declares are unknown until it runs.
+ */
+export function awaitsStackData(tx: ReadTx, backup: VolumeBackup, nowMs: number): boolean {
+  const [stack] = backup.stackSet ? tx.byName('stack', backup.stackSet.stack) : []
+  if (!stack || nowMs >= waitEndMs(tx, stack, backup)) return false
+  if (unstartedServices(tx, stack).length > 0) return true
+  // A relative path gets its volume only after its node has been queried.
+  if (adoptablePaths(tx, nameOf(stack)).length > 0) return true
+  return backedUpData(tx, stack).volumes.some(({ volume }) => !membershipOf(volume))
+}
+
+/** Returns the data that backups no longer wait for. Only one volume of the stack reports it. */
+export function unstartedGaps(tx: ReadTx, volume: Volume, nowMs: number): readonly BackupGap[] {
+  const backup = membershipOf(volume)
+  const [stack] = backup?.stackSet ? tx.byName('stack', backup.stackSet.stack) : []
+  if (!backup || !stack || nowMs < deployedAtMs(tx, stack) + waitMs(backup)) return []
+  const services = unstartedServices(tx, stack)
+  if (services.length === 0) return []
+  const { volumes, omitted } = backedUpData(tx, stack)
+  const members = volumes.filter(each => membershipOf(each.volume))
+  if (members[0]?.volume.id !== volume.id) return []
+  const settled = new Set([
+    ...members.flatMap(each => [each.name, nameOf(each.volume)]),
+    ...omitted.keys(),
+    ...(stack.backupSettings?.exclude ?? []),
+  ])
+  return services.flatMap(service => {
+    const name = nameOf(service)
+    const isMissing = (mount: Mount): boolean => {
+      const data = isAnonymousMount(mount) ? `${name}:${mount.target}` : volumeOfMount(mount)?.name
+      return data !== undefined && !settled.has(data)
+    }
+    if (!writtenMounts(service).some(isMissing)) return []
+    return {
+      omitted: `the data of service ${name}, which has not started`,
+      remedy: `skein why ${shellQuote(name)}`,
+      isUnprotected: true,
+    }
+  })
+}
+
+const membershipOf = (volume: Volume): VolumeBackup | undefined =>
+  backupsOf(volume).find(({ stackSet }) => stackSet)
+
+/** Counts from the time at which the backup was due, too, so further deploys cannot prolong it. */
+function waitEndMs(tx: ReadTx, stack: Stack, backup: VolumeBackup): number {
+  const { askedAtMs, everyMs } = scheduleOf(backup)
+  const dueMs = askedAtMs === 0 ? Infinity : askedAtMs + everyMs
+  return Math.min(deployedAtMs(tx, stack), dueMs) + waitMs(backup)
+}
+
+const waitMs = (backup: VolumeBackup): number =>
+  Math.min(WAIT_MS, scheduleOf(backup).everyMs || WAIT_MS)
+
+const scheduleOf = (backup: VolumeBackup): Pick<VolumeBackup, 'askedAtMs' | 'everyMs'> =>
+  backup.stackSet?.shared ? backup.stackSet : backup
+
+const deployedAtMs = (tx: ReadTx, stack: Stack): number =>
+  revisionsOf(tx, stack.id).at(-1)?.atMs ?? 0
+
+/** Returns the services of which a replica has never run with all of its present mounts. */
+function unstartedServices(tx: ReadTx, stack: Stack): readonly Service[] {
+  return partsOf(tx, 'service', nameOf(stack)).filter(service => {
+    const { id, spec, oneOff, rollout, stopped, retiring, scaling } = service
+    if (!spec || oneOff || rollout?.hookOf || stopped || retiring) return false
+    if (isJob(spec) || desiredReplicas(spec, scaling) === 0) return false
+    const tasks = tx.tasksOfService(id)
+    const started = tasks.filter(
+      task => hasRunWith(task, writtenMounts(service)) && isRecorded(service, task),
+    )
+    const isNew = (task: Task): boolean => !started.some(each => isSameSlot(each, task))
+    return started.length === 0 || tasks.filter(isDesired).some(isNew)
+  })
+}
+
+function hasRunWith(task: Task, mounts: readonly Mount[]): boolean {
+  const state = observedState(task)
+  const hasRun = state === TaskState.RUNNING || state === TaskState.COMPLETE
+  if (!hasRun && !task.status?.runningAtMs) return false
+  return mounts.every(({ type, source, target }) =>
+    task.spec?.container?.mounts.some(
+      each => each.target === target && (type !== MountType.VOLUME || each.source === source),
+    ),
+  )
+}
+
+/** A slot's anonymous volumes are recorded only after its task has reported them. */
+function isRecorded(service: Service, task: Task): boolean {
+  const reported = Object.keys(task.status?.anonymousVolumes?.names ?? {})
+  if (!task.storage?.keepsVolumes || reported.every(isScratchTarget)) return true
+  return keptVolumesOf(service, task, task.spec) !== undefined
+}
+
+function writtenMounts(service: Service): readonly Mount[] {
+  const spec: ServiceSpec | null = hasFallenBack(service) ? service.workingSpec : service.spec
+  return (spec?.task?.container?.mounts ?? []).filter(
+    each => !each.readOnly && !isRemote(each.volumeDriver, each.volumeOptions),
+  )
+}
