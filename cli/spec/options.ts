@@ -64,7 +64,7 @@ const SINGLES: readonly FlagDeclaration[] = [
   ],
   [
     '--before <command>',
-    'hook command to run in a separate task before an update; if it fails, the update is reverted (an empty string removes the hook)',
+    'hook command to run in a separate task before an update; if it fails, the update is rolled back (an empty string removes the hook)',
   ],
   [
     '--canary <n>',

@@ -66,7 +66,7 @@ export async function rollBackWithData(
     const result = all.find(({ id }) => id === setAsideId)
     if (result) return result
     const { error = '' } = all.find(({ id }) => id === checkpointId) ?? {}
-    throw new Failure(`the rollback of ${name} was abandoned, and its data is unchanged`, {
+    throw new Failure(`the rollback of ${name} was cancelled, and its data is unchanged`, {
       why: [error || 'the checkpoint was removed'],
       next: [`skein stack checkpoints ${stack}`],
     })

@@ -22,6 +22,6 @@ export function withChangesInEffect(
   if (!last) return []
   const subject = names.length === 1 ? `service ${names[0]} is` : `services ${namesText(names)} are`
   const message = `the changes to ${stack} are in effect, but the unchanged ${subject} not up`
-  const next = [`if the changes are the cause, undo them with: skein stack rollback ${stack}`]
+  const next = [`if the changes are the cause, roll them back with: skein stack rollback ${stack}`]
   return [...all, new Failure(message, { exit: last.exit, next })]
 }

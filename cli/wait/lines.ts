@@ -69,7 +69,7 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup):
     return { name: slot.name, text: 'to be removed', mark: 'wait', isPassing: true }
   if (task === undefined) {
     const old = slot.newest
-    const text = old === undefined ? 'waiting' : `${stateName(observedState(old))} (old version)`
+    const text = old === undefined ? 'waiting' : `${stateName(observedState(old))} (old revision)`
     return { name: slot.name, text, mark: slot.isDone ? 'good' : 'wait', isPassing: !slot.isDone }
   }
   const state = observedState(task)

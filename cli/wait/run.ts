@@ -239,9 +239,7 @@ async function failed(
       why: explanation === undefined ? [fallback] : explanationLines(explanation),
       next: [
         `skein why ${name}`,
-        canUndo
-          ? `to undo the change: ${rollback}`
-          : `to remove the service: skein service rm ${name}`,
+        canUndo ? `to roll back: ${rollback}` : `to remove the service: skein service rm ${name}`,
       ],
     })
   }

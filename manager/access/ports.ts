@@ -77,7 +77,7 @@ function requireNoWorkingPort(
     throw objectError(
       'PermissionDenied',
       what,
-      `another stack still serves port ${portKey(taken)}, or may fall back to it; publish another port, or try again after that stack's update has worked`,
+      `another stack still serves port ${portKey(taken)}, or may roll back to it; publish another port, or try again after that stack's update has worked`,
     )
 }
 

@@ -59,7 +59,7 @@ export function requireRoutableHosts(
   if (taken !== undefined)
     throw new StatusError(
       'PermissionDenied',
-      `${by.what}: route ${taken}: another stack still serves it, or may fall back to it; try again after that stack's update has worked`,
+      `${by.what}: route ${taken}: another stack still serves it, or may roll back to it; try again after that stack's update has worked`,
     )
 }
 

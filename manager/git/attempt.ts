@@ -16,8 +16,8 @@ const REPORTS: Readonly<Record<GitState, readonly [state: string, description: s
   [GitState.GIT_ROLLING_OUT]: ['pending', 'Deploying'],
   [GitState.GIT_SUCCEEDED]: ['success', 'Deployed'],
   [GitState.GIT_REJECTED]: ['failure', 'Not deployed'],
-  [GitState.GIT_FAILED]: ['failure', 'The rollout failed'],
-  [GitState.GIT_ROLLED_BACK]: ['failure', 'The rollout failed and was rolled back'],
+  [GitState.GIT_FAILED]: ['failure', 'The deploy failed'],
+  [GitState.GIT_ROLLED_BACK]: ['failure', 'The deploy failed and was rolled back'],
   [GitState.GIT_CANCELLED]: ['error', 'Cancelled or superseded'],
 }
 

@@ -56,12 +56,10 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
   const names = namesText([...new Set(covered.map(({ name }) => name))], 3)
   if (action === Action.SUGGEST)
     return [
-      `No checkpoint: to be able to undo this release with its data (${names}), add "x-skein: { checkpoint: true }" to the file`,
+      `No checkpoint: to be able to roll back this deploy with its data (${names}), add "x-skein: { checkpoint: true }" to the file`,
     ]
   if (action === Action.SKIP)
-    return [
-      `No checkpoint (--no-checkpoint): a rollback cannot undo what this release does to ${names}`,
-    ]
+    return [`No checkpoint (--no-checkpoint): a rollback cannot restore the data in ${names}`]
   const omitted = `not covered: ${uncoveredText(uncovered)}`
   if (covered.length === 0) return ['No checkpoint: the stack has no local data to copy', omitted]
   return [
@@ -70,7 +68,7 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
     omitted,
     ...automaticServices.map(name => {
       const others = namesText(unrestoredNames(unrestored[name]))
-      return `if ${name} fails before it is ready, it is undone automatically, with its data${others && ` but not ${others}`}`
+      return `if ${name} fails before it is ready, it is rolled back automatically, with its data${others && ` but not ${others}`}`
     }),
   ]
 }
@@ -91,7 +89,7 @@ export function takesCheckpoint(plan: CheckpointPlan | null | undefined): boolea
 export function dataRollbackAdvice(stack: string, hasDefault: boolean, takenId: string): string {
   if (!hasDefault)
     return `to restore the code and the data from before this deploy, run: skein stack rollback --checkpoint ${shortCheckpointId(takenId)} ${shellQuote(stack)}`
-  return `to restore the last working version with its data, run: skein stack rollback --with-data ${shellQuote(stack)}`
+  return `to restore the last working revision with its data, run: skein stack rollback --with-data ${shellQuote(stack)}`
 }
 
 export function coveredText(data: readonly CheckpointData[]): string {

@@ -44,18 +44,18 @@ const ORDERS: Readonly<Record<(typeof ORDER_NAMES)[number], string>> = {
 
 const FAILURES: Readonly<Record<(typeof FAILURE_NAMES)[number], string>> = {
   'not-watched': '',
-  'falls-back': 'a failure is undone',
+  'falls-back': 'a failure rolls the failed tasks back',
   'rolls-back': 'a failure rolls the service back',
   'stack-rolls-back': 'a failure rolls the whole stack back',
-  'new-service': 'a failure is not undone (new service)',
-  'no-working-revision': 'a failure is not undone (no revision to fall back to)',
-  'data-may-be-migrated': 'a failure is not undone once the new version has run on the data',
-  'migration-runs': 'a failure is not undone once the migration has run',
-  continues: 'a failure is not undone (failure_action: continue)',
-  'handed-over': 'a failure may not be undone once another service has taken over',
+  'new-service': 'no automatic rollback (new service)',
+  'no-working-revision': 'no automatic rollback (no working revision)',
+  'data-may-be-migrated': 'no automatic rollback once the new image has run on the data',
+  'migration-runs': 'no automatic rollback once the migration has run',
+  continues: 'no automatic rollback (failure_action: continue)',
+  'handed-over': 'possibly no automatic rollback once another service has taken over',
   'files-changed':
-    'a failure is not undone (only a rollback of the stack restores the changed files)',
-  'restores-data': 'a failure is undone with its data, unless the new version has become ready',
+    'no automatic rollback (only a rollback of the stack restores the changed files)',
+  'restores-data': 'a failure is rolled back with data, unless the new task has become ready',
 }
 
 /** Returns the text that follows the name of a step's object. */
@@ -92,7 +92,9 @@ export function effectLines({ effects }: StackStep, hasCheckpoint = false): read
     orderReason === '' ? ORDERS[order] : `${ORDERS[order]}, because ${orderReason}`,
     isUpdate && !interrupts ? 'no interruption' : '',
     FAILURES[failure],
-    hasCheckpoint && isDueToData ? 'to undo it, run: skein stack rollback --with-data STACK' : '',
+    hasCheckpoint && isDueToData
+      ? 'to roll back with data, run: skein stack rollback --with-data STACK'
+      : '',
   ]
   return [
     parts.filter(Boolean).join('; '),

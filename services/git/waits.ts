@@ -25,7 +25,7 @@ export function queueWait({ link, queuedUntilMs }: GitLinkStatus): Wait | undefi
   if (['', attempt?.commit, skippedCommit].includes(head)) return undefined
   const isBuilding = attempt?.state === GitState.GIT_DEPLOYING
   if (!isBuilding && attempt?.state !== GitState.GIT_ROLLING_OUT) return undefined
-  const detail = isBuilding ? 'build' : 'rollout'
+  const detail = isBuilding ? 'build' : 'deploy'
   return waitOf(WaitReason.WAIT_GIT_QUEUE, {
     subject: nameOf(link),
     detail,

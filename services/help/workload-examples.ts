@@ -70,11 +70,11 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['Set an environment variable', '--env-add LOG_LEVEL=debug web'],
   ],
   'service rollback': [
-    ['Undo the last update', 'web'],
+    ['Roll back the last update', 'web'],
     ['Roll back to revision 3', '--to 3 web'],
   ],
-  'service pause': [['Pause the rollout of the web service', 'web']],
-  'service resume': [['Resume the rollout of the web service', 'web']],
+  'service pause': [['Pause the update of the web service', 'web']],
+  'service resume': [['Resume the update of the web service', 'web']],
   'service replace': [['Start the second replica empty, because its host is gone', 'redis.2']],
   'service promote': [['Accept the canary and update the remaining tasks', 'web']],
   'service revert': [['Discard the canary and keep the current revision', 'web']],
@@ -101,7 +101,7 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   'stack diff': [['Compare revisions 3 and 5', 'shop 3 5']],
   'stack rollback': [
     ['Preview a rollback to revision 3', '--to 3 --dry-run shop'],
-    ['Undo a release, and what it has done to the data', '--with-data shop'],
+    ['Roll back a release, and restore the data from before it', '--with-data shop'],
   ],
   'stack checkpoint': [
     ['Copy the data of the shop stack before a risky change', 'shop'],

@@ -24,9 +24,9 @@ export const DEPLOY_STATES: Readonly<Record<DeployState, string>> = {
 const RESULTS: Readonly<Record<ServiceResult, string>> = {
   [ServiceResult.SERVICE_IN_PROGRESS]: 'unfinished',
   [ServiceResult.SERVICE_AWAITING_PROMOTION]: 'canary is up',
-  [ServiceResult.SERVICE_DEPLOYED]: 'on the new version',
+  [ServiceResult.SERVICE_DEPLOYED]: 'on the new revision',
   [ServiceResult.SERVICE_FAILED]: 'failed',
-  [ServiceResult.SERVICE_REVERTED]: 'reverted',
+  [ServiceResult.SERVICE_REVERTED]: 'rolled back',
   [ServiceResult.SERVICE_SUPERSEDED]: 'changed after the deploy',
 }
 
@@ -83,8 +83,7 @@ export function outcomeLines(outcome: DeployOutcome): readonly string[] {
   const listed = restoredRevision > 0 ? failures : services
   const results = [...new Set([...failures, ...listed].map(({ result }) => result))].map(result => {
     const names = listed.filter(each => each.result === result).map(({ name }) => name)
-    const isRestored = outcome.rollback && result === ServiceResult.SERVICE_DEPLOYED
-    return `${names.join(', ')} ${isRestored ? 'rolled back' : RESULTS[result]}`
+    return `${names.join(', ')} ${serviceResultText(outcome, result)}`
   })
   const title =
     DEPLOY_STATES[state] + (restoredRevision > 0 ? ` to revision ${restoredRevision}` : '')
@@ -99,6 +98,15 @@ export function outcomeLines(outcome: DeployOutcome): readonly string[] {
     ...failures.map(({ name, reason }) => `${name}: ${reasonText(reason)}`),
     ...(obstacle ? [`not rolled back: ${OBSTACLES[obstacle](obstacleDetail)}`] : []),
   ]
+}
+
+/** Where the whole stack is rolled back, "rolled back" would not single out a failed service. */
+function serviceResultText(outcome: DeployOutcome, result: ServiceResult): string {
+  const { rollback, restoredRevision } = outcome
+  if (rollback && result === ServiceResult.SERVICE_DEPLOYED) return 'rolled back'
+  if ((rollback || restoredRevision > 0) && result === ServiceResult.SERVICE_REVERTED)
+    return 'failed'
+  return RESULTS[result]
 }
 
 /** Formats the result of a service or stack revision. The first line is a summary. */

@@ -63,7 +63,7 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.CANARY_STARTING]: r => `${tasks(r)}, ${r.count} not running${cause(r.detail)}`,
   [RolloutCode.CANARY_BAKING]: r => `${tasks(r)}, monitoring for ${time(r)}`,
   [RolloutCode.CANARY_AWAITING_PROMOTION]: r =>
-    `${tasks(r)}, waiting to be promoted or reverted${responsesText(r)}`,
+    `${tasks(r)}, waiting to be promoted or rolled back${responsesText(r)}`,
   [RolloutCode.CANARY_PASSED]: r =>
     `${tasks(r)} ran for ${time(r)}, none failed${connections(r)}${responsesText(r)}`,
   [RolloutCode.CANARY_PROMOTED]: r => `${r.canary?.tasks} new, promoted on request`,

@@ -28,9 +28,9 @@ export interface WaitDescription {
 }
 
 const rollBack = ({ service }: OverrideArguments): string =>
-  `to undo the update, run: skein service rollback ${service}`
+  `to roll back, run: skein service rollback ${service}`
 const revert = ({ service }: OverrideArguments): string =>
-  `to abort the revision, run: skein service revert ${service}`
+  `to cancel the update, run: skein service revert ${service}`
 const raiseLimit = ({ service, count }: OverrideArguments): string =>
   `skein service update --label-add ${GROUP_LIMIT_LABEL}=${count} ${service}`
 const removeSooner = ({ service }: OverrideArguments): string =>
@@ -102,7 +102,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   },
   [WaitReason.WAIT_DATA_RESTORE]: {
     code: 'data-restore',
-    meaning: 'The previous version starts once the data from before a failed update is back.',
+    meaning: 'The last working revision starts once the data from before a failed update is back.',
     subject: 'SERVICE',
     text: w => `waiting for the data of ${w.subject} to be restored${w.detail && ` (${w.detail})`}`,
     override: () => 'to keep the current data instead, run: skein stack rollback --cancel STACK',
@@ -318,7 +318,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   },
   [WaitReason.WAIT_PROMOTION]: {
     code: 'promotion',
-    meaning: 'A manual canary runs until a user promotes or reverts it.',
+    meaning: 'A manual canary runs until a user promotes it or rolls it back.',
     subject: 'SERVICE',
     isRoutine: true,
     text: w => w.detail,
@@ -402,7 +402,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     subject: 'SERVICE',
     limit: '10 minutes, but none with `depends_on`',
     text: w =>
-      `${KEEPS_SERVING}${w.subject} no longer runs, or may fall back to, a revision that may use it${w.detail && ` (${w.detail})`}`,
+      `${KEEPS_SERVING}${w.subject} no longer runs, or may roll back to, a revision that may use it${w.detail && ` (${w.detail})`}`,
     override: removeSooner,
   },
   [WaitReason.WAIT_RETIREMENT_GROUP]: {
@@ -504,9 +504,9 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
   },
   [WaitReason.WAIT_GIT_QUEUE]: {
     code: 'git-queue',
-    meaning: "A pushed commit is deployed after the previous commit's build and rollout.",
+    meaning: "A pushed commit is deployed after the previous commit's build and deploy.",
     subject: 'STACK',
-    limit: '10 minutes for a rollout',
+    limit: '10 minutes for a deploy',
     isRoutine: true,
     text: w => `waiting for the previous ${w.detail}`,
     override: a => `to deploy it now, run: skein git sync ${a.service}`,
@@ -544,7 +544,7 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     subject: 'VOLUME',
     limit: '2 minutes',
     text: w => `waiting: ${w.detail}`,
-    override: () => 'to give up, press Ctrl-C',
+    override: () => 'to cancel, press Ctrl-C',
   },
   [WaitReason.WAIT_BUNDLE_COPY]: {
     code: 'stack-files',

@@ -66,7 +66,7 @@ export function dataRollbackFinding(
   const { phase, problem, startedAtMs: sinceMs } = restore
   const isCancelled = phase === v1.CheckpointRestore.Phase.REVERTING
   const doing = isCancelled
-    ? 'is undoing an abandoned rollback with data'
+    ? 'is getting its data back after a cancelled rollback with data'
     : `is being rolled back with the data of checkpoint ${shortCheckpointId(id)}`
   return {
     code: 'data-rollback',

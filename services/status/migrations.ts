@@ -17,7 +17,7 @@ export function ignoredFailureFinding(tasks: readonly Task[]): Finding | undefin
     code: 'job-failed',
     severity: 'warning',
     message: ignoredErrorText(task),
-    remedy: 'fix the cause, or deploy a version that contains the newer migration',
+    remedy: 'fix the cause, or deploy a release that contains the newer migration',
     output: errorExcerpt(lastLogLines, 3),
     sinceMs: appliedAtMs(task),
   }

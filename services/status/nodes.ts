@@ -159,7 +159,7 @@ function hostFindings(
     drain?.failed === true && {
       code: 'drain-stopped',
       message: 'has a drain that stopped, because a volume could not be moved',
-      remedy: `skein node drain --move-data ${name}; to give up, run: skein node drain --cancel ${name}`,
+      remedy: `skein node drain --move-data ${name}; to cancel, run: skein node drain --cancel ${name}`,
       sinceMs: drain.startedAtMs,
     },
   ]

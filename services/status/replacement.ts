@@ -81,7 +81,9 @@ export function reservationNotes(state: StatusState, task: Task): readonly strin
   const working = task.specVersion === watch?.workingVersion ? workingSpec : null
   const own = task.specVersion === meta?.specVersion ? spec : working
   return own && !fits(demandOf(own.task), demandOf(task.spec))
-    ? ['keeps the lower reservations of the undone update, because no node had room for its own']
+    ? [
+        'keeps the lower reservations of the update that was rolled back, because no node had room for its own',
+      ]
     : []
 }
 

@@ -70,7 +70,7 @@ export function withPausedUpdate(
   if (isRollback(service) || !service.previousSpec) return crash
   const rollback = tasks.some(writesData)
     ? rollbackAdvice(service)
-    : `to undo the update, run: ${rollbackCommand(service)}`
+    : `to roll back, run: ${rollbackCommand(service)}`
   return {
     ...crash,
     message: `${crash.message}, and its update is paused`,

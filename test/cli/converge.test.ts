@@ -78,10 +78,10 @@ t.test('waits for the verdict of a phased rollout', async t => {
   t.equal(outcome({ phase: ROLLOUT_AFTER }).kind, 'waiting')
   const { ROLLOUT_PROMOTED, ROLLOUT_REVERTED } = RolloutVerdict
   t.equal(outcome({ phase: ROLLOUT_ENDED, verdict: ROLLOUT_PROMOTED }).kind, 'done')
-  const failed = { failed: true, message: 'reverted: no', logLines: ['no such table'] }
+  const failed = { failed: true, message: 'rolled back: no', logLines: ['no such table'] }
   t.match(outcome({ ...failed, phase: ROLLOUT_ENDED, verdict: ROLLOUT_REVERTED }), {
     exit: Exit.ROLLED_BACK,
-    reason: 'web: reverted: no',
+    reason: 'web: rolled back: no',
     logLines: ['no such table'],
   })
   t.match(outcome({ ...failed, phase: ROLLOUT_ENDED, verdict: ROLLOUT_PROMOTED }), {
@@ -114,7 +114,7 @@ t.test('ignores state that predates the write', async t => {
     [5_000, snapshot(next, stale)],
   ])
   t.match(progress, { outcome: { kind: 'waiting' }, running: 0, wanted: 2 })
-  t.match(progress.lines[0], { text: 'running (old version)' })
+  t.match(progress.lines[0], { text: 'running (old revision)' })
 })
 
 t.test('scaling keeps tasks of an earlier version when their spec is the same', async t => {

@@ -59,7 +59,9 @@ t.test('deploys a stack from the editor and promotes a new revision', async t =>
   await page.getByText('skein/tools:1').waitFor()
   await deploy(FILE(2))
   await page.getByRole('link', { name: 'demo_clock' }).click()
-  await page.getByText(/Running without failures .* waiting to be promoted or reverted/).waitFor()
+  await page
+    .getByText(/Running without failures .* waiting to be promoted or rolled back/)
+    .waitFor()
   await press('Promote…')
   await press('Promote')
   await page.getByRole('list', { name: 'Phases' }).waitFor({ state: 'detached' })

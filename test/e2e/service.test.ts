@@ -383,7 +383,7 @@ t.test(
     // The command would time out if the revert waited for the end of the bake time.
     const bad = await update('--env-add', 'BAD=1', '--bake', '1h')
     t.equal(bad.code, 4, bad.stderr)
-    t.match(bad.stderr, /reverted: canary: 1 of 1 new task \(alongside 3 old\) failed: shop\.4 /)
+    t.match(bad.stderr, /rolled back: canary: 1 of 1 new task \(alongside 3 old\) failed: shop\.4 /)
     t.same(await ids(), before)
 
     const migration = ['--before', 'sh -c "echo no such table; exit 3"']
@@ -395,8 +395,8 @@ t.test(
     const quick = ['--update-parallelism', '0', '--update-monitor', '1s']
     const good = await update('--env-add', 'A=1', '--before', 'echo done', ...quick)
     t.equal(good.code, 0, good.stderr)
-    t.match(good.stdout + good.stderr, /promoted; before: echo done .*none failed/)
-    t.match(await cluster.run(h1, 'service', 'history', 'shop'), /reverted: the "before" hook/)
+    t.match(good.stdout + good.stderr, /completed; before: echo done .*none failed/)
+    t.match(await cluster.run(h1, 'service', 'history', 'shop'), /rolled back: the "before" hook/)
     await cluster.run(h1, 'service', 'rm', 'shop')
   },
 )

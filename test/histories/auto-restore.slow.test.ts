@@ -108,7 +108,7 @@ function expectRestored(t: Test, store: Store): void {
 t.test('the previous version serves again with its last write', async t => {
   const store = await aStore(t)
   const { cluster } = store
-  t.match((await store.deploy('crashes', '--dry-run')).output, /a failure is undone with its data/)
+  t.match((await store.deploy('crashes', '--dry-run')).output, /a failure is rolled back with data/)
   t.same(cluster.previewed.at(-1)?.checkpoint?.automaticServices, [SERVICE])
   t.equal(store.stage(), undefined)
 
@@ -137,7 +137,7 @@ t.test("the stack's other data is reported as not restored", async t => {
   const store = await aStore(t, { others })
   const { output } = await store.deploy('crashes')
   expectRestored(t, store)
-  t.match(output, 'undone automatically, with its data but not ./files, app_share\n')
+  t.match(output, 'rolled back automatically, with its data but not ./files, app_share\n')
   const status = (await store.cluster.skein('status')).output.replaceAll(/\s+/g, ' ')
   for (const text of [output, status])
     t.match(text, 'on its restored data, but ./files, app_share were not restored')
@@ -457,6 +457,6 @@ t.test('another attempt with the failed image takes a checkpoint too', async t =
   const store = await aStore(t)
   await store.deploy('crashes')
   const { output } = await store.deploy('crashes')
-  t.match(output, /Took checkpoint[^]*a failure is undone with its data[^]*--with-data app/)
+  t.match(output, /Took checkpoint[^]*a failure is rolled back with data[^]*--with-data app/)
   expectRestored(t, store)
 })

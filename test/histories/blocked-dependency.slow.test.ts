@@ -51,12 +51,12 @@ t.test('the time limit begins once the dependency has a node', async t => {
   await cluster.skein(...move)
   const why = async (): Promise<string> => (await cluster.skein('why', 'app_api')).output
   await cluster.run(9 * MINUTE)
-  t.notMatch(await why(), /reverted/)
+  t.notMatch(await why(), /rolled back/)
   await cluster.run(2 * MINUTE)
-  t.match(await why(), /reverted: waited 10m0s/)
+  t.match(await why(), /rolled back: waited 10m0s/)
 })
 
 t.test('a declared time limit applies to a blocked dependency', async t => {
   const { cluster } = await aBlockedStack(t, 'x-skein: { wait_limit: 2m }')
-  t.match((await cluster.skein('why', 'app_api')).output, /reverted: waited 2m0s/)
+  t.match((await cluster.skein('why', 'app_api')).output, /rolled back: waited 2m0s/)
 })

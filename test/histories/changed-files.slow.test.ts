@@ -43,7 +43,10 @@ t.test('the whole group fails, and all advice is to roll the stack back', async 
   const { exit, output } = await deployEdit()
   t.equal(exit, 5)
   t.ok(cluster.clock.now() - startMs < 30_000)
-  t.match(output, /not undone \(only a rollback of the stack restores the changed files\)/)
+  t.match(
+    output,
+    /no automatic rollback \(only a rollback of the stack restores the changed files\)/,
+  )
   t.equal(output.match(/why +the update of app_. in the same group failed/g)?.length, 2)
   await cluster.run(35_000)
   for (const text of [output, (await cluster.skein('status')).output]) {

@@ -45,13 +45,16 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   const failed = await cluster.deploy(withKey(2))
   t.equal(failed.exit, Exit.PAUSED)
   t.match(failed.output, /Took checkpoint \w{8} of stack revision 1 \(3MB/)
-  t.match(failed.output, 'on the data; to undo it, run: skein stack rollback --with-data')
+  t.match(
+    failed.output,
+    'on the data; to roll back with data, run: skein stack rollback --with-data',
+  )
   shop.write('two')
 
   const command = advised(failed.output, 'with its data, run:')
   const unconfirmed = await cluster.skein(...command)
   t.match(unconfirmed.output, /discards everything written since .* ago\) to:\n {2}app_db on n2\n/)
-  t.match(unconfirmed.output, 'a failure is not undone (no revision to fall back to)')
+  t.match(unconfirmed.output, 'no automatic rollback (no working revision)')
   t.notMatch(unconfirmed.output, /no restart|Warning/)
   t.match(unconfirmed, { exit: Exit.FAILED, output: /no terminal/ })
   t.equal((await cluster.skein(...command, '--dry-run', '--yes')).exit, 0)
@@ -123,7 +126,7 @@ t.test('without a good checkpoint, the printed commands specify one', async t =>
   const taken = await cluster.skein('stack', 'checkpoint', STACK)
   const failed = await cluster.deploy(withKey(22))
   await cluster.run(WATCHED_MS)
-  t.notMatch(failed.output, /last working version|--with-data app/)
+  t.notMatch(failed.output, /last working revision|--with-data app/)
   for (const command of [
     advised(taken.output, 'To restore it, run:'),
     advised(failed.output, 'from before this deploy, run:'),

@@ -99,7 +99,7 @@ Warning: /srv/shop/compose.yaml:9:5: services.web.cpu_shares: ignored; use deplo
 Plan for shop
   + network  shop_default
   + service  shop_web
-               starts; a failure is not undone (new service)
+               starts; no automatic rollback (new service)
 \`\`\`
 
 As in \`docker compose\`, a deploy waits for a service's [dependencies](../workloads/rollouts.md#dependencies), and starts all other

@@ -161,7 +161,7 @@ t.test('groups events under the event that caused them', async t => {
   )
   t.same(
     groups.map(({ event, rest }) => outcomeSuffix(event, rest)),
-    ['', ', after 1 earlier failure', ', update finished'],
+    ['', ', after 1 earlier failure', ', update completed'],
   )
 })
 

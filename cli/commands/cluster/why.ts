@@ -253,7 +253,7 @@ async function whyTask(
   if (task.move !== null) {
     const { nodeId, reason, givenUp } = task.move
     const text = `${givenUp === '' ? 'moving' : 'tried to move'} to ${names.of(nodeId)}: ${reason}`
-    lines.push(`  ${text}${givenUp === '' ? '' : `; move abandoned: ${givenUp}`}`)
+    lines.push(`  ${text}${givenUp === '' ? '' : `; move cancelled: ${givenUp}`}`)
   }
   const lastPrinted = explanation === null ? [] : explanationLines(explanation)
   lines.push(...lastPrinted.map(line => `  ${line}`))

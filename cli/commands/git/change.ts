@@ -3,7 +3,7 @@ import type { CommandContext } from '../../context.ts'
 import { withGitApi } from '../../git/api.ts'
 
 const DESCRIPTIONS = {
-  pause: 'Stop deploying new commits. A rollout that has started continues',
+  pause: 'Stop deploying new commits. A deploy that has started continues',
   resume: 'Deploy new commits again. A commit that was already tried is not deployed again',
   unlink: 'Remove a link with its credentials and variables. The stack keeps running',
 } as const

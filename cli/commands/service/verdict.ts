@@ -7,7 +7,7 @@ import { waitForAll, type WaitFlags } from '../wait.ts'
 const DESCRIPTIONS = {
   promote: 'Promote a pending revision now, without waiting for its canary or dependencies',
   revert:
-    'Abort a pending revision that is waiting for dependencies, running a hook or in its canary phase',
+    'Cancel an update that is waiting for dependencies, running a hook or in its canary phase, and roll back',
 }
 
 /** Implements `service promote` and `service revert`. */

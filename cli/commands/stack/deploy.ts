@@ -80,7 +80,7 @@ export function addDeployOptions(command: Command): Command {
       '--atomic',
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
     )
-    .option('--no-atomic', 'if a service fails, leave the other services on the new version')
+    .option('--no-atomic', 'if a service fails, leave the other services on the new revision')
     .option(
       '--checkpoint',
       "copy the stack's data first, so that a rollback can restore it (default: if x-skein.checkpoint is set, and a new image or hook runs)",

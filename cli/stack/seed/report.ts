@@ -47,7 +47,7 @@ export function seedWarnings(
       )
     if (isIrreversible)
       warnings.push(
-        'a rollback will not undo these file changes; to enable that for later deploys, upgrade all nodes and run: skein upgrade --finish',
+        'a rollback will not restore these files; to enable that for later deploys, upgrade all nodes and run: skein upgrade --finish',
       )
     return warnings.map(warning => `${name}: ${warning}`)
   })

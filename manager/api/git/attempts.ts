@@ -64,7 +64,7 @@ export const cancelGit = changing((tx, link, { stack, attempt: number }, nowMs) 
     throw failedPrecondition(`attempt ${number} of ${stack} is not in progress`)
   if (attempt?.state === GitState.GIT_ROLLING_OUT)
     throw failedPrecondition(
-      `attempt ${attempt.number} of ${stack} cannot be cancelled, because it is rolling out and may be migrating data; to undo it, run: skein stack rollback ${name}`,
+      `attempt ${attempt.number} of ${stack} cannot be cancelled, because it is rolling out and may be migrating data; to roll it back, run: skein stack rollback ${name}`,
     )
   if (isPreparing(attempt)) tx.update('link', withCancellation(link, nowMs))
   else if (willFetch(link))

@@ -33,7 +33,7 @@ export function decideRollout(
   const author = authorOf(caller)
   return changeService(deps, request.id, (tx, service, nowMs) => {
     if (rolloutOf(service).stage >= RolloutStage.STAGE_IDLE)
-      reject(service, 'no revision is waiting to be promoted or reverted')
+      reject(service, 'no revision is waiting to be promoted or rolled back')
     const ready = isPaused(service) ? transition(service, { kind: 'resume' }, nowMs) : service
     const reason = reasonOf(RolloutCode.REVERT_REQUESTED)
     const step = request.promote ? promotion(service) : ({ kind: 'fail', reason } as const)
@@ -48,7 +48,7 @@ function promotion(service: Service): RolloutStep {
   if (stage === RolloutStage.STAGE_BEFORE)
     reject(
       service,
-      'cannot promote while the hook is running; wait for the hook to finish, or revert the revision',
+      'cannot promote while the hook is running; wait for the hook to finish, or cancel the update',
     )
   if (stage === RolloutStage.STAGE_WAITING)
     return { kind: 'pass', reason: reasonOf(RolloutCode.DEPENDENCIES_SKIPPED) }

@@ -86,7 +86,7 @@ export async function stopStack(
   })
   const warnings = updating.map(
     each =>
-      `service ${nameOf(each)} has an unfinished update, so all of its tasks will start with the new version; to prevent that, run: ${rollbackCommand(each)}`,
+      `service ${nameOf(each)} has an unfinished update, so all of its tasks will start with the new revision; to prevent that, run: ${rollbackCommand(each)}`,
   )
   for (const each of commands)
     warnings.push(`one-off command ${each} keeps running; to end it, run: skein service rm ${each}`)
@@ -143,7 +143,7 @@ function requireRestartable(tx: ReadTx, service: Service): void {
   const { open, restart } = rolloutOf(service)
   if (!restart && hasFailedRevision(service))
     throw failedPrecondition(
-      `service ${name} has a failed update; first undo it (${serviceUndoCommand(tx, service) || rollbackCommand(service)}) or try it again (skein service resume ${name})`,
+      `service ${name} has a failed update; first roll it back (${serviceUndoCommand(tx, service) || rollbackCommand(service)}) or try it again (skein service resume ${name})`,
     )
   if (!restart && (open || isUpdating(service) || isPaused(service) || isRolloutHeld(service)))
     throw failedPrecondition(

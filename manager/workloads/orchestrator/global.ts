@@ -53,7 +53,7 @@ export function skippedNodesText(draft: PlanDraft): string {
   const names = new Set(outdated.flatMap(({ nodeId }) => draft.node(nodeId) ?? []).map(nodeName))
   if (names.size === 0) return ''
   const shown = namesText([...names].sort(), SKIPPED_NAMES_MAX)
-  return `the previous version stays on unavailable nodes until they accept tasks again: ${shown}`
+  return `the previous revision stays on unavailable nodes until they accept tasks again: ${shown}`
 }
 
 /** Whether the service's constraints exclude the node of a global slot. */

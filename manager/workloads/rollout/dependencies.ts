@@ -104,7 +104,7 @@ export function fallenDependencies(
       condition,
       obstacle: DependencyObstacle.OBSTACLE_TASK,
       taskState: TaskState.FAILED,
-      taskError: 'its update has fallen back',
+      taskError: 'its failed tasks were rolled back',
     })
   }
   return fallen

@@ -243,7 +243,7 @@ function passed(service: Service, rollout: Rollout, nowMs: number): Next {
   }
   if (rollout.stage !== Stage.STAGE_AFTER) return { rollout: { ...next, stage: Stage.STAGE_AFTER } }
   const stage = rollout.updateCompletedAtMs > 0 ? Stage.STAGE_UPDATED : Stage.STAGE_IDLE
-  const texts = [previousSpec ? 'promoted' : 'started', ...rollout.reports.map(reasonText)]
+  const texts = [previousSpec ? 'completed' : 'started', ...rollout.reports.map(reasonText)]
   const verdict = RolloutVerdict.ROLLOUT_PROMOTED
   return { rollout: { ...next, stage, open: false, verdict, message: texts.join('; ') } }
 }
@@ -257,7 +257,7 @@ function failed(service: Service, rollout: Rollout, log: readonly string[], nowM
   // old ones.
   if (stage === Stage.STAGE_AFTER)
     return passed(service, { ...reported(rollout, reason), ...failure }, nowMs)
-  const message = `${target || stage >= Stage.STAGE_IDLE ? 'reverted' : 'not started'}: ${reasonText(reason)}`
+  const message = `${target || stage >= Stage.STAGE_IDLE ? 'rolled back' : 'not started'}: ${reasonText(reason)}`
   const verdict = { open: false, verdict: RolloutVerdict.ROLLOUT_REVERTED, sinceMs: nowMs, message }
   const ended = rollout.open ? { ...rollout, ...verdict } : rollout
   // Tasks that still have the restored spec are recognized by its content, and are not replaced.

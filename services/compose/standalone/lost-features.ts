@@ -38,9 +38,7 @@ export function lostFeatures(
       .filter(([, declared]) => Reflect.get(declared ?? {}, 'external'))
       .map(([key]) => `${key}: the network does not reach the services that stay in the cluster.`),
     ...(checkpoint?.enabled
-      ? [
-          'No checkpoint is taken before an update, so nothing undoes what a release does to the data.',
-        ]
+      ? ['No checkpoint is taken before an update, so a rollback cannot restore the data.']
       : []),
     ...(hasSubpaths ? ['Mounting a part of a volume requires Docker Engine 26 or later.'] : []),
     'Networks are bridges on one host instead of overlay networks. They have no virtual IP addresses, so names also resolve to unhealthy containers.',

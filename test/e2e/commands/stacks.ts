@@ -37,7 +37,7 @@ export const STACKS: readonly CommandScenario[] = [
     await c.ok(`-c ${composeFile(c, 'skein/tools:2')} shop`, /shop_c: 1 of 1/)
     await c.fails(`-c ${c.file('bad.yml', 'services: 1')} shop`, /services/)
     const failing = composeFile(c, 'skein/tools:1', { before: 'sh -c "exit 3"' })
-    const outcome = /rolled back to revision 2: shop_c reverted.*rollback succeeded/s
+    const outcome = /rolled back to revision 2: shop_c failed.*rollback succeeded/s
     await c.fails(`--atomic -c ${failing} shop`, outcome, { exit: Exit.ROLLED_BACK })
   }),
   scenario('stack ls', async c => {
@@ -53,7 +53,7 @@ export const STACKS: readonly CommandScenario[] = [
     await c.failsWithoutDaemon('shop')
   }),
   scenario('stack history', async c => {
-    await c.ok('shop', /^3 .*rolled back to revision 2: shop_c reverted/m)
+    await c.ok('shop', /^3 .*rolled back to revision 2: shop_c failed/m)
     await c.fails('nope', /nope/)
   }),
   scenario('stack diff', async c => {

@@ -85,8 +85,8 @@ t.test('an attempt that changes nothing keeps its token until its command has en
 t.test('the link says why its newest commit is not running', async t => {
   const s = await deployed(t)
   for (const id of ['c2', 'c3']) await s.push(id, [web(id)], 2 * SECOND)
-  t.match(linkFindings(await s.status()), [/c3 is waiting for the previous rollout.*git sync shop/])
-  t.match(linkFindings(await s.status(), s.w.clock.now()), [/rollout \(at most 9m5\ds more\)/])
+  t.match(linkFindings(await s.status()), [/c3 is waiting for the previous deploy.*git sync shop/])
+  t.match(linkFindings(await s.status(), s.w.clock.now()), [/deploy \(at most 9m5\ds more\)/])
   await s.run(40 * SECOND)
   t.strictSame(linkFindings(await s.status()), [])
   await s.control.rollBackStack({ name: 'shop', revision: 1, dryRun: false, message: '' }, caller)

@@ -223,7 +223,7 @@ t.test('a rollback is exact, and names the variables that it reverts', async t =
   const s = await start(t)
   const rollBack = async (dryRun: boolean) =>
     (await s.control.rollBackStack({ ...BACK, dryRun }, caller)).warnings?.join()
-  t.notMatch(await rollBack(true), /reverts/)
+  t.notMatch(await rollBack(true), /these variables/)
   await s.set({ PASSWORD: 'new', KEY: 'in-a-command', UNUSED: '2' })
   for (const dryRun of [true, false])
     t.match(await rollBack(dryRun), /variables: KEY, PASSWORD; .*git sync shop --commit a{7},/)

@@ -81,7 +81,7 @@ function describeStop(
 ): void {
   const name = nameOf(successor)
   const text = `stops ${namesText(services.map(nameOf))} together, because its old and new subnets overlap; to avoid that, choose a subnet that does not overlap ${old.subnet}`
-  const details = ['is replaced; a failed update falls back on the new network']
+  const details = ['is replaced; a failed update is rolled back on the new network']
   plan.add({ kind: 'network', name, details, marks: [interruption(text)] })
 }
 

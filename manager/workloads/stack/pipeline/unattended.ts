@@ -125,7 +125,7 @@ function removalRisks(tx: ReadTx, old: Service, added: readonly Service[]): read
   const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
   const [successor] = isServer(old) ? added : []
   return [
-    left !== '' && `it is removed, and no revert brings back its anonymous volumes. ${left}`,
+    left !== '' && `it is removed, and no rollback restores its anonymous volumes. ${left}`,
     successor !== undefined &&
       `it is removed at once, and ${nameOf(successor)}, which may be its new name, serves nothing until it has started`,
   ].filter(text => text !== false)

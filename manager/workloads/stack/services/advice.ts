@@ -105,7 +105,7 @@ function sharedFilesAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly 
   const shared = after.watch && mayFailRevision(after) && !isAtomic && sharedFileChange(tx, after)
   if (!shared) return []
   return [
-    `if this update fails, the new files in volume ${nameOf(shared.volume)} may stay for ${nameOf(shared.sharer)}; to undo both, add x-skein: { atomic: true } to the file`,
+    `if this update fails, the new files in volume ${nameOf(shared.volume)} may stay for ${nameOf(shared.sharer)}; to roll back both, add x-skein: { atomic: true } to the file`,
   ]
 }
 

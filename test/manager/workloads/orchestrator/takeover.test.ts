@@ -194,7 +194,7 @@ t.test('an update of a global service names the nodes that it skipped', async t 
   const completed = decide(service, tasks, DOWN).service as Service
   t.equal(
     completed.updateStatus?.message,
-    'update completed; the previous version stays on unavailable nodes until they accept tasks again: n3',
+    'update completed; the previous revision stays on unavailable nodes until they accept tasks again: n3',
   )
   t.equal(decide(completed, tasks, DOWN).service, undefined)
   t.match(decide(completed, tasks, BACK).created, [{ nodeId: 'n3', specVersion: 2 }])

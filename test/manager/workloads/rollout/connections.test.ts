@@ -61,7 +61,7 @@ t.test('an unresponsive node does not delay the verdict', async t => {
   await w.run(MINUTE + 30 * SECOND)
   t.equal(
     service('web').rollout?.message,
-    'promoted; canary: 1 new task (alongside 3 old) ran for 1m0s, none failed',
+    'completed; canary: 1 new task (alongside 3 old) ran for 1m0s, none failed',
   )
 })
 

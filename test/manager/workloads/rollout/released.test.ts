@@ -87,7 +87,7 @@ t.test('phases continue, and keep their reports', async t => {
   t.same(images('web'), all('web:2'))
   t.match(service('web'), {
     updateStatus: { state: UpdateState.UPDATE_COMPLETED },
-    rollout: { message: /^promoted; before: migrate done.*; canary: 1 new task.*; after: notify/ },
+    rollout: { message: /^completed; before: migrate done.*; canary: 1 new task.*; after: notify/ },
   })
 })
 
@@ -101,6 +101,6 @@ t.test('a rollout that is still open during its rollback gets its verdict', asyn
   await run(8)
   t.match(service('web'), {
     updateStatus: { state: UpdateState.ROLLBACK_COMPLETED },
-    rollout: { verdict: RolloutVerdict.ROLLOUT_REVERTED, message: /^reverted: / },
+    rollout: { verdict: RolloutVerdict.ROLLOUT_REVERTED, message: /^rolled back: / },
   })
 })

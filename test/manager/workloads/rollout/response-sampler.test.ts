@@ -76,7 +76,7 @@ t.test('a canary that returns 500 is reverted long before its bake time ends', a
   t.equal(rollout()?.reason?.code, RolloutCode.CANARY_SERVER_ERRORS)
   t.match(
     rollout()?.message,
-    /^reverted: canary: 1 new task \(alongside 3 old\) returned too many errors; 5xx responses: 100%, (\d+) of \1 \(old tasks: 0%, 0 of \d+\)$/,
+    /^rolled back: canary: 1 new task \(alongside 3 old\) returned too many errors; 5xx responses: 100%, (\d+) of \1 \(old tasks: 0%, 0 of \d+\)$/,
   )
   t.same(images('web'), ['web:1', 'web:1', 'web:1'])
   proxies.queries = 0
@@ -106,7 +106,10 @@ t.test('a manual canary shows its counts, rarely stores them, and is not reverte
   let writes = 0
   w.store.watch(({ changes }) => void (writes += changes.filter(c => c.kind === 'service').length))
   await serve(5 * MINUTE, isNew)
-  t.match(rollout()?.message, /promoted or reverted; 5xx responses: 100%, 1\d{3} of 1\d{3} \(old/)
+  t.match(
+    rollout()?.message,
+    /promoted or rolled back; 5xx responses: 100%, 1\d{3} of 1\d{3} \(old/,
+  )
   t.ok(writes > 0 && writes <= 5, `${writes} writes`)
 })
 

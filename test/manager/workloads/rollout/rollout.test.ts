@@ -90,7 +90,7 @@ t.test(
       updateStatus: { state: UpdateState.ROLLBACK_COMPLETED },
       rollout: {
         verdict: RolloutVerdict.ROLLOUT_REVERTED,
-        message: 'reverted: waited 1m0s for db: healthy (starting)',
+        message: 'rolled back: waited 1m0s for db: healthy (starting)',
       },
     })
     t.same(images('web'), ['web:2', 'web:2', 'web:2'])
@@ -152,11 +152,11 @@ t.test('a hook runs once before the update, and its failure changes nothing', as
   )
   t.match(service('web'), {
     spec: { task: { container: { image: 'web:1' } } },
-    rollout: { failed: true, message: /^reverted: the "before" hook \(migrate\) failed: / },
+    rollout: { failed: true, message: /^rolled back: the "before" hook \(migrate\) failed: / },
   })
   t.equal(runs().filter(task => ofImage('web:2')(task)).length, 1, 'it is not restarted')
   const { revisions } = await control.listRevisions({ id: 'web' }, caller)
-  t.ok(revisions?.some(({ result }) => result?.startsWith('reverted: the "before" hook')))
+  t.ok(revisions?.some(({ result }) => result?.startsWith('rolled back: the "before" hook')))
 
   await control.removeService({ id: 'web' }, caller)
   await w.run(SECOND)
@@ -201,7 +201,7 @@ t.test('a hook after the update runs when it is complete', async t => {
     phase: RolloutPhase.ROLLOUT_ENDED,
     verdict: RolloutVerdict.ROLLOUT_PROMOTED,
     failed: true,
-    message: /^promoted; the "after" hook \(warm\) failed/,
+    message: /^completed; the "after" hook \(warm\) failed/,
   })
   t.same(images('web'), ['web:2', 'web:2'])
 })
@@ -236,7 +236,7 @@ t.test('a healthy canary is promoted despite a drain, scaling and a leader chang
   t.same(images('web'), ['web:2', 'web:2', 'web:2', 'web:2'])
   t.match(service('web').rollout, {
     verdict: RolloutVerdict.ROLLOUT_PROMOTED,
-    message: 'promoted; canary: 1 new task (alongside 4 old) ran for 1m0s, none failed',
+    message: 'completed; canary: 1 new task (alongside 4 old) ran for 1m0s, none failed',
   })
 })
 
@@ -265,7 +265,7 @@ t.test(
     isAsBefore()
     t.match(
       service('web').rollout?.message,
-      /^reverted: canary: 1 of 1 new task \(alongside 3 old\) failed: web\.4 /,
+      /^rolled back: canary: 1 of 1 new task \(alongside 3 old\) failed: web\.4 /,
     )
 
     ends(w, ofImage('web:3'), TaskState.STARTING)
@@ -286,7 +286,7 @@ t.test(
     await deploy('web', 'web:1', null, THREE)
     await t.rejects(control.decideRollout({ id: 'web', promote: true }, caller), {
       code: 'FailedPrecondition',
-      message: 'service web: no revision is waiting to be promoted or reverted',
+      message: 'service web: no revision is waiting to be promoted or rolled back',
     })
     await deploy('web', 'web:2', manual, THREE)
     await w.run(6 * MINUTE)

@@ -36,7 +36,7 @@ t.test('a late failure fails the deploy, and the same file tries again', async t
   const s = await updated(t)
   await s.crash()
   t.same(s.running(), { api: 'v2', web: 'v1' })
-  t.match(s.results()[1], /^failed: web failed; api on the new version/)
+  t.match(s.results()[1], /^failed: web failed; api on the new revision/)
   t.same(s.events(), ['deploy-failed'])
   s.failing.clear()
   await s.deploy(s.both('v2', {}))

@@ -207,7 +207,7 @@ t.test('a stop warns about an unfinished update, and is rejected while a hook ru
   const { stop, deploy, settled, w, control } = await aShop(t, [web('web:1', {})])
   await settled(deploy([web('web:2', { update: { parallelism: 1, delayMs: 10 * MINUTE } })]))
   await t.rejects(control.restartStack(SHOP, LOCAL), /shop_web has an unfinished update/)
-  t.match((await stop()).warnings, [/all of its tasks will start with the new version/])
+  t.match((await stop()).warnings, [/all of its tasks will start with the new revision/])
   await t.rejects(control.restartStack(SHOP, LOCAL), /skein stack start shop$/)
   for (const agent of w.agents.values()) agent.outcome = () => TaskState.RUNNING
   await settled(deploy([web('web:3', { rollout: { before: { command: ['migrate'] } } })]))

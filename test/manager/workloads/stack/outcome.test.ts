@@ -64,7 +64,7 @@ t.test('the outcome lists the service that failed and those that continued', asy
   await s.deploy(s.both('v1'))
   await s.deploy(s.both('v2'))
   t.same(s.running(), { api: 'v2', web: 'v1' })
-  t.match(s.results()[1], /^failed: web reverted; api on the new version\nweb: .*migrate/)
+  t.match(s.results()[1], /^failed: web rolled back; api on the new revision\nweb: .*migrate/)
   await s.deploy(s.both('v3'))
   t.equal(rollbackTarget(s.revisions(), 3)?.number, 1, 'the failed revision is skipped')
 })
@@ -174,7 +174,7 @@ t.test('a newer deploy takes over, and a manual update is not undone', async t =
   await s.deploy([spec('api', 'v3'), spec('web', 'v2', MANUAL)])
   await revert()
   t.same(s.running(), { api: 'v3', web: 'v1' })
-  t.match(s.results(), ['succeeded', /^superseded/, /^failed: web reverted/])
+  t.match(s.results(), ['succeeded', /^superseded/, /^failed: web rolled back/])
 
   const { warnings } = await s.deploy(s.both('v4', MANUAL), ATOMIC)
   t.match(

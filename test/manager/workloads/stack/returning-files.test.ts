@@ -66,7 +66,7 @@ t.test('a fallback restores the old files, and a resume the new ones', async t =
 t.test('a fallback leaves the files of an unconnected service alone', async t => {
   const s = await released(t, 'bad', 'v1')
   t.same([s.reverts(), await s.mismatched()], [[], ['web']])
-  t.match(JSON.stringify(s.steps), /may stay for api; to undo both, add x-skein: \{ atomic/)
+  t.match(JSON.stringify(s.steps), /may stay for api; to roll back both, add x-skein: \{ atomic/)
   const { steps } = await s.start([spec('web', 'v3', s.settings), spec('api', 'v1', s.settings)])
   t.notMatch(JSON.stringify(steps), /may stay/, 'no advice unless the files change')
 })
