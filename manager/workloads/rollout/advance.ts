@@ -36,7 +36,6 @@ import { migrationJobOf } from '../../../services/model/migrations.ts'
 import { hooksOf, type PhaseHook, phaseJob } from './steps.ts'
 import { stepWords } from '../../../services/model/pre-start.ts'
 
-/** The changes that are needed to advance a rollout. */
 export interface RolloutChanges {
   /** The updated service, or undefined if it is unchanged. */
   readonly service: Service | undefined
@@ -48,10 +47,7 @@ export interface RolloutChanges {
   readonly dueAtMs: number | undefined
 }
 
-/**
- * The result of checking the current phase, plus any other objects that must be written along with
- * the service.
- */
+/** The result of a phase's check, and the other objects to write along with the service. */
 type Checked = RolloutStep & { readonly job?: Service; readonly stop?: readonly Task[] }
 
 const PASS: RolloutStep = { kind: 'pass' }
@@ -61,10 +57,7 @@ const RESTART_SKIPS: readonly RolloutStage[] = [
   RolloutStage.STAGE_AFTER,
 ]
 
-/**
- * Advances a rollout as far as possible. This is a pure function. Once its changes have been
- * written, a second call with the same timestamp returns no changes.
- */
+/** Advances a rollout as far as possible. The function is pure and idempotent. */
 export function advance(input: RolloutInput): RolloutChanges {
   let service = begun(withMigrationJob(input))
   let step: Checked = PASS
@@ -84,10 +77,7 @@ export function advance(input: RolloutInput): RolloutChanges {
   }
 }
 
-/**
- * Records the spec version on the rollout. The version is assigned by the store, so it is not yet
- * available when the spec is accepted.
- */
+/** Records the spec's version, which the store assigns only after the spec has been accepted. */
 function begun(service: Service): Service {
   const { rollout, meta } = service
   if (!rollout || rollout.specVersion !== 0 || !isRolloutInProgress(rollout)) return service
@@ -130,10 +120,10 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
     return { kind: 'pass', reason: reasonOf(RolloutCode.DEPENDENCIES_MET, { names, durationMs }) }
   }
   const reason = reasonOf(RolloutCode.DEPENDENCIES_UNMET, { unmet })
-  // A first revision has nothing to roll back to, and neither has a service that gives a holding
-  // away, so they wait without a timeout. For other revisions, it restarts after a pause.
+  // A timeout would roll the service back, which is impossible for a first revision or for one
+  // whose old tasks stop for a handover. A paused rollout restarts its timer when it is resumed.
   if (!revertTarget(service) || input.givesWay?.() || rollout.pause) return { kind: 'wait', reason }
-  // Only a limit that the user has set applies while a dependency is blocked.
+  // A blocked dependency has not been tried yet, so only a limit that the user has set applies.
   const names = unmet.map(each => each.service)
   if (waitLimitMs === 0 && isAnyBlocked(names, find)) return { kind: 'wait', reason }
   const durationMs = waitLimitMs || WAIT_LIMIT_MS
@@ -145,7 +135,7 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
   }
 }
 
-/** If the wait has had no deadline so far, its time limit begins now. */
+/** A wait has no deadline while a dependency is blocked, so its limit begins when that ends. */
 function defaultDeadlineMs({ reason, sinceMs }: Rollout, nowMs: number): number {
   const isWaiting = reason?.code === RolloutCode.DEPENDENCIES_UNMET
   const earlierMs = isWaiting ? reason.deadlineMs || nowMs + WAIT_LIMIT_MS : 0

@@ -43,7 +43,10 @@ export function withRollout(before: Service | undefined, next: Service, nowMs: n
   return transition({ ...accepted, jobStatus, runs: jobRuns }, { kind: 'begin' }, nowMs)
 }
 
-/** Other changes try a failed update again. Without replicas, it has nothing left to protect. */
+/**
+ * Whether a paused update stays paused. After a failure, only scaling keeps it paused, because any
+ * other change is another attempt. Scaling to 0 leaves no task for the pause to protect.
+ */
 function staysPaused(before: Service, spec: ServiceSpec | null): boolean {
   if (isPausedManually(before)) return true
   const [from, to] = [before.spec, spec].map(each =>

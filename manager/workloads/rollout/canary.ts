@@ -36,7 +36,6 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   const others = service.previousSpec
     ? (desiredReplicas(service.previousSpec, service.scaling) ?? 0)
     : 0
-  // Skip the canary if the service has no other tasks to compare it with.
   if (!config || others === 0 || changesMode(service.previousSpec, service.spec))
     return { kind: 'pass' }
   const lastUsedSlot = tasks.reduce((last, { slot }) => Math.max(last, slot), others)
@@ -97,10 +96,7 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   return { kind: 'fail', reason: because(RolloutCode.CANARY_TIMED_OUT, { ...fields, durationMs }) }
 }
 
-/**
- * Whether the canary has run for its full bake time, so that its connection counts can be
- * evaluated.
- */
+/** Whether the canary has run for its bake time, so that its connections can be compared. */
 export function isBaked(service: Service, nowMs: number): boolean {
   if (service.stopped) return false
   const { phase, runningAtMs = 0 } = service.rollout ?? {}

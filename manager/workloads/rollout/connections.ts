@@ -11,23 +11,14 @@ import { make } from '../../../proto/codec.ts'
 import { isCanarySlot } from '../../../services/model/rollout.ts'
 import { observedState } from '../../../services/model/task.ts'
 
-/**
- * The number of TCP connections accepted and reset, counted separately for canary tasks and for all
- * other tasks.
- */
+/** The accepted and reset TCP connections of the canary tasks, and those of the other tasks. */
 export type ConnectionComparison = Omit<CanaryCounts, 'tasks' | 'others' | 'responses'>
 
 /** Fewer connection resets than this are treated as noise. */
 const RESETS_MIN = 10
-/**
- * A new revision's connection reset rate may be at most twice that of the other tasks, plus this
- * margin.
- */
+/** A canary fails if its reset rate exceeds twice that of the other tasks by this margin. */
 const MARGIN = 0.05
-/**
- * Maximum number of the previous revision's tasks to query for connection counts. A larger sample
- * would not change the measured rate.
- */
+/** How many of the old tasks are queried. A larger sample would not change the measured rate. */
 const OTHERS_MAX = 50
 
 /** Queries the nodes for connection counts. Nodes that do not respond are left out. */
@@ -65,10 +56,7 @@ export async function compareConnections(
   }
 }
 
-/**
- * Whether the new revision refuses or resets a much larger share of its connections than the
- * previous revision does.
- */
+/** Whether the canary refuses or resets a much larger share of connections than the old tasks. */
 export function hasHigherFailureRate({
   accepted,
   reset,

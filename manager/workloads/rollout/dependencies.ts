@@ -111,8 +111,8 @@ export function fallenDependencies(
 }
 
 /**
- * Whether one of the services, or one that it waits for, has not had a chance to start. That says
- * nothing about any revision.
+ * Whether one of the services, or a dependency that it waits for, has had no chance to start. A
+ * timeout would then roll back a revision in which nothing has failed.
  */
 export function isAnyBlocked(services: readonly string[], find: RolloutInput['find']): boolean {
   const names = new Set(services)
@@ -147,7 +147,7 @@ function isBeingReplaced(
   if (hasFailedRevision(service)) return false
   if (isRolloutHeld(service) || isUpdating(service)) return true
   const last = lastHolder(tasks.toSorted((a, b) => a.createdOrder - b.createdOrder))
-  // A rollback does not run a finished task again.
+  // A rollback does not run a finished task again, so no replacement is coming for such a task.
   return !isRollback(service) && last !== undefined && isOld(last)
 }
 

@@ -1,4 +1,5 @@
-// Finds the dependencies that a broken member must not wait for, because they are waiting for it.
+// Suppose that a group member is broken, and its fix depends on a service whose update waits for
+// that member to recover. Each would wait forever, so the rollout skips such a dependency.
 // @see docs/design/groups.md#the-check
 import { RolloutStage, type Service } from '../../../proto/index.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'

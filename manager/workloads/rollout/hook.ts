@@ -35,10 +35,9 @@ import { rolloutOf } from '../../../services/model/rollout-record.ts'
 
 export type HookKind = 'before' | 'after'
 
-/** How long after its start a run without a task is assumed to be getting one. */
+/** How long the orchestrator is given to create the task of a new run. */
 const TASK_CREATION_MS = 10_000
 
-/** Returns the name of the job that runs the hook. */
 export function hookName(service: Service, kind: HookKind): string {
   return derivedName(service, kind)
 }
@@ -108,7 +107,7 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
           ...(hook.force && { [FORCE_LABEL]: 'true' }),
         },
         healthcheck: make(v1.Healthcheck, { test: ['NONE'] }),
-        // A command uses a replica's copy, and needs none of its own.
+        // A hook uses a replica's copy of each volume, so it must not ask for a separate copy.
         mounts: container.mounts.map(({ volumeShared, ...mount }) =>
           volumeShared ? { ...mount, volumeShared } : mount,
         ),
@@ -205,7 +204,7 @@ export function downNodeText({ tasks }: ServiceTasks, nodes: ReadonlyMap<string,
 }
 
 /**
- * Returns until when the task of the job's run is expected, or 0 if it exists. A transaction cannot
+ * Returns until when to wait for the run's task to appear, or 0 if it exists. A transaction cannot
  * see a task that is still being committed, and a new run would interrupt that task.
  */
 export function taskExpectedUntilMs({ service, tasks }: ServiceTasks): number {
@@ -213,7 +212,6 @@ export function taskExpectedUntilMs({ service, tasks }: ServiceTasks): number {
   return hasTask ? 0 : (service.rollout?.startedAtMs ?? 0) + TASK_CREATION_MS
 }
 
-/** Whether any task of the job may still be running. */
 export function mayBeRunning({ tasks }: ServiceTasks): boolean {
   return tasks.some(
     task =>

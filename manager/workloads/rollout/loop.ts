@@ -38,10 +38,7 @@ import { placeOf } from '../../state/slot-place.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
-/**
- * Timeout for a node to report its connection counts, so that an unresponsive node cannot block the
- * evaluation of the canary.
- */
+/** Limits the wait for connection counts, so that an unresponsive node cannot block a canary. */
 const USAGE_TIMEOUT_MS = 3_000
 
 /**
@@ -55,10 +52,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   const jobs = new Set<string>()
   /** IDs of services whose task with mounts has just ended, and may have been a migration. */
   const ended = new Set<string>()
-  /**
-   * Connection counts for canaries whose observation period (bake time) has elapsed, by service ID.
-   * The value is undefined while the nodes are being queried.
-   */
+  /** The counts of the baked canaries, by service ID. Undefined while the nodes are queried. */
   const connections = new Map<string, ConnectionComparison | undefined>()
   /** Samplers of the canaries that receive requests through routes, by service ID. */
   const samplers = new Map<string, ResponseSampler>()
@@ -125,7 +119,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         ...withTasks(tx, service),
         nodes: nodesById(tx),
         find: name => {
-          // Hook jobs are looked up here too. They are recognized by the service's ID.
+          // This also finds hook jobs. The caller checks that such a job belongs to the service.
           const isDependency = service.spec?.rollout?.dependsOn.some(each => each.service === name)
           const found = isDependency
             ? referencedService(tx, service, name)
@@ -267,7 +261,6 @@ function cancelObsolete(tx: Tx, job: Service, owner: Service, nowMs: number): vo
     tx.update('task', stopTask(task, stop, { nowMs }))
 }
 
-/** Whether the change ends the canary phase. */
 function isJudged({ rollout }: Service, after: Service): boolean {
   const phase = RolloutPhase.ROLLOUT_CANARY
   return rollout?.phase === phase && after.rollout?.phase !== phase

@@ -65,19 +65,13 @@ export type RolloutEvent =
       readonly cause?: string
     }
 
-/**
- * The service fields that a transition changes. `rollout` is the new state, before derived fields
- * are computed.
- */
+/** The fields that a transition changes. The derived fields of `rollout` are not computed yet. */
 type Next = Partial<Service> & { readonly rollout: Rollout }
 
 const NO_UPDATE = { pause: null, updateReason: null, updateStartedAtMs: 0, updateCompletedAtMs: 0 }
 const NO_CANARY = { canarySlot: 0, canarySlots: 0 }
 
-/**
- * Returns the service after an event, or the same object if the event changes nothing. This is a
- * pure function.
- */
+/** Returns the service after an event, or the same object if the event changes nothing. */
 export function transition(service: Service, event: RolloutEvent, nowMs: number): Service {
   const rollout = rolloutOf(service)
   const next = apply(service, rollout, event, nowMs)
@@ -88,7 +82,10 @@ export function transition(service: Service, event: RolloutEvent, nowMs: number)
   return { ...result, ...watchAfter(service, result, nowMs), ...runsAfter(service, result, nowMs) }
 }
 
-/** Files that have failed remain in place for the next attempt, whatever its spec. */
+/**
+ * Updates `filesChangedAtMs`. After a failed update, the new files are still in the volume, so the
+ * next attempt counts as a change of files too, whatever its spec.
+ */
 function withFileChange(
   before: Service,
   after: Service,
@@ -121,8 +118,8 @@ function watchAfter(before: Service, after: Service, nowMs: number): Partial<Ser
 }
 
 /**
- * Whether the spec has taken the working revision's place. A held spec has not, and without the
- * working revision the service would run the failed one until the hold ends.
+ * Whether the service has returned to its working revision, which it then need not store. During a
+ * held rollout it still needs that revision, or it would run the failed one until the hold ends.
  */
 export function isBackAtWorking(service: Service): boolean {
   return !isRolloutHeld(service) && behavesAlike(service.spec, service.workingSpec)
@@ -223,9 +220,7 @@ function reported(rollout: Rollout, reason: RolloutReason | null): Rollout {
   return reason ? { ...rollout, reports: [...rollout.reports, reason] } : rollout
 }
 
-/**
- * Advances the rollout to its next phase, or promotes the revision if the last phase has completed.
- */
+/** Advances the rollout to its next phase, or completes it after the last one. */
 function passed(service: Service, rollout: Rollout, nowMs: number): Next {
   const { spec, previousSpec } = service
   const next = { ...rollout, sinceMs: nowMs, runningAtMs: 0, reason: null }
@@ -267,8 +262,8 @@ function failed(service: Service, rollout: Rollout, log: readonly string[], nowM
   // transaction.
   if (stage >= Stage.STAGE_IDLE) return { rollout: ended }
   const reverted = { ...ended, ...failure, ...NO_CANARY, ...NO_UPDATE }
-  // A first revision has no spec to roll back to, and a yielded one must not run again, so the
-  // service is left without tasks.
+  // The service is left without tasks if this is its first revision, or if the earlier one has
+  // stopped for a handover and must not run again.
   if (!target) return { rollout: { ...reverted, stage: Stage.STAGE_STOPPED } }
   return returnedTo(target, message, {
     ...reverted,
@@ -282,10 +277,7 @@ function rollingBack(updateReason: RolloutReason | null, nowMs: number): Partial
   return { ...NO_UPDATE, stage: Stage.STAGE_ROLLING_BACK, updateReason, updateStartedAtMs: nowMs }
 }
 
-/**
- * Restores an earlier spec, skipping all phases and hooks. Every kind of rollback uses this
- * function.
- */
+/** Every kind of rollback restores its spec through this function, without phases or hooks. */
 function returnedTo(spec: ServiceSpec, message: string, rollout: Rollout): Next {
   const { updateReason } = rollout
   return {

@@ -24,7 +24,7 @@ function failedAttemptMs(service: Service): number {
   return isUndone ? updateStartedAtMs : -1
 }
 
-/** A change of files alone is a release too, but it has no working revision and so no watch. */
+/** An update that only changes files has no watch, so its start is stored separately. */
 function releaseStartMs(service: Service): number | undefined {
   return service.watch?.startedAtMs ?? (service.filesChangedAtMs || undefined)
 }

@@ -15,7 +15,6 @@ import { mayBeUnreachable } from './watch/excuses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
 
-/** The pause between two samples of a canary's responses. */
 const PAUSE_MS = 2_000
 
 /**

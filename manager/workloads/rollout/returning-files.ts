@@ -33,7 +33,8 @@ export function restoreFilesOf(tx: Tx, before: Service): readonly string[] {
   const [from, to] = [targetSpec(before), service && targetSpec(service)]
   if (!service || !from || !to || from === to || behavesAlike(from, to)) return []
   const history = fileHistory(tx, service)
-  // No revision of the stack has a spec that `service update` has changed.
+  // After `service update`, no stack revision has the restored spec, so the files come from the
+  // newest revision that lacks the undone one.
   const isUndone =
     before.spec === from && (to === before.workingSpec || behavesAlike(to, before.previousSpec))
   const wanted =
@@ -70,7 +71,7 @@ export function requireResumableFiles(tx: ReadTx, service: Service): void {
     )
 }
 
-/** Reports a service that has returned without its files, for as long as another one keeps them. */
+/** Reports a service that runs an earlier revision while another one keeps the newer files. */
 export function newerFilesFinding(tx: ReadTx, service: Service): Finding | undefined {
   if (service.stopped || !(hasFallenBack(service) || isRollback(service))) return undefined
   const [to, history] = [targetSpec(service), fileHistory(tx, service)]
@@ -120,8 +121,8 @@ function restoreFiles(tx: Tx, service: Service, revisions: FileRevisions): reado
 }
 
 /**
- * Returns another service that may need the volume's newer files. One whose spec is unchanged has
- * worked with the earlier files, but a failure may only change it if `depends_on` connects the two.
+ * Returns another service that may need the volume's newer files. An unchanged service has worked
+ * with the earlier files, but a failure may change them only if `depends_on` connects the two.
  */
 function keeperOf(
   tx: ReadTx,
@@ -162,7 +163,7 @@ function isMigration(tx: ReadTx, service: Service): boolean {
 function hasMovedOn(tx: ReadTx, service: Service, { wanted, newest }: FileRevisions): boolean {
   const spec = targetSpec(service)
   if (!spec || has(tx, wanted, spec)) return false
-  // It has returned already, to a spec that `service update` had changed.
+  // The service has been rolled back too, to a spec from `service update` that no revision has.
   if (
     (hasFallenBack(service) || isRollback(service)) &&
     wanted !== newest &&

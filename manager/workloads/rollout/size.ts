@@ -3,7 +3,7 @@ import { RolloutCode, type Service, v1 } from '../../../proto/index.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import type { RolloutChanges } from './advance.ts'
 
-/** Leaves a third of a transaction for the revision that is written with them. */
+/** The limit for a service and its job. The rest of the transaction is needed for a revision. */
 const TOGETHER_MAX_BYTES = 1024 * 1024
 
 const services = codec(v1.Service)

@@ -52,7 +52,8 @@ export function withWorkingRevision(
   const crashes = tasks.filter(task => isFailure(task) && appliedAtMs(task) > sinceMs).length
   const hasCrashed = crashes > 0 && crashes >= tasks.filter(isDesired).length / 2
   const isSound = !hasFailedRevision(before) && !hasCrashed && !watch?.doubtful
-  // However briefly it has run, no other revision is known to work on the data that it has changed.
+  // If this revision has migrated the data, no other is known to work on it. A rollback therefore
+  // keeps it as the working revision, however briefly it has run.
   const ownsData =
     isSound &&
     isRollback(next) &&

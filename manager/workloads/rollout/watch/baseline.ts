@@ -10,11 +10,11 @@ import { responsesOf } from '../../../../services/routes/counters.ts'
 import { NO_RESPONSES } from '../responses.ts'
 import { STRAY_MAX } from './error-rate.ts'
 
-/** So many successes in a row, or twice as many among stray errors, show that a revision works. */
+/** A revision works if it has this many successes in a row, or twice as many among few errors. */
 const SUCCESSES_MIN = 10
 /** A task's errors do not show that it is failing if it has had no request for this long. */
 const IDLE_MAX_MS = 60_000
-/** No period is empty, so these always hold enough responses. */
+/** Every period has a response, so this many periods are always enough for a baseline. */
 const PERIODS_MAX = 2 * SUCCESSES_MIN + STRAY_MAX
 
 interface Outcomes {

@@ -26,13 +26,13 @@ export const POSTPONE_MAX_MS = 60_000
 const WARM_UP_MS = 10_000
 /** A dependency that has been down for longer than this when the update begins excuses nothing. */
 const OUTAGE_MAX_MS = 60_000
-/** The same limit, for a dependency in a crash loop. */
+/** A dependency that has crashed more often than this excuses nothing either. */
 const CRASHES_MAX = 5
 
 /** Whether a revision's tasks exit, or answer requests with errors. */
 export type FailureSymptom = 'crashes' | 'errors'
 
-/** Returns the services that `depends_on` or a shared namespace declares, and their own. */
+/** Returns the direct and indirect dependencies, through `depends_on` or a shared namespace. */
 export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
   return withPrerequisites(tx, [service]).filter(each => each !== service && isLongRunning(each))
 }
@@ -71,7 +71,7 @@ export function neighborsOf(tx: ReadTx, service: Service): readonly Service[] {
   return members.filter(({ id }) => id !== service.id)
 }
 
-/** The members of each set of networks, because most services of a stack have the same networks. */
+/** Caches the services on each set of networks, because most services of a stack share theirs. */
 const knownMembers = memoized<readonly Service[], Map<string, readonly Service[]>>(() => new Map())
 
 /**
@@ -104,7 +104,8 @@ export function restartingUntilMs(
   startedAtMs: number,
   symptom: FailureSymptom,
 ): number {
-  // A dependent starts after the service, which therefore runs without it. A request may need it.
+  // A neighbor that depends on the service starts after it, so the service must be able to run
+  // without it. Its restart therefore cannot explain a crash, but it can explain failed requests.
   const mayBeCause = (neighbor: Service): boolean =>
     symptom === 'errors' || !isLongRunning(service) || !needsService(tx, neighbor, service)
   return neighborsOf(tx, service)
@@ -115,7 +116,7 @@ export function restartingUntilMs(
     }, 0)
 }
 
-/** Services that one release breaks together would only prolong each other's outage. */
+/** If one deploy breaks two neighbors, excusing each with the other would delay both rollbacks. */
 function isFailingRelease(tx: ReadTx, { id, watch }: Service): boolean {
   const isBroken = (task: Task): boolean =>
     hasCrashed(task) && task.specVersion > (watch?.workingVersion ?? Infinity)

@@ -3,13 +3,13 @@ import type { ResponseCounts } from '../../../../proto/index.ts'
 
 /** Many programs listen first, and return errors until they have started. */
 export const LASTING_MS = 15_000
-/** The errors must still occur in this last part of that time. */
+/** The errors must continue into the last RECENT_MS of that time. */
 const RECENT_MS = 4_000
 const ERRORS_MIN = 10
 /** The largest share of 5xx responses that counts as few. */
 const FEW = 0.1
 export const STRAY_MAX = 4
-/** A working revision with more errors must have succeeded this many times as often. */
+/** If the working revision had many errors too, it must have succeeded this many times as often. */
 const SUCCESS_RATIO = 4
 
 export interface ResponseSample {
@@ -38,7 +38,7 @@ export function failingResponses(
     since(from, 'errors') > since(from, 'total') / 2
   const ago = (ms: number): ResponseSample =>
     samples.findLast(each => each.atMs <= last.atMs - ms) ?? first
-  // The errors began before this period, and the revision may have worked before that.
+  // The errors must have begun at least LASTING_MS ago. Successes before they began do not count.
   const period = ago(LASTING_MS)
   const before = samples[samples.indexOf(period) - 1]
   if (!before || period.counts.errors === first.counts.errors) return undefined
@@ -47,7 +47,8 @@ export function failingResponses(
   const hasBegun =
     period.counts.errors - from.counts.errors > (period.counts.total - from.counts.total) / 2
   if (!hasBegun || !areMostErrors(from) || !areMostErrors(ago(RECENT_MS))) return undefined
-  // In a rolling update, the starts of several tasks add up to more than LASTING_MS.
+  // Tasks start one after another, so their start-up errors can last longer than LASTING_MS in all.
+  // The errors must therefore also come from tasks that have had time to start.
   const { warm } = ago(RECENT_MS)
   if (last.warm.errors - warm.errors <= (last.warm.total - warm.total) / 2) return undefined
   // If the old tasks fail too, the cause is something that they share.

@@ -1,5 +1,4 @@
-// Whether the failure of a new task says anything about its revision. Updates and deploys share
-// this rule.
+// Decides whether a new task's failure counts against its revision, in an update or a deploy.
 import { type Node, type RevisionWatch, type Task, TaskState } from '../../../../proto/index.ts'
 import { appliedAtMs, createdAtMs, observedState } from '../../../../services/model/task.ts'
 import { isShortageVictim } from '../../../../services/model/crash.ts'
@@ -38,7 +37,7 @@ export function mayBeUnreachable(task: Task, node: Node | undefined, nowMs: numb
   return node !== undefined && (!isEngineUp(node) || hasNodeChanged(task, node, nowMs))
 }
 
-/** Only the node's latest change is stored, so it stands for the earlier ones too. */
+/** Only a node's latest state change is stored, so it excuses all earlier failures too. */
 function hasNodeChanged(task: Task, node: Node | undefined, atMs: number): boolean {
   const changedAtMs = node?.status?.sinceMs ?? 0
   return createdAtMs(task) < changedAtMs && atMs < changedAtMs + NODE_REPORT_MS

@@ -50,7 +50,7 @@ const REPORT_MS = 1_500
 const PROBE_TIMEOUT_MS = 3_000
 const PROBES_MAX = 16
 const SAMPLES_MAX = 60
-/** The pause between samples while a long wait or the end of the watch rules out a verdict. */
+/** Samples are this far apart while no verdict is possible: in a long wait, or after the watch. */
 const WAITING_PAUSE_MS = 15_000
 /** The baseline is stored again when the share of errors that it tolerates changes by this much. */
 const SHARE_STEP = 0.1
@@ -231,7 +231,7 @@ export class RevisionObserver {
     return { ...this.#prolong(watch), ...(!watch.postponedAtMs && { postponedAtMs: atMs }) }
   }
 
-  /** The watch must not run out while an outage hides the revision. */
+  /** Extends the watch, which must not end while an outage prevents a verdict. */
   #prolong({ completedAtMs }: RevisionWatch): WatchEvidence {
     const nowMs = this.#deps.clock.now()
     return completedAtMs > 0 && nowMs - completedAtMs > LASTING_MS ? { completedAtMs: nowMs } : {}

@@ -57,7 +57,7 @@ export function omissionWarnings(
     .map(([name, reason]) => `stack ${nameOf(stack)}: its backups leave out ${name} (${reason})`)
 }
 
-/** Warns if one node could take both data and the only backups of other data with it. */
+/** Warns if the loss of one node would lose both its data and the only backups of other data. */
 export function holderRisks(
   tx: ReadTx,
   stack: Stack,
@@ -87,7 +87,7 @@ function volumeOf(tx: ReadTx, data: CheckpointData): Volume | undefined {
   })[0]
 }
 
-/** An anonymous volume has another name in each cluster, so its service, slot and target name it. */
+/** An anonymous volume's name differs between clusters, so its backups use its slot and target. */
 function stableName({ service, slot, target }: CheckpointData): string {
   const path = target.replaceAll(/[^a-zA-Z0-9]/g, '-').slice(0, 100)
   const hash = createHash('sha256').update(target).digest('hex').slice(0, 6)

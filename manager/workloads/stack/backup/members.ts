@@ -1,5 +1,5 @@
-// Gives each volume of a stack the stack's backup destinations, and takes them away again. The
-// backups themselves are those of any volume (manager/data/volumes/backup/stack-set.ts).
+// Copies a stack's backup destinations to its volumes, and removes them when they no longer apply.
+// The backups then run like those of any volume (manager/data/volumes/backup/stack-set.ts).
 import { make } from '../../../../proto/codec.ts'
 import {
   type Stack,
@@ -112,7 +112,7 @@ function changedMembers(tx: ReadTx, name: string, nowMs: number): readonly Volum
 
 const isOfOtherStack = (volume: Volume): boolean => backupsOf(volume).some(each => each.stackSet)
 
-/** A volume is assigned to a node before the engine creates it. Until then, it would fail the set. */
+/** A volume is assigned to a node before it exists there, and would fail the stack's backup. */
 function existsOnNode(tx: ReadTx, volume: Volume): boolean {
   const users = tasksThatUsed(tx, [nameOf(volume)], homeNodeIds(volume)[0] ?? '')
   return volume.marks.length > 0 || users.length === 0 || users.some(hasContainer)

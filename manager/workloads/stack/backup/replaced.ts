@@ -13,7 +13,7 @@ import { runningRevision } from '../history/as-found.ts'
 
 /** Call this before the restore is committed. It does nothing for a restore of single volumes. */
 export function recordReplacedData(tx: Tx, members: readonly RestoreMember[], nowMs: number): void {
-  // The IDs of the other volumes' restores are that of the first with a suffix.
+  // Finds the first volume's restore. The IDs of the others are its ID with a suffix.
   const move = members.find(each => !each.move.id.includes('-'))?.move
   const [stack] = move?.restore?.stack ? tx.byName('stack', move.restore.stack) : []
   if (!move || !stack) return

@@ -79,7 +79,7 @@ export function unstartedGaps(tx: ReadTx, volume: Volume, nowMs: number): readon
 const membershipOf = (volume: Volume): VolumeBackup | undefined =>
   backupsOf(volume).find(({ stackSet }) => stackSet)
 
-/** Counts from the time at which the backup was due, too, so further deploys cannot prolong it. */
+/** The wait begins at the latest when the backup is due, so further deploys cannot prolong it. */
 function waitEndMs(tx: ReadTx, stack: Stack, backup: VolumeBackup): number {
   const { askedAtMs, everyMs } = scheduleOf(backup)
   const dueMs = askedAtMs === 0 ? Infinity : askedAtMs + everyMs

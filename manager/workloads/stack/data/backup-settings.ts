@@ -79,7 +79,7 @@ export function deployVolume(
     )
   if (stored) requireOwn(tx, stored, stack)
   else tx.create('volume', { ...make(v1.Volume, { id: newId }), spec })
-  // This write authorizes adopting the volume, before its settings can affect an error.
+  // This write makes authorization reject the caller before an error can reveal the settings.
   if (stored && stored.policyStack !== stack) tx.update('volume', stored)
   const before = stored ?? tx.resolve('volume', newId)
   const scheduled = { ...withDeclared(tx, before, declared, applySettings), policyStack: stack }
@@ -133,7 +133,6 @@ export function describeChange(before: Volume, after: Volume): readonly string[]
   ]
 }
 
-/** Returns the volumes whose backup settings are managed by the stack. */
 export function volumesWithPolicy(tx: ReadTx, stack: string): readonly Volume[] {
   return tx.list('volume').filter(({ policyStack }) => policyStack === stack)
 }

@@ -132,7 +132,7 @@ function emptySuccessorWarnings(
     )
 }
 
-/** A service that a profile leaves out, or another file declares, may share data on purpose. */
+/** The sharing may be intended, as when a profile or another file declares the old service. */
 function leftOverWriters(old: Service, added: Service): readonly DataRisk[] {
   if (!isServer(old) || !isServer(added)) return []
   return sharedData(old, added).map(([, ours]) => ({
@@ -169,7 +169,6 @@ export function sharedData(a: Service, b: Service): readonly (readonly [DataMoun
   )
 }
 
-/** Returns a warning for each writable uploaded path. */
 export function copyWarnings(specs: readonly ServiceSpec[]): readonly string[] {
   return specs.flatMap(spec =>
     writableCopies(spec).map(target =>

@@ -46,7 +46,8 @@ export function deployKeptVolumes(
     const crossesRenewal = isRollbackAcrossRenewal(stored, declared)
     const endsRenewal =
       crossesRenewal || (declared.isRollback && slots.some(slot => slot.predatesRenewal))
-    // Only a deploy with the option may begin to discard volumes.
+    // A renewal that is pending or undone is cancelled, because only a deploy with
+    // --renew-anon-volumes may discard volumes.
     const isCancelled = stored?.keptVolumes?.renewal && (endsRenewal || isRolloutHeld(stored))
     const renewal = isRenewed ? (service.spec.task?.forceUpdate ?? 0) : 0
     if (isSupported && (isRenewed || isCancelled || !service.keptVolumes))

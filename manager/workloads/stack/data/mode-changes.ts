@@ -143,7 +143,7 @@ interface CopyOrder {
   readonly nowMs: number
 }
 
-/** A global service's copies are not recorded, so a replica would start on any node. */
+/** A global service's copies have no records, so without these a replica could start anywhere. */
 function recordCopies(tx: Tx, { service }: ModeChange, order: CopyOrder): void {
   const { name, homes, isShared, nowMs } = order
   const [volume] = tx.byName('volume', name)

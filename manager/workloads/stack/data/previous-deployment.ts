@@ -44,7 +44,7 @@ const TOOLS = [
 export interface PreviousDeployment {
   /** The containers that can write to data that the stack also writes to, now or after a reboot. */
   readonly writers: readonly DataRisk[]
-  /** Describe the data that the stack does not take over. */
+  /** Warnings about the data that the stack does not take over. */
   readonly warnings: readonly string[]
 }
 

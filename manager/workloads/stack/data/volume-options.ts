@@ -51,7 +51,7 @@ export function deployVolumeOptions(
     if (isRecreatable && !earlierManager(tx)) {
       const record = ensureVolume(tx, old, `${declared.newId}-o${at}`)
       const spec = record.spec && { ...record.spec, ...want }
-      // A volume's copies would tie its tasks to a node, even though a share does not.
+      // Recorded copies would tie the tasks to a node, although a share is reachable from any node.
       const copies = isRemote(want.driver, want.options) ? [] : record.copies
       // The old device's marks would make the new one look like an empty stand-in for it.
       const marks = have.options['device'] === want.options['device'] ? record.marks : []
@@ -86,7 +86,7 @@ function planRecreation(
   })
 }
 
-/** A service that the file no longer declares keeps the old options, and so the old volume. */
+/** A service that is no longer in the file still mounts the old volume, and blocks its removal. */
 function leftOverWarnings(
   tx: ReadTx,
   name: string,

@@ -1,4 +1,5 @@
-// Predicts whether a failed update is undone, by asking the fallback about tasks that have run.
+// Predicts what happens if an update fails, by applying the rules of the automatic rollback to the
+// tasks that the update would start.
 // @see docs/design/fallback.md
 import { type Service, type ServiceEffects, v1 } from '../../../../proto/index.ts'
 import { migrationJobOf } from '../../../../services/model/migrations.ts'
@@ -29,7 +30,7 @@ export function failureOutcome(tx: ReadTx, service: Service): ServiceEffects['on
   if (service.filesChangedAtMs && !service.workingSpec) return OnFailure.FILES_CHANGED
   if (rollsBackOnFailure(service, spec.update)) return OnFailure.ROLLS_BACK
   if (!watch || !service.workingSpec) return OnFailure.NO_WORKING_REVISION
-  // Each slot as it will be once the new revision runs there.
+  // These are the tasks as they will be once the new revision runs in every slot.
   const tasks = runningTasks(tx, service).map(old => {
     const { spec: task, specVersion, storage } = successorOf(old, service)
     return { ...old, spec: task, specVersion, storage }

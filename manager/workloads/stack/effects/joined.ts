@@ -25,7 +25,7 @@ export function addJoinedEffects(
     handovers.filter(it => it.stopsFirst && losesTasks(tx, it.from)).map(it => nameOf(it.from)),
   )
   for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? [])) {
-    // A service that stops for its successor does not wait for the tasks that are leaving it.
+    // The service that it used to join may stop for a handover, which does not wait for this one.
     const former = joinedService(before.get(service.id)?.spec?.task?.container)
     const isYielding = former !== undefined && yielding.has(former)
     const joined = isYielding ? former : joinedService(service.spec?.task?.container)

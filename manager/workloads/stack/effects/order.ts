@@ -100,7 +100,7 @@ export function updateOrder(
     gapLimit(watchConfig(service)),
     group?.maxUnavailable ?? Infinity,
   )
-  // The other services of a group keep serving, but not on this service's routes and ports.
+  // A group's other services keep serving, but they do not answer this service's routes or ports.
   const isCovered =
     gaps < Math.min(running.length, replicas ?? Infinity) ||
     (hasPeers(service, group) && !outdated.some(isPublished))
@@ -150,7 +150,7 @@ export function handoverOrder(
         updateConfig: watchConfig(service),
         node: id => tx.get('node', id),
         awaitsSidecar: () => false,
-        // See yielding.ts.
+        // yielding.ts adds the effects of a handover afterwards.
         givesWay: () => false,
       },
     )
@@ -171,7 +171,7 @@ export function handoverOrder(
   return outlook === 'instead' ? order : elsewhere
 }
 
-/** A member that joins the service's namespaces stops with it. */
+/** Whether other members keep serving. One that joins the service's namespaces stops with it. */
 function hasPeers(service: Service, group: MemberGroup | undefined): boolean {
   if (!group) return false
   const isJoining = ({ spec }: Service): boolean =>
@@ -183,7 +183,7 @@ function hasPeers(service: Service, group: MemberGroup | undefined): boolean {
 const isPublished = ({ endpoint, routePorts }: Task): boolean =>
   routePorts.length > 0 || Boolean(endpoint?.spec?.ports.length)
 
-/** The mesh closes such a port at once, and only the new tasks open it on their nodes. */
+/** A port that changes to host mode closes immediately, and stays closed until a new task runs. */
 function leavesMeshMode({ endpoint }: Task, { spec }: Service): boolean {
   const next = spec?.endpoint?.ports.filter(({ mode }) => mode === PublishMode.HOST) ?? []
   return (endpoint?.spec?.ports ?? []).some(
@@ -191,6 +191,6 @@ function leavesMeshMode({ endpoint }: Task, { spec }: Service): boolean {
   )
 }
 
-/** No other replica responds on a node's own port. */
+/** A host port is served only by the task on its node, so other replicas cannot cover a gap. */
 const hasHostPort = ({ endpoint }: Task): boolean =>
   endpoint?.spec?.ports.some(({ mode }) => mode === PublishMode.HOST) ?? false

@@ -56,7 +56,7 @@ export function addServiceEffects(
     if (!step || (step.change === StackChange.KEEP && !isUnbuilt)) continue
     const service = isUnbuilt ? withUnbuiltImage(tx, old, staged, declared.nowMs) : staged
     const own = old ? updateEffects(tx, old, service, groups.get(id)) : creationEffects(tx, service)
-    // Another part of the deploy may have found an interruption, and has described it.
+    // An earlier part of the deploy may have marked an interruption, with a more specific text.
     const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
     const { order, orderReason } = step.effects ?? own
     const requested = requests.get(subject.name)
@@ -144,7 +144,7 @@ function updateEffects(
     modeChangeOrder(tx, old, service, group) ??
     (isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group))
   const onFailure = failureOutcome(tx, service)
-  // A service that returns to the revision that is serving needs no other to fall back to.
+  // If the new spec is the one that is serving already, nothing can fail, so no warning is needed.
   const isServing = update.order === Order.NO_RESTART && onFailure === OnFailure.NO_WORKING_REVISION
   return make(v1.ServiceEffects, {
     ...update,

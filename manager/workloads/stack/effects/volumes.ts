@@ -1,4 +1,4 @@
-// Lists the volumes that a stack begins to use. Those with backups have a step already.
+// Adds a step for each volume that the stack begins to use, unless its backups have added one.
 import { StackChange } from '../../../../proto/index.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { serviceVolumes } from '../../../data/volumes/mounted.ts'

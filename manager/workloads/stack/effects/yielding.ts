@@ -1,4 +1,4 @@
-// What a handover means for an old holder that stays in its stack.
+// Adds the effects of a handover to the step of an old holder that stays in its stack.
 // @see docs/design/handover.md#between-services
 import { v1 } from '../../../../proto/index.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'

@@ -60,7 +60,7 @@ export function quorumWarnings(tx: ReadTx, earlier: readonly Service[]): readonl
   return groupsOf(earlier, tx.list('volume')).flatMap(({ name, services, maxUnavailable }) => {
     const had = services.map(countOf)
     const left = sum(services.map(({ id }) => countOf(tx.get('service', id))))
-    // The peers of a service that is scaled to zero still count on it.
+    // A service that is scaled to zero is still a member in the application's own configuration.
     const members = sum(had.map(count => Math.max(1, count)))
     const isDeclared = maxUnavailable > 1 && members - left <= maxUnavailable
     if (left === 0 || left >= sum(had) || 2 * left > members || isDeclared) return []

@@ -1,4 +1,5 @@
-// The group before a change governs that change, even if the change renames or dissolves it.
+// A group's limit must also protect its members during the change that renames or dissolves the
+// group, so the services keep a record of it until that change has ended.
 // @see docs/design/groups.md#changing-a-group
 import type { Service } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
@@ -42,7 +43,7 @@ export function keepGroups(
   }
 }
 
-/** Returns the services that stand for a member after the change. A removed member has none. */
+/** Returns the services that replace a member, the member itself, or none if it is removed. */
 function nextMembers(
   tx: Tx,
   before: Service,

@@ -69,7 +69,7 @@ export function advanceHandovers(tx: Tx, owner: string, nowMs: number): void {
   releasePredecessors(tx, current(), nowMs)
 }
 
-/** Stops the tasks with which a service that stays holds what a prepared successor needs. */
+/** If an old holder stays in its stack, stops its old tasks once the successor is prepared. */
 function advanceRevisions(tx: Tx, services: readonly Service[], nowMs: number): void {
   for (const [id, successors] of successorIndex(services)) {
     const old = tx.get('service', id)
@@ -136,7 +136,7 @@ function pairedWith({ id }: Service, successors: ServiceIndex): readonly Service
   )
 }
 
-/** Indexes the services whose tasks have yet to leave a service's namespaces, by its ID. */
+/** Maps a service's ID to the services whose tasks have yet to leave its namespaces. */
 function leavingJoiners(tx: ReadTx, services: readonly Service[]): ServiceIndex {
   const index = new Map<string, Service[]>()
   for (const joiner of services) {
@@ -186,7 +186,8 @@ function releasePredecessors(tx: Tx, services: readonly Service[], nowMs: number
   for (const service of services) {
     const predecessors = service.predecessors.filter(record => {
       const old = tx.get('service', record.serviceId)
-      // A rename that is undone halfway must not start the slots that have not passed yet.
+      // If a rename is undone halfway, the record stays, so that the retiring successor does not
+      // start the slots that never passed to it.
       if (old) return holdsAsWhole(old, service, record) || heldTasks(tx, old, record).length > 0
       if (tx.tasksOfService(record.serviceId).some(holdsResources)) return true
       users ??= new NameUsers(tx, services)

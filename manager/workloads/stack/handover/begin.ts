@@ -128,8 +128,8 @@ export function beginHandovers(
 }
 
 /**
- * Discards the records of the holders that have kept a holding, or get it back in this deploy. The
- * file decides again whether it passes or is shared.
+ * Discards the handovers whose old holder has kept the holding, or gets it back in this deploy. The
+ * new file then decides whether the holding passes or is shared.
  * @returns the IDs of those holders
  */
 function dropTakenBack(tx: Tx, id: string, declared: ServicesBefore): readonly string[] {
@@ -175,7 +175,7 @@ function isExclusive(tx: ReadTx, handover: ServiceHandover, isPruned: boolean): 
   return holdings.some(excludes)
 }
 
-/** Such data has several writers already, and an update replaces them one at a time. */
+/** If replicas share the data, it has several writers already, so a successor may be another. */
 function isSharedByReplicas(tx: ReadTx, { id }: Service, { mount }: Holding): boolean {
   const tasks = tx.tasksOfService(id).filter(takesRequests)
   const isOnNode =
@@ -187,8 +187,8 @@ function isSharedByReplicas(tx: ReadTx, { id }: Service, { mount }: Holding): bo
 }
 
 /**
- * The scheduler passes a host port on node by node, as the update of its service frees it. That
- * update may be waiting for the successor, or start first and need the successor's port.
+ * Whether the old holder must be stopped to free a host port. Its update normally frees the port
+ * node by node, but not if it waits for the successor, or starts first and needs a port itself.
  */
 function mayKeepHostPort(service: Service): boolean {
   const { update, endpoint } = service.spec ?? {}
@@ -210,7 +210,7 @@ function link(
   const lastVersion = before && !before.retiring ? (before.meta?.specVersion ?? 0) : 0
   const unaffectedVersion = waiting ? (waiting.unaffectedVersion ?? 0) : lastVersion
   const own = { ...terms, serviceId: from.id, unaffectedVersion }
-  // The tasks of an earlier name may still be stopping.
+  // If the old holder was itself renamed recently, its predecessor's tasks may still be stopping.
   const earlier = terms.lastVersion ? [] : from.predecessors.map(it => ({ ...it, aliases: [] }))
   const records = [...earlier, ...next.predecessors, own].filter(it => it.serviceId !== to.id)
   const predecessors = [...new Map(records.map(each => [each.serviceId, each])).values()]

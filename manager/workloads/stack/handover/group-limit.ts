@@ -25,7 +25,7 @@ export interface GroupExcess {
   readonly kind: keyof typeof CAUSES
 }
 
-/** Each completes "the successor needs something from the old holder". */
+/** Each text continues the sentence "it needs HOLDING from SERVICE". */
 const CAUSES = {
   dependency: ', which depends on it',
   swap: ', which takes something over from it too',
@@ -53,8 +53,8 @@ export function groupExcess(tx: ReadTx, old: Service, next: Service): GroupExces
 }
 
 /**
- * A successor's members that are down return only once the old holder has stopped. This asks the
- * gate whether they alone would keep it from stopping.
+ * Detects a deadlock: the successor's members are down until the old holder stops, and the gate
+ * does not let the old holder stop while they are down.
  */
 export function outageExcess(tx: ReadTx, old: Service, next: Service): GroupExcess | undefined {
   const stopping = runningTasks(tx, old).slice(0, 1)

@@ -23,7 +23,7 @@ export const NAME_GRACE_MS = 600_000
 
 interface NameUser {
   readonly client: Service
-  /** False if the client only may use the names. */
+  /** False if the client has no `depends_on` entry, and is only suspected of using the names. */
   readonly isDeclared: boolean
 }
 
@@ -91,15 +91,15 @@ export function waitsForClients(
   const addedVersion = declared
     .filter(each => !each.previousSpec && isServer(each))
     .reduce((newest, each) => Math.max(newest, versionOf(each)), -1)
-  // A service whose name a declared one has adopted goes, because both would get its clients.
+  // If a declared service has adopted a name, the pruned one must stop, or both would get clients.
   const open = new Set(pruned.filter(old => !dnsNamesOf(old).some(it => adopted.has(aliasKey(it)))))
   // A service that is kept needs its own dependencies, so this repeats until it keeps no more.
   for (let known = -1; known < waits.size; ) {
     known = waits.size
     for (const old of open) {
       const { handedOver, namesUntilMs = 0 } = old.retirement ?? {}
-      // The client may not know an added service yet. A worker has no clients, and must not keep
-      // running beside its successor.
+      // If the deploy adds a service, this may be a rename that the client does not know about yet.
+      // A worker is not kept, because it has no clients and must not run beside its successor.
       const mayBeRenamed = (handedOver || addedVersion >= 0) && acceptsConnections(tx, old)
       const isUnaware = (client: Service): boolean =>
         (client.previousSpec !== null || client.retiring === true) &&

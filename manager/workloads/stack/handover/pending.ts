@@ -18,7 +18,7 @@ export function isPendingSuccessor(tx: ReadTx): (service: Service) => boolean {
   return service => ids.has(service.id) || hasClosedPassedPort(tx, service)
 }
 
-/** An old holder that stops first is deleted, so only the new tasks recall that a port worked. */
+/** An old holder that stops first is deleted, so the new tasks record which ports used to work. */
 function hasClosedPassedPort(tx: ReadTx, service: Service): boolean {
   if (service.previousSpec || service.updateStatus || !service.endpoint?.ports.length) return false
   return servingTasks(tx, service).some(task => task.portWait?.retargeted.length && !listens(task))

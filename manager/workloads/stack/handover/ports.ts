@@ -50,13 +50,13 @@ export function recordMovingPorts(
       ...earlier,
       ...added.filter(port => !earlier.some(it => portsConflict(it, port))),
     ]
-    // A move that is under way follows the port, even back to the service that has it.
+    // A later deploy can redirect an unfinished move, even back to the service that has the port.
     const movingPorts = ports.flatMap((port): MovingPort[] => {
       const wanted = claimed.find(port)
       const to = wanted && takers.get(wanted)
       if (!to) return []
       const isOver = service.movingPorts.some(it => it.port === port && it.handedOver)
-      // Nodes bind the ports of the mesh, so a task in host mode needs its port to be closed.
+      // A task in host mode cannot bind the port while the mesh has it, so it passes immediately.
       return [{ port, successorId: to.id, handedOver: isOver || !isMeshPort(wanted) }]
     })
     setMovingPorts(tx, service, movingPorts)
@@ -77,11 +77,11 @@ export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
     if (!declares(to.spec, port)) return isRollback(to) && !moving.handedOver ? moving : []
     const serves = (service: Service): boolean =>
       servingTasks(tx, service).some(task => new PortSet(task.endpoint?.ports ?? []).has(port))
-    // The old holder may be only between two tasks, so the successor has to listen even then.
+    // An old holder without a serving task may only be restarting, so the successor must listen.
     const isPreferred = (): boolean =>
       serves(from) ? canServeInstead(tx, { from, to }, nowMs) : servingTasks(tx, to).some(listens)
     const handedOver = moving.handedOver || (serves(to) && isPreferred())
-    // A rollout that is held keeps the port allocated, and the record resolves that conflict.
+    // A held rollout keeps the port allocated to both services, so the record must say who serves.
     return handedOver && !isAllocated ? [] : { ...moving, handedOver }
   })
   setMovingPorts(tx, from, movingPorts)

@@ -1,5 +1,5 @@
-// When a successor can take over: once it is ready if both services can run, and otherwise once
-// its tasks are prepared.
+// Decides when a successor can take over. If both services can run together, it has to be ready.
+// Otherwise its tasks only have to be prepared.
 // @see docs/design/handover.md#between-services
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { listens } from '../../../../services/model/listening.ts'
@@ -69,7 +69,7 @@ export function unpreparedSuccessors(
     const isResolved = Boolean(next.spec?.task?.container?.imageDigest)
     const hasImage =
       isResolved || isImageKnown({ spec: next.spec?.task ?? null }, [...earlier, ...own])
-    // Such a service cannot be prepared before the other successor runs.
+    // A successor that depends on another successor gets no task before the old holder stops.
     if (successors.some(other => needsService(tx, next, other))) return hasImage
     const tasks = own.filter(task => isDesired(task) && !isDirty(task, next, nodeOf(task)))
     const startable = tasks.filter(task => {

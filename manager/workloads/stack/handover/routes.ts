@@ -57,7 +57,7 @@ export function recordMovedRoutes(
     const kept = routeMoves(tx, [service]).filter(
       each => (each.handedOver && !each.isUndone) || !ids.has(each.to.id),
     )
-    // A new spec ends a watch that has no working revision.
+    // A new spec ends the successor's watch if it has no working revision, so begin it again.
     for (const move of kept) if (ids.has(move.to.id)) watchSuccessor(tx, move, nowMs)
     storeMoves(tx, service.id, [...kept, ...(found.get(service.id) ?? [])], nowMs)
   }
@@ -158,12 +158,13 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   const serves = (service: Service): boolean =>
     servingTasks(tx, service).some(({ routePorts }) => routePorts.length > 0)
   if (move.isUndone) return false
-  // The previous service may be only between two tasks, so the successor has to listen even then.
+  // An old holder without a serving task may only be restarting, so the successor must listen.
   if (!serves(from) && serves(to) && servingTasks(tx, to).some(listens)) return true
   if (hasFailedRevision(to)) return false
   if (move.handedOver) return serves(to) || !serves(from)
   const moved = tasksOnOtherPorts(tx, move)
-  // The successor waits for the previous service, whose new task waits for the route's port.
+  // This breaks a deadlock: the successor depends on the old holder, whose new task is not ready
+  // because it no longer opens the route's port.
   const awaitsFrom = isRolloutHeld(to) && needsService(tx, to, from)
   const isOverdue = (task: Task): boolean =>
     !serves(from) || nowMs - appliedAtMs(task) >= OPENING_MS

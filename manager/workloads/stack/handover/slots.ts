@@ -1,4 +1,4 @@
-// Passes what a slot has beside its task, a host name and copies of data, to the successor's slot.
+// Passes each slot's host name and copies of data to the same slot of the successor.
 // @see docs/design/handover.md#slots
 import type { Service, Volume, VolumeCopy } from '../../../../proto/index.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'

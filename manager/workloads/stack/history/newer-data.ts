@@ -25,7 +25,7 @@ export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerDa
     const stack = restored.stack.name
     const services = servicesOf(tx, stack).filter(each => !each.stopped && !each.oneOff)
     const writers = writersOf(tx, services, failed, restored)
-    // The rollback has removed a migration that the deploy added.
+    // The writer may be a migration that the rollback has removed, so any service reports it.
     const service = services.find(each => writers.includes(nameOf(each))) ?? services[0]
     if (!service || writers.length === 0) return []
     const undo = revisionUndoCommand(tx, failed)
@@ -65,7 +65,7 @@ function specOf(name: string, { stack }: Revision): ServiceSpec | undefined {
   return stack?.services.find(spec => specName(spec) === name)
 }
 
-/** Ignores variables and secrets. Building one commit twice can give two different images. */
+/** Compares code, not variables or secrets. Two builds of one commit count as the same code. */
 function hasSameCode(name: string, a: Revision, b: Revision): boolean {
   const [one, other] = [specOf(name, a), specOf(name, b)]
   if (!one || !other) return false

@@ -82,7 +82,7 @@ export function recordStackRevision(
   const kept = revisionsOf(tx, stack.id)
   const number = (kept.at(-1)?.number ?? 0) + 1
   const content = contentOf(tx, stack)
-  // Nothing in a rollback waits for its migrations, which may reject a newer schema.
+  // A rollback does not wait for its migrations, because they may reject the newer schema.
   const ignored = migrationNames(isRollback ? content.services : [])
   const names = changed ? awaited(tx, content, changed, kept.at(-1)) : []
   const target = atomic && rollbackTarget(kept, number)
@@ -120,7 +120,7 @@ export function recordStackRevision(
     return { revision: 0, warnings: [problem] }
   }
   const limit = cluster?.spec?.revisionLimit || REVISION_LIMIT
-  // A target that is still watched can fail together with this deploy.
+  // A rollback target that is still watched may yet fail, so the last proven one is kept too.
   const proven =
     atomic &&
     rollbackTarget(
@@ -135,7 +135,7 @@ export function recordStackRevision(
   return { revision: number, warnings: target && target !== kept.at(-1) ? [skips] : [] }
 }
 
-/** Whether a later failure of the service would be news, which a deploy may have caused. */
+/** Whether the service is running steadily, so that a failure can be blamed on the deploy. */
 function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean {
   if (!service.spec || isJob(service.spec) || service.stopped) return false
   if (isUpdating(service) || isPaused(service) || isWatchOpen(service)) return false

@@ -7,7 +7,6 @@ import { Transaction } from '../../../state/store/tx.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { TransactionTooLarge, encodeTransaction } from '../../../state/store/wire.ts'
 
-/** Maximum number of objects listed in the error message. */
 const LISTED_MAX = 3
 
 const actions = codec(v1.StoreAction)
@@ -31,7 +30,6 @@ export function checkSize(tx: Tx, stack: string, author: string): void {
   }
 }
 
-/** Whether the changes fit into one transaction. */
 export function fits(tx: Tx, author: string): boolean {
   assert(tx instanceof Transaction, 'expected a Transaction, which records its changes')
   try {

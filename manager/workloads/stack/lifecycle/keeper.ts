@@ -14,9 +14,9 @@ import { hasRecreatedVolumes } from '../../joint-stop/find.ts'
 import { storedOwner } from '../../../state/owner.ts'
 
 const DEBOUNCE_MS = 50
-/** A successor that has crashed becomes ready by running for long enough, and names expire. */
+/** Handovers are polled, because a successor can become ready or a name expire by time alone. */
 const RECHECK_MS = 10_000
-/** A network is left step by step, as tasks start and nodes fail or return. */
+/** A network move or a joint stop has many short steps, so it is polled more often. */
 const MOVE_RECHECK_MS = 500
 
 /**

@@ -19,10 +19,7 @@ import { PART_KINDS, isPartKind, partsOf } from '../model/labels.ts'
 import { certificateSecrets } from '../../../../services/routes/claims.ts'
 import { retainedSpecs } from '../../../../services/model/working-revision.ts'
 
-/**
- * The IDs of all objects that are referenced by a service or used by a task that has not
- * terminated.
- */
+/** The IDs of the objects that a service refers to, or that an unfinished task uses. */
 export interface InUse {
   has(id: string): boolean
 }
@@ -73,7 +70,6 @@ function payloadsOf(container: ContainerSpec | null | undefined): readonly strin
   ]
 }
 
-/** Returns the stacks that are being removed or have resources pending removal. */
 export function waitingStacks(tx: ReadTx): readonly Stack[] {
   return tx.list('stack').filter(stack => stack.leaving.length > 0 || stack.removing)
 }

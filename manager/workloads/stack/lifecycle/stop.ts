@@ -34,7 +34,7 @@ export function stopServices(tx: Tx, stack: string): void {
   }
 }
 
-/** A drill also stops the services that are in no stack. Each is started by its own name. */
+/** A drill also stops services outside any stack. Such a service is started by its own name. */
 export function startableServices(tx: ReadTx, stack: string): readonly Service[] {
   const single = tx.byName('service', stack).filter(each => each.stopped && !stackOf(each))
   return [...partsOf(tx, 'service', stack), ...single]
@@ -63,7 +63,7 @@ export function startObstacle(tx: ReadTx, stack: string): string {
   return services.map(service => lostVolumesText(tx, service)).find(Boolean) ?? ''
 }
 
-/** The scheduler gives up the anonymous volumes on a lost node to keep a service up. */
+/** Explains a rejected start. The scheduler would give a slot on a lost node empty volumes. */
 function lostVolumesText(tx: ReadTx, service: Service): string {
   for (const slot of service.keptVolumes?.slots ?? []) {
     const [node, kept] = [tx.get('node', slot.nodeId), keptVolumesOf(service, slot)]

@@ -19,7 +19,7 @@ export interface StackComparison {
   readonly declared: DeclaredStack
   /** All services of the stack, including those that an earlier deploy has pruned. */
   readonly stored: readonly Service[]
-  /** The services that the stack declared or had left over. */
+  /** Like `stored`, but without the services that an earlier deploy has pruned. */
   readonly earlier: readonly Service[]
   readonly groups: readonly MemberGroup[]
   readonly before: ServicesBefore

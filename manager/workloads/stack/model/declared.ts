@@ -111,7 +111,6 @@ export interface DeclaredStack {
   readonly nowMs: number
   /** The change message recorded with the services' new specs. */
   readonly message: string
-  /** The author of the transaction. */
   readonly author: string
 }
 

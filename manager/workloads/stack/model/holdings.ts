@@ -16,7 +16,7 @@ import { declaredAddresses } from '../../../allocator/held-addresses.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { dataMounts, dataName } from '../../../data/mount-changes.ts'
 
-/** More services than this share what they hold, such as a directory for logs. */
+/** If more services than this hold the same thing, such as a log directory, they are sharing it. */
 const HOLDERS_MAX = 8
 
 export interface Holding {
@@ -35,7 +35,7 @@ export interface ServiceHandover {
   /** As it was before the deploy. */
   readonly from: Service
   readonly to: Service
-  /** Each as `from` has held it, and as `to` declares it. */
+  /** Pairs of a holding as `from` has held it, and as `to` declares it. */
   readonly holdings: readonly (readonly [Holding, Holding])[]
 }
 
@@ -74,7 +74,8 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
   }
   return services.flatMap(({ before, after: to, isWaiting, awaitedIds = [] }) => {
     if (!to) return []
-    // After a rename without --prune, both services declare what only the old one has.
+    // After a rename without --prune, both services declare a port or address, but the new one is
+    // still waiting for it. It must count as new, so that a deploy with --prune hands it over.
     const had = (before && !before.retiring ? holdingsOf(before, before.spec) : []).filter(
       ({ kind }) => !isWaiting || (kind !== 'port' && kind !== 'address'),
     )
@@ -113,7 +114,7 @@ export function passedData(
   return passed
 }
 
-/** Includes what the revisions hold that the service still runs, or may return to. */
+/** Includes the holdings of earlier revisions that the service still runs or may return to. */
 function heldBy(service: Service): readonly Holding[] {
   const specs = new Set([effectiveService(service).spec, service.spec, service.workingSpec])
   const all = [...specs].flatMap(spec => holdingsOf(service, spec))

@@ -11,7 +11,6 @@ export { PART_KINDS, SOURCE_LABEL, type PartKind, isPartKind }
 
 export type StackResource = Tables[PartKind]
 
-/** Returns the labels in the object's spec. */
 export function labelsOf(object: StackResource): Readonly<Record<string, string>> {
   return object.spec?.annotations?.labels ?? {}
 }

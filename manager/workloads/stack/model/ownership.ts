@@ -26,9 +26,7 @@ export function requireExternalExists(
   throw new StatusError('NotFound', `${kind} "${name}" ${problem}`, { faults })
 }
 
-/**
- * Returns the names of the nodes on which a user created an engine-local network with this name.
- */
+/** Returns the names of the nodes whose engine has a local network with this name. */
 export function nodesWithNetwork(nodes: readonly Node[], name: string): readonly string[] {
   return nodes
     .filter(node => node.description?.engine?.ownNetworks.includes(name))

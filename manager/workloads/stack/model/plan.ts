@@ -8,7 +8,6 @@ export interface StackPlan {
   readonly warnings: readonly string[]
 }
 
-/** Identifies the object that a step is about. */
 export type StepSubject = Pick<StackStep, 'kind' | 'name'>
 
 /** Collects a plan. It has one step for each object, in the order in which they were added. */
@@ -37,7 +36,7 @@ export class StackPlanBuilder {
     for (const warning of warnings) this.#warnings.push(warning)
   }
 
-  /** Adds warnings that clients only count if the last deploy had them too. */
+  /** Adds warnings that clients show in full once, and only count in the following deploys. */
   remark(texts: readonly string[]): void {
     this.warn(texts)
     for (const text of texts) this.#remarks.push({ id: remarkId(text), text })

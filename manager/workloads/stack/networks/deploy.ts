@@ -136,7 +136,7 @@ function hasSettings(network: Network, spec: NetworkSpec): boolean {
   return equal({ ...network.spec, annotations: null }, wanted)
 }
 
-/** A revision also lists the subnets that had been added by then, and those remain added ones. */
+/** A revision includes subnets that were added later, and a rollback must not declare those. */
 function declaredSubnets(
   { isRollback }: DeclaredStack,
   found: Network | undefined,

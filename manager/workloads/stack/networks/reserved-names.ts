@@ -53,11 +53,11 @@ export function reserveNames(
 
   const endangered = (before: ServiceSpec | null, after: ServiceSpec): readonly string[] => {
     const [had, has] = [namesBefore(before), namesAfter(after)]
-    // A service that is alone with its stack stores only its own losses, which keeps large stacks
-    // small. They matter if another stack joins the network later.
+    // If no other stack is on its networks, a service stores only the names that it loses, which
+    // keeps large stacks small. Those names matter if another stack joins a network later.
     if (![before, after].flatMap(networksOf).some(isShared))
       return [...had].filter(name => !has.has(name))
-    // Its old and new tasks each meet the other services before and after their update.
+    // During the deploy, both old and new tasks may look up services that are or are not updated.
     const views = [has, namesEarly(after), ...(before ? [namesAfter(before)] : [])]
     return known.filter(name => views.some(names => !names.has(name)))
   }

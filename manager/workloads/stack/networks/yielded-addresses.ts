@@ -88,7 +88,7 @@ function yieldOf(tx: ReadTx, before: Service): AddressYield {
     .tasksOfService(before.id)
     .filter(task => isRunnable(task) && !task.displaced)
     .flatMap(task => {
-      // A static address passes to another service in a handover.
+      // A static address is left alone, because it passes to another service in a handover.
       const use = usesOf(task).find(each => !hasStaticAddress(task, each.networkId) && yields(each))
       return use ? { task, use } : []
     })

@@ -1,4 +1,4 @@
-// Whether a service that cannot converge says anything about the deploy that changed it.
+// Decides whether a service that cannot converge counts against the deploy that changed it.
 import type { Service, Task } from '../../../../proto/index.ts'
 import { isReady } from '../../../../services/model/node.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'

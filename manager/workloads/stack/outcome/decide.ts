@@ -131,7 +131,7 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
 }
 
-/** Once a user has changed the stack again, a failure says nothing about this deploy. */
+/** A user's later change ends this watch, because that change may be the cause of a failure. */
 function judgeUnchanged(input: DeployOutcomeInput, state: DeployState): UnchangedVerdict {
   const watch = input.outcome.unchanged
   const isTouched = (each: StackService): boolean => hasChanged(each) || !!each.service?.stopped
@@ -141,7 +141,7 @@ function judgeUnchanged(input: DeployOutcomeInput, state: DeployState): Unchange
   return isUndecided({ state }) ? { failures: [], watch } : { failures: [] }
 }
 
-/** Returns a service of the deploy whose run a rollback would cut short or overtake. */
+/** Returns a service with a running hook, job or migration, for which a rollback has to wait. */
 function runningMigration({ outcome, services, nowMs }: DeployOutcomeInput): string | undefined {
   const names = migrationNames([...services.values()].flatMap(each => each.deployedSpec ?? []))
   return outcome.services.find(({ name }) => {
@@ -156,7 +156,10 @@ function runningMigration({ outcome, services, nowMs }: DeployOutcomeInput): str
   })?.name
 }
 
-/** Only the managers' verdict fails a deployed service. A user's change ends the deploy's watch. */
+/**
+ * Follows a deployed service that is still watched. It fails the deploy if its update fails or is
+ * rolled back automatically. A user's change to the service only ends the watch.
+ */
 function followWatch(
   { services, nodes, nowMs }: DeployOutcomeInput,
   before: ServiceOutcome,
@@ -178,7 +181,7 @@ function followWatch(
   })
   if (!behavesAlike(deployedSpec, currentSpec)) {
     if (isRollback(service) && !service.previousSpec) return failed(ServiceResult.SERVICE_REVERTED)
-    // A revision that was replaced while it was failing is no target for a rollback.
+    // A user replaced the revision while it was failing, so it must not become a rollback target.
     return service.rollbackVersion
       ? { ...settled, result: ServiceResult.SERVICE_SUPERSEDED }
       : settled
@@ -239,10 +242,7 @@ function evaluateService(
   return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(isWatched && { watched: true }) }
 }
 
-/**
- * Returns the reason why the rollout failed. If the `after` hook failed, the revision is still
- * promoted, and the failure is the last thing that the rollout reported.
- */
+/** A rollout completes even if its `after` hook fails, and that failure is then its last report. */
 function failureOf(service: Service): RolloutReason | null {
   const { pause, failed, verdict, reports, reason, updateReason } = rolloutOf(service)
   if (failed && verdict === RolloutVerdict.ROLLOUT_PROMOTED) return reports.at(-1) ?? reason
@@ -340,8 +340,8 @@ function failStuckServices(
 }
 
 /**
- * A migration can finish before its update's monitoring period does, and is not stuck. A server
- * whose replacement has exited is.
+ * Leaves out the slots that have finished their work, because a migration that exits within its
+ * monitoring period is not stuck. A slot stays if its previous task ran until it was replaced.
  */
 function withoutFinishedSlots(
   { spec }: Service,

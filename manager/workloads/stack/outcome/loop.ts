@@ -27,10 +27,7 @@ import { revisionsOf } from '../../revisions/stacks.ts'
 
 const NAME = 'deploys'
 const DEBOUNCE_MS = 100
-/**
- * Polling interval while a deploy is in progress, because some failures are detected only by a
- * timeout.
- */
+/** A deploy in progress is polled, because some failures are detected only by a timeout. */
 const RECHECK_MS = 5_000
 
 /** Records the outcomes of deploys, and rolls a stack back when an atomic deploy fails. */
@@ -39,18 +36,12 @@ export function deployOutcomes(
   settingsFor: (caller: CallerIdentity, nowMs: number) => ApplyBackupSettings,
 ): LeaderLoop {
   const { store, clock, random } = deps
-  /**
-   * Names of the services whose deploy outcome is not known yet. Changes to other services are
-   * ignored.
-   */
+  /** The names of the services whose outcome is open. Changes to other services are ignored. */
   let watched = new Set<string>()
-  /** Those of them whose tasks matter too, such as the ones that are not deployed yet. */
+  /** The watched services whose tasks matter too, such as those that are not deployed yet. */
   let unfinished = new Set<string>()
 
-  /**
-   * Rolls back using the current permissions of the user who ran the deploy, as `stack rollback`
-   * would.
-   */
+  /** Uses the current permissions of the user who ran the deploy, as `stack rollback` would. */
   const rollBack = (tx: Tx, failed: Revision, outcome: DeployOutcome): void => {
     const { credentialId, restoredRevision } = outcome
     const caller = credentialId === '' ? {} : { person: { credentialId } }

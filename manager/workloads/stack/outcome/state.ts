@@ -34,7 +34,7 @@ export function outcomeNow(
   return decideOutcome({ outcome, services, nodes: nodesById(tx), target, isNewest, nowMs })
 }
 
-/** Returns the revision with what its watch has found, but never with a rollback. */
+/** Returns the revision with any late failure in its outcome. This never requests a rollback. */
 export function withVerdict(tx: ReadTx, revision: Revision, nowMs: number): Revision {
   const { outcome, stack, atMs } = revision
   if (!outcome || !isProvisional(outcome)) return revision

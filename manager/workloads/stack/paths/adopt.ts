@@ -63,8 +63,8 @@ function isUnclaimed(tx: ReadTx, stack: string, { volume, path, nodeId }: PathLo
 }
 
 /**
- * Returns the volumes of the directories inside a path that services now mount only as a part of
- * it. A volume stays if it records more than where its files are.
+ * Returns the volumes of subdirectories that services now mount only through this path. A volume
+ * with backups, a move or missing data is left out, because deleting it would lose that record.
  */
 function supersededVolumes(
   tx: ReadTx,

@@ -33,10 +33,7 @@ import { currentMountSource, isWritten } from './usage.ts'
 
 const { MISSING, EMPTY, CONTENT } = v1.PathCopy.State
 
-/**
- * Returns the candidate host paths for the stack's project paths. These candidates are looked up on
- * the nodes first.
- */
+/** Returns the host paths that earlier deploys may have used, which the nodes check first. */
 export function earlierPaths(
   tx: ReadTx,
   stack: string,
@@ -142,10 +139,7 @@ function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
   })
 }
 
-/**
- * Returns the volume name for a project path. The name is stable across deploys and unique per
- * path.
- */
+/** Returns a project path's volume name, which is unique and stays the same across deploys. */
 export function volumeName(stack: string, name: string): string {
   const below = name === '.' ? '' : name.replace(/^\.\//, '')
   const words = pathWords(below)
@@ -155,7 +149,7 @@ export function volumeName(stack: string, name: string): string {
 
 /** Returns the volume name for a file whose first volume was created for a directory. */
 export function lateFileVolumeName(stack: string, name: string): string {
-  // No path's name ends with a slash.
+  // No path's name ends with a slash, so this cannot be another path's volume.
   return volumeName(stack, `${name}/`)
 }
 

@@ -36,7 +36,8 @@ export function dispensableLocations(
     if (!found || path.mounts.some(({ readOnly }) => !readOnly)) return false
     const { location, below } = found
     const mounts = deployed.filter(mount => shows(mount, location, below))
-    // The path is a part of data that the stack has stopped using. A removed stack resumes its use.
+    // If the stack no longer mounts the data that contains this path, it may become project files.
+    // A stack without services was removed, and is expected to use its data again.
     const isEnclosed = request.paths.some(outer => pathBelow(path.name, outer.name))
     if (below !== '' && mounts.length === 0) return services.length > 0 && !isEnclosed
 
@@ -47,8 +48,8 @@ export function dispensableLocations(
     const copy = copyAt(tx, location)
     if (copy?.unwritten && mounts.every(({ readOnly }) => readOnly))
       return isClients || isEmpty(copy)
-    // The client reads the very file that containers wrote to. If the file is mounted read-only
-    // already, converting it would replace the tasks of an unchanged service.
+    // Nothing is lost if the client sends the same file that containers wrote to. A file that is
+    // already read-only is not converted, because that would replace an unchanged service's tasks.
     const isUnchanged = mounts.length > 0 && mounts.every(({ readOnly }) => readOnly)
     return isClients && below === '' && path.isFile && path.mayTravel && !isUnchanged
   }

@@ -22,9 +22,7 @@ export function currentMountSource(
   return undefined
 }
 
-/**
- * Whether a service writes to the path, to one of its parent directories, or to a path under it.
- */
+/** Whether a service writes to the path, to a directory above it, or to a path below it. */
 export function isWritten(paths: readonly ProjectPath[], { source }: ProjectPath): boolean {
   return paths.some(
     other => pathsOverlap(other.source, source) && other.mounts.some(({ readOnly }) => !readOnly),

@@ -63,7 +63,7 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   addServiceEffects(tx, comparison, plan)
 }
 
-/** The deploys of a Git link keep the version of an unchanged image name. */
+/** A Git link keeps the deployed image while its name is unchanged, so it needs no such remark. */
 function tagRemarks(tx: ReadTx, { declared, specs }: StackComparison): readonly string[] {
   if (!declared.isRollback && tx.byName('link', declared.name)[0]?.paused === '') return []
   return specs.flatMap(spec => tagWarnings(spec).map(text => `service ${specName(spec)}: ${text}`))

@@ -55,7 +55,7 @@ export function planAutoRestores(
     const isReturn = isProtected(service) && hasWorkingImage(service, image)
     if (isReturn) continue
     if (hasSameImage(old.spec?.task, image)) {
-      // Another attempt with the same image keeps the protection of the first.
+      // A second attempt with the same image can still use the copy that the first one made.
       if (isProtected(service) || service.autoRestore?.stage === Stage.RESTORED)
         describe(name, plan)
       continue

@@ -18,7 +18,7 @@ import type { DeclaredStack } from '../model/declared.ts'
 
 const { Action } = v1.CheckpointPlan
 
-/** A service's part in a deploy. */
+/** A service that runs new code in this deploy. */
 interface NewCode {
   readonly before: Service | undefined
   readonly after: Service

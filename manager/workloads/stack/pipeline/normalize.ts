@@ -1,4 +1,4 @@
-// Settles what the stack is to become.
+// Completes the declared stack with what the cluster already stores.
 import { withRelocatedPaths } from '../../../data/volumes/directories/relocated.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { withRestoredLogin } from '../../admission/logins.ts'

@@ -23,8 +23,8 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   errors.run(() => checkManagerReleases(tx, comparison))
   errors.run(() => checkBackedUpVolumes(tx, before))
   errors.throwAny()
-  // Their advice is to force the deploy, which does not help against the other errors. It overrides
-  // all of these, so the user has to see them together.
+  // The next errors advise --force, which does not help against those above. It overrides both of
+  // the next checks, so the user has to see their errors together.
   errors.run(() => checkRisks(tx, comparison))
   if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier, comparison.declared.images))
   errors.throwAny()

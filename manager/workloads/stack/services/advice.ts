@@ -83,7 +83,7 @@ function healthCheckAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly 
     : []
 }
 
-/** A service with data stops first, and may take longer to return than a verdict is postponed. */
+/** A service with data stops first, and its outage may outlast the minute that a neighbor gets. */
 function dependsOnAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
   const hasData = ({ id }: Service): boolean => tx.tasksOfService(id).some(writesData)
   if (!after.watch || !mayFailRevision(after) || after.spec?.rollout?.dependsOn.length) return []
@@ -123,7 +123,7 @@ function migrationAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly st
   ]
 }
 
-/** A maintenance page is no working revision, so a fallback would open the site again. */
+/** A maintenance page does not count as working, so a failed update would reopen the site. */
 function maintenanceAdvice(_: ReadTx, { before, after }: ServiceReplacement): readonly string[] {
   if (!before.watch?.doubtful || hasFailedRevision(before)) return []
   if (!after.watch || !mayReturn(after) || !mayFailRevision(after)) return []
@@ -156,7 +156,7 @@ function closedPortAdvice(tx: ReadTx, { before, after }: ServiceReplacement): re
 
 const alikeAmong = memoized(alikeServices)
 
-/** Two alike services are no group, even if a third one without data votes with them. */
+/** An arbiter has no data, so Skein does not infer a group from two members and their arbiter. */
 function arbiterAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
   if (after.spec?.mode !== 'replicated' || after.spec.routes.length > 0) return []
   if (

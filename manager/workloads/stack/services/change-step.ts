@@ -16,7 +16,6 @@ import { desiredReplicas } from '../../../../services/model/service.ts'
 import { changeLines } from '../../../../services/spec/change-text.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
-/** Maximum number of changes listed per service. */
 const DETAILS_MAX = 8
 
 /** Lists the ports that a deploy opens. Unlike other changes, they are never left out of a plan. */
@@ -26,7 +25,6 @@ export function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): re
   return added.length > 0 ? [`publishes ${taskPortsText(added)}`] : []
 }
 
-/** Returns the plan step for a service that a deploy changes. */
 export function changeStep(
   tx: ReadTx,
   { spec: before, scaling }: Service,

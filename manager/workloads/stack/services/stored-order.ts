@@ -4,10 +4,7 @@
 import type { ServiceSpec } from '../../../../proto/index.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 
-/**
- * Reorders each list in the spec to match the corresponding list in the stored spec, provided that
- * both lists have the same keys.
- */
+/** Gives each list of the spec the order of the stored list, if both have the same keys. */
 export function withStoredOrder(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
   const { task, endpoint } = spec
   const before = stored?.task?.container

@@ -5,10 +5,7 @@ import type { ServiceSpec } from '../../../../proto/index.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { certificateSecrets, mapCertificateSecrets } from '../../../../services/routes/claims.ts'
 
-/**
- * Fills in the IDs of any networks, secrets and configs that are also referenced by the stored
- * spec.
- */
+/** Fills in the IDs of the networks, secrets and configs that the stored spec refers to too. */
 export function withStoredIds(
   tx: ReadTx,
   spec: ServiceSpec,

@@ -64,7 +64,7 @@ export class StackServiceUpdates {
         : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
     }
     const next = this.changed(stored, { ...requested, task }, updatedWithoutRestart)
-    // A rollback of the stack has restored the files, so it must not be advised again.
+    // Status advises a stack rollback if new files fail, so a rollback does not record the change.
     if (next && changesFiles)
       return { ...next, filesChangedAtMs: this.#declared.isRollback ? 0 : this.#declared.nowMs }
     const runsAgain =

@@ -131,7 +131,7 @@ export function beginRollback(
     wasStopped: servicesOf(tx, nameOf(stack)).some(({ stopped }) => stopped),
   })
   stopServices(tx, nameOf(stack))
-  // A copy that one service made for its own update is of data that is about to be replaced.
+  // The copies for automatic restores are dropped, because their data is about to be replaced.
   const isStillValid = (each: Checkpoint): boolean => each.serviceId === '' || isSetAside(each)
   changeCheckpoints(tx, stack.id, all =>
     all.filter(isStillValid).map(each => {

@@ -1,4 +1,4 @@
-// What happens to a stack's code when its rollback with data ends.
+// Deploys the earlier revision and starts the stack again when a rollback with data ends.
 import type { CheckpointData, Service } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { shortCheckpointId } from '../../../../services/model/checkpoint.ts'
