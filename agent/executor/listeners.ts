@@ -28,11 +28,11 @@ export function readSockets(
   const udp = readTable(files, `/proc/${pid}/net/udp`, UNCONNECTED)
   if (!udp) return undefined
   const tcp = udpNames ? undefined : readListeners(files, pid)
-  const isServer = (port: number): boolean =>
+  const isListeningPort = (port: number): boolean =>
     udpNames?.includes(`${port}/udp`) ?? port < FIRST_EPHEMERAL_PORT
   const names = (kind: 'ports' | 'loopbackPorts'): string[] => [
     ...(tcp?.[kind] ?? []).map(port => `${port}/tcp`),
-    ...udp[kind].filter(isServer).map(port => `${port}/udp`),
+    ...udp[kind].filter(isListeningPort).map(port => `${port}/udp`),
   ]
   return { open: names('ports'), loopback: names('loopbackPorts') }
 }

@@ -6,7 +6,7 @@ import { namesText } from '../../services/format/counted.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { contentOf, revisionAt } from '../workloads/stack/history/revisions.ts'
+import { currentContent, revisionAt } from '../workloads/stack/history/revisions.ts'
 
 /** Shorter values, such as `true` or a port, also occur in a stack by chance. */
 const DISTINCT_LENGTH = 8
@@ -16,7 +16,7 @@ export function revertWarnings(tx: ReadTx, name: string, number: number): readon
   const [[link], [stack]] = [tx.byName('link', name), tx.byName('stack', name)]
   if (!link || !stack) return []
   const target = revisionAt(tx, name, number)
-  const names = differingVariables(tx, link, contentOf(tx, stack), target.stack)
+  const names = differingVariables(tx, link, currentContent(tx, stack), target.stack)
   if (names.length === 0) return []
   const commit = shortCommit(target.commit ?? '') || 'COMMIT'
   return [

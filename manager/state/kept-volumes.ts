@@ -1,7 +1,7 @@
 // Records the anonymous volumes that tasks report.
-import { type Task, TaskState } from '../../proto/index.ts'
+import type { Task } from '../../proto/index.ts'
 import { isRenewedSpec } from '../../services/model/kept-volumes.ts'
-import { byAge, isDesired, isSameSlot, observedState } from '../../services/model/task.ts'
+import { byAge, isDesired, isRunningAsDesired, isSameSlot } from '../../services/model/task.ts'
 import type { ReadTx, Tx } from './store/types.ts'
 import { isJob } from '../../services/model/service.ts'
 import { mayWrite } from './store/log-format.ts'
@@ -48,7 +48,7 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
 export function recordIgnoredReports(tx: Tx, serviceId: string): void {
   const hasRecords = Boolean(tx.get('service', serviceId)?.keptVolumes?.slots.length)
   for (const task of tx.tasksOfService(serviceId))
-    if (isServing(task) && !(hasRecords && task.storage?.keepsVolumes))
+    if (isRunningAsDesired(task) && !(hasRecords && task.storage?.keepsVolumes))
       recordKeptVolumes(tx, task, task)
 }
 
@@ -61,13 +61,9 @@ function hasTakenOver(tx: ReadTx, before: Task, task: Task): boolean {
     .tasksOfService(task.serviceId)
     .filter(other => other.id !== task.id && isSameSlot(other, task))
   const newer = others.filter(other => byAge(other, task) > 0)
-  if (isServing(task)) return !newer.some(isServing)
-  if (others.some(isServing)) return false
+  if (isRunningAsDesired(task)) return !newer.some(isRunningAsDesired)
+  if (others.some(isRunningAsDesired)) return false
   // A task that is replaced for lacking the slot's data may save its empty state when it stops.
   if (!isDesired(task) && !task.storage?.keepsVolumes) return false
   return isDesired(task) || ![before, ...newer].some(each => each.status?.anonymousVolumes)
-}
-
-function isServing(task: Task): boolean {
-  return isDesired(task) && observedState(task) === TaskState.RUNNING
 }

@@ -95,6 +95,11 @@ export function isDesired(task: Task): boolean {
   return task.desiredState <= TaskState.COMPLETE
 }
 
+/** Whether the task is running, and has not been told to stop. */
+export function isRunningAsDesired(task: Task): boolean {
+  return isDesired(task) && observedState(task) === TaskState.RUNNING
+}
+
 /**
  * Whether the task is running or may still run: it has not been told to stop and has not been
  * reported as stopped.

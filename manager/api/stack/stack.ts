@@ -59,7 +59,7 @@ import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
 import { inDryRun } from './dry-run.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ControlDeps } from '../deps.ts'
-import { copyWarnings } from '../../workloads/stack/data/checks.ts'
+import { writableCopyWarnings } from '../../workloads/stack/data/checks.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { clusterWarnings } from '../service/warnings.ts'
@@ -189,7 +189,7 @@ async function applyStack(
     const written = deployed.services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [
       ...deployed.warnings,
-      ...copyWarnings(specs),
+      ...writableCopyWarnings(specs),
       // The release of empty volumes may have ended a split.
       ...warningsOf(tx, deployed.services, splitAdvice),
     ]

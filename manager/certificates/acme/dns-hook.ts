@@ -10,7 +10,7 @@ import { dnsHookRunName } from '../../../services/routes/dns-hook.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
-import { hookJob, hookResult, mayBeRunning } from '../../workloads/rollout/hook.ts'
+import { hookJob, hookResult, hasUnfinishedTask } from '../../workloads/rollout/hook.ts'
 import type { ServiceTasks } from '../../workloads/rollout/input.ts'
 import type { AcmeStepContext } from './context.ts'
 import { domainOf } from './decide.ts'
@@ -85,7 +85,7 @@ async function advance({ deps, signal, write }: DnsHookContext, run: HookRun): P
   const nowMs = deps.clock.now()
   const { template, job } = deps.store.view(tx => hookServices(tx, run.name))
   const isOwn = job?.service.spec?.task?.container?.env.includes(markerOf(run)) === true
-  if (!job || (!isOwn && !mayBeRunning(job))) {
+  if (!job || (!isOwn && !hasUnfinishedTask(job))) {
     const next = jobFor(template, job?.service, run, { nowMs, newId: () => newId(deps.random) })
     await write(tx => saveService(tx, next, AUTHOR))
     return false

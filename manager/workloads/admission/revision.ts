@@ -4,7 +4,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { resolveReferences } from './references.ts'
 import { keepCredentials, requireChangeable } from './service.ts'
-import { restored } from '../rollout/restore.ts'
+import { rolledBackService } from '../rollout/restore.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isPaused, isUpdating } from '../../../services/model/update.ts'
@@ -56,7 +56,7 @@ export function rolledBack(
   const target = targetOf(tx, service, request)
   if (typeof target === 'number') return atRevision(tx, service, target, { nowMs, message })
   requireCurrentMounts(tx, target.spec)
-  return restored(tx, service, target.spec, {
+  return rolledBackService(tx, service, target.spec, {
     nowMs,
     message: message || `rollback to ${target.name}`,
   })
@@ -116,7 +116,7 @@ function atRevision(
   const requested = stack ? withRestoredLogin(tx, stack, own) : own
   if (equal(requested, service.spec)) return undefined
   requireCurrentMounts(tx, requested)
-  return restored(tx, service, requested, {
+  return rolledBackService(tx, service, requested, {
     nowMs,
     message: message || `rollback to revision ${number}`,
   })

@@ -40,6 +40,11 @@ export function revisionsOf(tx: ReadTx, stackId: string): readonly Revision[] {
   return tx.list('revision').filter(revision => revision.stackId === stackId)
 }
 
+export function newestRevisionOf(tx: ReadTx, stackName: string): Revision | undefined {
+  const [stack] = tx.byName('stack', stackName)
+  return stack && revisionsOf(tx, stack.id).at(-1)
+}
+
 /**
  * Returns the spec with network IDs replaced by names, because a recreated network has a different
  * ID.

@@ -16,7 +16,7 @@ import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
 import {
-  fallenDependencies,
+  failedDependencies,
   isAnyBlocked,
   unmetCondition,
   unprobedService,
@@ -27,7 +27,7 @@ import {
   hookLimitMs,
   hookName,
   hookResult,
-  mayBeRunning,
+  hasUnfinishedTask,
   taskExpectedUntilMs,
 } from './hook.ts'
 import { revertTarget, type RolloutStep, transition } from './machine.ts'
@@ -59,12 +59,12 @@ const RESTART_SKIPS: readonly RolloutStage[] = [
 
 /** Advances a rollout as far as possible. The function is pure and idempotent. */
 export function advance(input: RolloutInput): RolloutChanges {
-  let service = begun(withMigrationJob(input))
+  let service = withSpecVersion(withMigrationJob(input))
   let step: Checked = PASS
   const stop: Task[] = []
   for (let rollout = rolloutOf(service); rollout.open; rollout = rolloutOf(service)) {
     if (service.stopped) break
-    step = check({ ...input, service }, rollout)
+    step = checkPhase({ ...input, service }, rollout)
     stop.push(...(step.stop ?? []))
     service = transition(service, step, input.nowMs)
     if (rolloutOf(service).stage === rollout.stage) break
@@ -78,7 +78,7 @@ export function advance(input: RolloutInput): RolloutChanges {
 }
 
 /** Records the spec's version, which the store assigns only after the spec has been accepted. */
-function begun(service: Service): Service {
+function withSpecVersion(service: Service): Service {
   const { rollout, meta } = service
   if (!rollout || rollout.specVersion !== 0 || !isRolloutInProgress(rollout)) return service
   return { ...service, rollout: { ...rollout, specVersion: meta?.specVersion ?? 0 } }
@@ -91,17 +91,17 @@ function withMigrationJob({ service, find }: RolloutInput): Service {
   return migrates ? { ...service, watch: { ...watch, hookRan: true } } : service
 }
 
-function check(input: RolloutInput, rollout: Rollout): Checked {
+function checkPhase(input: RolloutInput, rollout: Rollout): Checked {
   const { stage } = rollout
-  if (stage === RolloutStage.STAGE_WAITING) return wait(input, rollout)
+  if (stage === RolloutStage.STAGE_WAITING) return checkDependencies(input, rollout)
   if (rollout.restart && RESTART_SKIPS.includes(stage)) return PASS
   if (stage === RolloutStage.STAGE_BEFORE) return runHooks(input, rollout, 'before')
   if (stage === RolloutStage.STAGE_CANARY) return evaluateCanary(input, rollout)
   if (stage === RolloutStage.STAGE_AFTER) return runHooks(input, rollout, 'after')
-  return watchUpdate(input, rollout)
+  return checkUpdate(input, rollout)
 }
 
-function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
+function checkDependencies(input: RolloutInput, rollout: Rollout): RolloutStep {
   const { service, find, holdsUp, nodes, nowMs } = input
   const { dependsOn = [], waitLimitMs = 0 } = service.spec?.rollout ?? {}
   const awaited = dependsOn.filter(each => {
@@ -112,7 +112,7 @@ function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
   const unmet = awaited
     .filter(each => !rollout.restart || isRestarting(find(each.service), nodes))
     .flatMap(each => unmetCondition(each, find(each.service), nodes) ?? [])
-  if (unmet.length === 0) unmet.push(...fallenDependencies(awaited, find, rollout.startedAtMs))
+  if (unmet.length === 0) unmet.push(...failedDependencies(awaited, find, rollout.startedAtMs))
   if (unmet.length === 0) {
     const names = awaited.map(each => each.service)
     const durationMs = Math.floor((nowMs - rollout.sinceMs) / 1_000) * 1_000
@@ -171,7 +171,7 @@ function runHooks(input: RolloutInput, rollout: Rollout, kind: HookKind): Checke
     if (result.kind === 'pass' && next) return start(next, index + 1)
     return result.reason ? { ...result, reason: aboutHook(result.reason, current, index) } : result
   }
-  if (job && mayBeRunning(job)) {
+  if (job && hasUnfinishedTask(job)) {
     // The hook from an earlier rollout is still running. Enforce its timeout here, because that
     // rollout may have ended.
     const earlier = hookResult(job, current, nowMs)
@@ -190,7 +190,7 @@ function aboutHook(reason: RolloutReason, { step }: PhaseHook, index: number): R
 }
 
 /** Waits for the rolling update to finish. Failures are handled by the update's failure action. */
-function watchUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout): RolloutStep {
+function checkUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout): RolloutStep {
   // A rollout and a rollback can only be in progress at the same time if an earlier release left
   // the service in that state.
   if (isRollback(service))
@@ -200,14 +200,14 @@ function watchUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout):
   if (rollout.stage === RolloutStage.STAGE_UPDATING) return { kind: 'wait' }
   const isOld = (task: Task): boolean => isDirty(task, service, nodes.get(task.nodeId))
   const live = tasks.filter(isRunnable)
-  const there = tasks.filter(task => hasArrived(task) && !isOld(task))
-  const slots = new Set(there.map(task => task.slot || task.nodeId))
+  const updated = tasks.filter(task => runsOrCompleted(task) && !isOld(task))
+  const slots = new Set(updated.map(task => task.slot || task.nodeId))
   const wanted = service.spec
     ? (desiredReplicas(service.spec, service.scaling) ?? Math.max(1, live.length))
     : 0
   return slots.size >= wanted && !live.some(isOld) ? PASS : { kind: 'wait' }
 }
 
-function hasArrived(task: Task): boolean {
+function runsOrCompleted(task: Task): boolean {
   return observedState(task) === TaskState.RUNNING || hasCompleted(task)
 }

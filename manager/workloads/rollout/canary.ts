@@ -7,14 +7,13 @@ import {
   type RolloutReason,
   type Service,
   type Task,
-  TaskState,
   v1,
 } from '../../../proto/index.ts'
 import { hasCrashed, isShortageVictim } from '../../../services/model/crash.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { BAKE_MS, isCanarySlot, WAIT_LIMIT_MS } from '../../../services/model/rollout.ts'
 import { changesMode, desiredReplicas } from '../../../services/model/service.ts'
-import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
+import { isDesired, isRunningAsDesired, taskName } from '../../../services/model/task.ts'
 import { hasHigherFailureRate } from './connections.ts'
 import { countsToStore, hasMoreServerErrors } from './responses.ts'
 import type { RolloutStep } from './machine.ts'
@@ -53,16 +52,14 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   const failed = own.filter(task => hasCrashed(task) && !isShortageVictim(task))
   const [first] = failed
   if (first) {
-    const fields = { count: failed.length, name: taskName(first), detail: failureOf(first) }
+    const fields = { count: failed.length, name: taskName(first), detail: canaryFailureText(first) }
     const reason = because(RolloutCode.CANARY_TASK_FAILED, fields)
     return { kind: 'fail', reason, logLines: first.status?.container?.lastLogLines }
   }
   if (!config.manual && responses && hasMoreServerErrors(responses))
     return { kind: 'fail', reason: because(RolloutCode.CANARY_SERVER_ERRORS) }
   const runs = (task: Task): boolean =>
-    isDesired(task) &&
-    observedState(task) === TaskState.RUNNING &&
-    input.nodes.get(task.nodeId)?.status?.state !== NodeState.DOWN
+    isRunningAsDesired(task) && input.nodes.get(task.nodeId)?.status?.state !== NodeState.DOWN
   const missing = canarySlots - new Set(own.filter(runs).map(task => task.slot)).size
   const runningAtMs = rollout.runningAtMs || (missing === 0 ? nowMs : 0)
   const bakeMs = bakeTimeMs(service)
@@ -109,7 +106,7 @@ function bakeTimeMs({ spec }: Service): number {
   return canary?.manual ? Infinity : canary?.bakeMs || BAKE_MS
 }
 
-function failureOf({ status }: Task): string {
+function canaryFailureText({ status }: Task): string {
   const { container, error } = status ?? {}
   if (container?.oomKilled) return 'ran out of memory'
   if (container?.health === 'unhealthy') return 'is unhealthy'

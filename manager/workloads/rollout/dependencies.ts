@@ -73,7 +73,7 @@ export function unmetCondition(
     const held = new Set(
       tasks.filter(task => isChanging && isRunnable(task) && isOld(task)).map(slotName),
     )
-    if (present.some(task => hasStarted(task) && !held.has(slotName(task)))) return undefined
+    if (present.some(task => hasBegunStarting(task) && !held.has(slotName(task)))) return undefined
   } else if (present.some(task => isHealthy(task) || hasCompleted(task))) {
     if (!tasks.some(task => isRunnable(task) && isOld(task))) return undefined
     return unmet(DependencyObstacle.OBSTACLE_UPDATE)
@@ -87,7 +87,7 @@ export function unmetCondition(
  * back since. The waiting revision may not work with their old revisions.
  * @param startedAtMs when the waiting revision was accepted
  */
-export function fallenDependencies(
+export function failedDependencies(
   dependencies: readonly Dependency[],
   find: RolloutInput['find'],
   startedAtMs: number,
@@ -151,7 +151,7 @@ function isBeingReplaced(
   return !isRollback(service) && last !== undefined && isOld(last)
 }
 
-function hasStarted(task: Task): boolean {
+function hasBegunStarting(task: Task): boolean {
   const state = observedState(task)
   return state >= TaskState.STARTING && state !== TaskState.REJECTED && state < TaskState.REMOVE
 }

@@ -72,7 +72,7 @@ export function hookJob(
     ...(earlier ?? make(v1.Service, { id: newId() })),
     owner: service.owner,
     ignoresFailure: service.ignoresHookFailure === true,
-    spec: spec && specOf(spec, name, hook),
+    spec: spec && hookSpec(spec, name, hook),
     jobStatus: {
       iteration: earlier ? (earlier.jobStatus?.iteration ?? 0) + 1 : 0,
       lastExecutionMs: nowMs,
@@ -81,7 +81,7 @@ export function hookJob(
   }
 }
 
-function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec {
+function hookSpec(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec {
   const { task, annotations } = spec
   const container = task?.container ?? null
   const labelsOf = (labels: Readonly<Record<string, string>> = {}): Record<string, string> =>
@@ -164,7 +164,12 @@ export function hookResult(
   const detail = obstacle || (own[0]?.status?.error ?? '')
   const deadlineMs = startedAtMs + durationMs
   if (nowMs < deadlineMs) {
-    const fields = { name, detail, deadlineMs, ...(own.some(isStuck) && { unschedulable: true }) }
+    const fields = {
+      name,
+      detail,
+      deadlineMs,
+      ...(own.some(cannotBePlaced) && { unschedulable: true }),
+    }
     return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_RUNNING, fields), dueAtMs: deadlineMs }
   }
   const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { name, command, durationMs, detail })
@@ -172,7 +177,7 @@ export function hookResult(
 }
 
 /** A task that joins another service's namespaces is scheduled soon after that service is. */
-function isStuck(task: Task): boolean {
+function cannotBePlaced(task: Task): boolean {
   return isUnschedulable(task) && task.explanation?.rootCause !== 'joined-service'
 }
 
@@ -212,7 +217,7 @@ export function taskExpectedUntilMs({ service, tasks }: ServiceTasks): number {
   return hasTask ? 0 : (service.rollout?.startedAtMs ?? 0) + TASK_CREATION_MS
 }
 
-export function mayBeRunning({ tasks }: ServiceTasks): boolean {
+export function hasUnfinishedTask({ tasks }: ServiceTasks): boolean {
   return tasks.some(
     task =>
       !isTerminal(observedState(task)) &&

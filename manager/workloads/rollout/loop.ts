@@ -24,7 +24,7 @@ import { saveService } from '../revisions/history.ts'
 import { deleteService } from '../../state/delete-service.ts'
 import { type RolloutChanges, advance } from './advance.ts'
 import { obsoleteTasks } from './hook.ts'
-import { withinLimit } from './size.ts'
+import { withinTransactionLimit } from './size.ts'
 import { isBaked } from './canary.ts'
 import { compareConnections, type ConnectionComparison } from './connections.ts'
 import { hasRoutedCanary, ResponseSampler } from './response-sampler.ts'
@@ -134,7 +134,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         responses: samplers.get(id)?.counts,
         nowMs: clock.now(),
       })
-      write(tx, service, withinLimit(service, plan), deps.clock.now())
+      writeChanges(tx, service, withinTransactionLimit(service, plan), deps.clock.now())
       return plan
     },
   }
@@ -228,13 +228,13 @@ function withTasks(tx: ReadTx, service: Service): ServiceTasks {
   return { service, tasks: tx.tasksOfService(service.id) }
 }
 
-function write(
+function writeChanges(
   tx: Tx,
   before: Service,
   { service, job, stop }: RolloutChanges,
   nowMs: number,
 ): void {
-  if (service && isJudged(before, service)) requireCanary(tx, before)
+  if (service && endsCanaryPhase(before, service)) requireCanary(tx, before)
   if (service) saveService(tx, service, AUTHOR)
   if (service) restoreFilesOf(tx, before)
   if (job) saveService(tx, job, AUTHOR)
@@ -261,7 +261,7 @@ function cancelObsolete(tx: Tx, job: Service, owner: Service, nowMs: number): vo
     tx.update('task', stopTask(task, stop, { nowMs }))
 }
 
-function isJudged({ rollout }: Service, after: Service): boolean {
+function endsCanaryPhase({ rollout }: Service, after: Service): boolean {
   const phase = RolloutPhase.ROLLOUT_CANARY
   return rollout?.phase === phase && after.rollout?.phase !== phase
 }

@@ -169,9 +169,9 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
     }
     case 'pass':
       // A paused phase cannot succeed. It only ends if the new revision fails.
-      return pause ? to({ reason: null }) : passed(service, reported(rollout, reason), nowMs)
+      return pause ? to({ reason: null }) : passPhase(service, withReport(rollout, reason), nowMs)
     case 'fail':
-      return failed(service, { ...rollout, reason }, event.logLines ?? [], nowMs)
+      return failPhase(service, { ...rollout, reason }, event.logLines ?? [], nowMs)
     case 'replace':
       if (stage === Stage.STAGE_UPDATING) return to({ updateReason: reason })
       return to({ ...NO_UPDATE, stage: Stage.STAGE_UPDATING, updateStartedAtMs: nowMs })
@@ -205,7 +205,7 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
       })
       const back = { ...NO_ROLLOUT, number, ...rollingBack(updateReason, nowMs) }
       return {
-        ...returnedTo(event.spec, event.message, back),
+        ...withRestoredSpec(event.spec, event.message, back),
         // Store the current spec as the previous one, so that a second rollback undoes this one.
         previousSpec: service.spec,
         previousSpecVersion: service.meta?.specVersion ?? 0,
@@ -216,12 +216,12 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
   }
 }
 
-function reported(rollout: Rollout, reason: RolloutReason | null): Rollout {
+function withReport(rollout: Rollout, reason: RolloutReason | null): Rollout {
   return reason ? { ...rollout, reports: [...rollout.reports, reason] } : rollout
 }
 
 /** Advances the rollout to its next phase, or completes it after the last one. */
-function passed(service: Service, rollout: Rollout, nowMs: number): Next {
+function passPhase(service: Service, rollout: Rollout, nowMs: number): Next {
   const { spec, previousSpec } = service
   const next = { ...rollout, sinceMs: nowMs, runningAtMs: 0, reason: null }
   if (rollout.stage === Stage.STAGE_WAITING)
@@ -244,20 +244,25 @@ function passed(service: Service, rollout: Rollout, nowMs: number): Next {
 }
 
 /** @param rollout the rollout, with its `reason` set to the failure */
-function failed(service: Service, rollout: Rollout, log: readonly string[], nowMs: number): Next {
+function failPhase(
+  service: Service,
+  rollout: Rollout,
+  log: readonly string[],
+  nowMs: number,
+): Next {
   const target = revertTarget(service)
   const { stage, reason } = rollout
   const failure = { failed: true, logLines: log }
   // A failed `after` hook does not revert the revision, because its tasks have already replaced the
   // old ones.
   if (stage === Stage.STAGE_AFTER)
-    return passed(service, { ...reported(rollout, reason), ...failure }, nowMs)
+    return passPhase(service, { ...withReport(rollout, reason), ...failure }, nowMs)
   const message = `${target || stage >= Stage.STAGE_IDLE ? 'rolled back' : 'not started'}: ${reasonText(reason)}`
   const verdict = { open: false, verdict: RolloutVerdict.ROLLOUT_REVERTED, sinceMs: nowMs, message }
   const ended = rollout.open ? { ...rollout, ...verdict } : rollout
   // Tasks that still have the restored spec are recognized by its content, and are not replaced.
   if (stage === Stage.STAGE_UPDATING && target)
-    return returnedTo(target, reasonText(reason), { ...ended, ...rollingBack(reason, nowMs) })
+    return withRestoredSpec(target, reasonText(reason), { ...ended, ...rollingBack(reason, nowMs) })
   // Earlier releases restored the spec first and recorded the rollout's result in a later
   // transaction.
   if (stage >= Stage.STAGE_IDLE) return { rollout: ended }
@@ -265,7 +270,7 @@ function failed(service: Service, rollout: Rollout, log: readonly string[], nowM
   // The service is left without tasks if this is its first revision, or if the earlier one has
   // stopped for a handover and must not run again.
   if (!target) return { rollout: { ...reverted, stage: Stage.STAGE_STOPPED } }
-  return returnedTo(target, message, {
+  return withRestoredSpec(target, message, {
     ...reverted,
     stage: Stage.STAGE_ROLLED_BACK,
     updateStartedAtMs: rollout.updateStartedAtMs || rollout.startedAtMs,
@@ -278,7 +283,7 @@ function rollingBack(updateReason: RolloutReason | null, nowMs: number): Partial
 }
 
 /** Every kind of rollback restores its spec through this function, without phases or hooks. */
-function returnedTo(spec: ServiceSpec, message: string, rollout: Rollout): Next {
+function withRestoredSpec(spec: ServiceSpec, message: string, rollout: Rollout): Next {
   const { updateReason } = rollout
   return {
     spec,

@@ -17,7 +17,7 @@ interface RestoreOrigin {
  * Returns the service rolled back to an earlier spec. The rollback skips all phases and hooks.
  * @throws StatusError InvalidArgument if another service publishes one of the spec's ports
  */
-export function restored(
+export function rolledBackService(
   tx: ReadTx,
   service: Service,
   spec: ServiceSpec,

@@ -18,6 +18,8 @@ import { migrationNames, isExecuting } from '../../../services/model/migrations.
 import type { Finding } from '../../../services/status/problem.ts'
 import { areConnected } from './watch/dependencies.ts'
 
+type FileHistory = readonly StackContent[]
+
 /** The stack revision whose files a service needs, and the newest one. */
 interface FileRevisions {
   readonly wanted: StackContent
@@ -38,8 +40,8 @@ export function restoreFilesOf(tx: Tx, before: Service): readonly string[] {
   const isUndone =
     before.spec === from && (to === before.workingSpec || behavesAlike(to, before.previousSpec))
   const wanted =
-    history.findLast(each => has(tx, each, to)) ??
-    (isUndone && history.findLast(each => !has(tx, each, from)))
+    lastWith(tx, history, to) ??
+    (isUndone && history.findLast(each => !containsSpec(tx, each, from)))
   const newest = history.at(-1)
   return wanted && newest ? restoreFiles(tx, service, { wanted, newest }) : []
 }
@@ -47,10 +49,10 @@ export function restoreFilesOf(tx: Tx, before: Service): readonly string[] {
 /** If the service is a migration, restores the files that had to stay while it was running. */
 export function restoreFilesAfter(tx: Tx, serviceId: string): void {
   const ended = tx.get('service', serviceId)
-  if (!ended || volumesOf(tx, ended).length === 0 || !isMigration(tx, ended)) return
+  if (!ended || seededVolumes(tx, ended).length === 0 || !isMigration(tx, ended)) return
   for (const service of servicesOf(tx, stackName(ended)).filter(hasNoAlternative)) {
     const [to, history] = [targetSpec(service), fileHistory(tx, service)]
-    const [wanted, newest] = [to && history.findLast(each => has(tx, each, to)), history.at(-1)]
+    const [wanted, newest] = [to && lastWith(tx, history, to), history.at(-1)]
     if (to && wanted && newest && wanted !== newest && specIn(newest, to))
       restoreFiles(tx, service, { wanted, newest })
   }
@@ -59,10 +61,10 @@ export function restoreFilesAfter(tx: Tx, serviceId: string): void {
 /** @throws StatusError FailedPrecondition if a resume would break a rolled-back service */
 export function requireResumableFiles(tx: ReadTx, service: Service): void {
   const newest = hasFallenBack(service) ? fileHistory(tx, service).at(-1) : undefined
-  if (!newest || !service.spec || !has(tx, newest, service.spec)) return
+  if (!newest || !service.spec || !containsSpec(tx, newest, service.spec)) return
   const returned = outdatedVolumes(tx, service, { wanted: newest, newest })
     .flatMap(volume => sharersOf(tx, service, volume))
-    .find(each => isRollback(each) && each.spec && !has(tx, newest, each.spec))
+    .find(each => isRollback(each) && each.spec && !containsSpec(tx, newest, each.spec))
   if (returned)
     throw objectError(
       'FailedPrecondition',
@@ -80,12 +82,11 @@ export function newerFilesFinding(tx: ReadTx, service: Service): Finding | undef
   // An automatic rollback discards the spec that it replaces.
   const from = to === service.spec ? (service.previousSpec ?? specIn(newest, to)) : service.spec
   const wanted =
-    history.findLast(each => has(tx, each, to)) ??
-    (from && history.findLast(each => !has(tx, each, from)))
+    lastWith(tx, history, to) ?? (from && history.findLast(each => !containsSpec(tx, each, from)))
   if (!wanted) return undefined
   const revisions = { wanted, newest }
   for (const volume of outdatedVolumes(tx, service, revisions)) {
-    const keeper = keeperOf(tx, service, volume, revisions)
+    const keeper = serviceNeedingFiles(tx, service, volume, revisions)
     if (keeper)
       return {
         code: 'update-rolled-back',
@@ -102,7 +103,7 @@ export function sharedFileChange(
   service: Service,
 ): { readonly volume: Volume; readonly sharer: Service } | undefined {
   const deployed = fileHistory(tx, service).at(-1)?.seedVersions
-  for (const volume of volumesOf(tx, service)) {
+  for (const volume of seededVolumes(tx, service)) {
     if (!deployed || volume.seed?.version === deployed[nameOf(volume)]) continue
     const sharer = sharersOf(tx, service, volume).find(each => !runsOnce(tx, each))
     if (sharer) return { volume, sharer }
@@ -112,7 +113,7 @@ export function sharedFileChange(
 
 function restoreFiles(tx: Tx, service: Service, revisions: FileRevisions): readonly string[] {
   return outdatedVolumes(tx, service, revisions).flatMap(volume => {
-    const keeper = keeperOf(tx, service, volume, revisions)
+    const keeper = serviceNeedingFiles(tx, service, volume, revisions)
     if (keeper)
       return `the files in volume ${nameOf(volume)} were not restored, because ${nameOf(keeper)} may need them; to restore both, run: skein stack rollback ${shellQuote(stackName(service))}`
     beginRevert(tx, volume, revisions.wanted.seedVersions[nameOf(volume)] ?? 0)
@@ -124,7 +125,7 @@ function restoreFiles(tx: Tx, service: Service, revisions: FileRevisions): reado
  * Returns another service that may need the volume's newer files. An unchanged service has worked
  * with the earlier files, but a failure may change them only if `depends_on` connects the two.
  */
-function keeperOf(
+function serviceNeedingFiles(
   tx: ReadTx,
   service: Service,
   volume: Volume,
@@ -134,13 +135,13 @@ function keeperOf(
   const hasFailed = hasFallenBack(service) || (isRollback(service) && !service.previousSpec)
   return sharersOf(tx, service, volume).find(other => {
     if (runsOnce(tx, other))
-      return hasMovedOn(tx, other, revisions) && tx.tasksOfService(other.id).some(isExecuting)
-    if (hasMovedOn(tx, other, revisions)) return true
+      return runsNewerSpec(tx, other, revisions) && tx.tasksOfService(other.id).some(isExecuting)
+    if (runsNewerSpec(tx, other, revisions)) return true
     const spec = targetSpec(other)
     return (
       hasFailed &&
       spec !== null &&
-      has(tx, revisions.newest, spec) &&
+      containsSpec(tx, revisions.newest, spec) &&
       !areConnected(tx, service, other)
     )
   })
@@ -160,14 +161,14 @@ function isMigration(tx: ReadTx, service: Service): boolean {
   return Boolean(service.rollout?.hookOf) || migrationNames(specs).has(nameOf(service))
 }
 
-function hasMovedOn(tx: ReadTx, service: Service, { wanted, newest }: FileRevisions): boolean {
+function runsNewerSpec(tx: ReadTx, service: Service, { wanted, newest }: FileRevisions): boolean {
   const spec = targetSpec(service)
-  if (!spec || has(tx, wanted, spec)) return false
+  if (!spec || containsSpec(tx, wanted, spec)) return false
   // The service has been rolled back too, to a spec from `service update` that no revision has.
   if (
     (hasFallenBack(service) || isRollback(service)) &&
     wanted !== newest &&
-    !has(tx, newest, spec)
+    !containsSpec(tx, newest, spec)
   )
     return false
   return !behavesAlike(specIn(wanted, spec), specIn(newest, spec))
@@ -184,7 +185,7 @@ function outdatedVolumes(
   service: Service,
   { wanted, newest }: FileRevisions,
 ): readonly Volume[] {
-  return volumesOf(tx, service).filter(volume => {
+  return seededVolumes(tx, service).filter(volume => {
     const [key, { seed, copies }] = [nameOf(volume), volume]
     if (!seed || copies.length === 0) return false
     const [version, earlier] = [wanted.seedVersions[key] ?? 0, seed.revertTo ?? seed.restored]
@@ -193,19 +194,23 @@ function outdatedVolumes(
   })
 }
 
-function volumesOf(tx: ReadTx, service: Service): readonly Volume[] {
+function seededVolumes(tx: ReadTx, service: Service): readonly Volume[] {
   const [stack, spec] = [stackName(service), targetSpec(service)]
   return stack && spec ? versionedVolumes(tx, stack, [spec]) : []
 }
 
 /** Returns the stack's revisions, or none if the service mounts no copied files. */
-function fileHistory(tx: ReadTx, service: Service): readonly StackContent[] {
-  if (volumesOf(tx, service).length === 0) return []
+function fileHistory(tx: ReadTx, service: Service): FileHistory {
+  if (seededVolumes(tx, service).length === 0) return []
   const stackId = tx.byName('stack', stackName(service))[0]?.id ?? ''
   return revisionsOf(tx, stackId).flatMap(({ stack }) => stack ?? [])
 }
 
-function has(tx: ReadTx, content: StackContent, spec: ServiceSpec): boolean {
+function lastWith(tx: ReadTx, history: FileHistory, spec: ServiceSpec): StackContent | undefined {
+  return history.findLast(each => containsSpec(tx, each, spec))
+}
+
+function containsSpec(tx: ReadTx, content: StackContent, spec: ServiceSpec): boolean {
   return behavesAlike(specIn(content, spec), portable(tx, spec))
 }
 

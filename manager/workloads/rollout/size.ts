@@ -13,7 +13,7 @@ const services = codec(v1.Service)
  * one transaction. The service is then written first, because it has to record that the hook may
  * have run. That write triggers the next pass, which creates the job.
  */
-export function withinLimit(before: Service, changes: RolloutChanges): RolloutChanges {
+export function withinTransactionLimit(before: Service, changes: RolloutChanges): RolloutChanges {
   const { service, job } = changes
   if (!service || !job) return changes
   if (services.encode(service).length + services.encode(job).length <= TOGETHER_MAX_BYTES)

@@ -17,7 +17,13 @@ import { isFailure } from '../../../services/model/restart.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
 import { changesMode, isJob } from '../../../services/model/service.ts'
-import { appliedAtMs, isDesired, isTerminal, observedState } from '../../../services/model/task.ts'
+import {
+  appliedAtMs,
+  isDesired,
+  isRunningAsDesired,
+  isTerminal,
+  observedState,
+} from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
 import {
   hasFailedRevision,
@@ -57,12 +63,10 @@ export function withWorkingRevision(
   const ownsData =
     isSound &&
     isRollback(next) &&
-    tasks.some(
-      task =>
-        isDesired(task) && observedState(task) === TaskState.RUNNING && isMigrated(before, task),
-    )
+    tasks.some(task => isRunningAsDesired(task) && isMigrated(before, task))
   const works =
-    isSound && tasks.some(task => hasWorked(task, nowMs) || (!watch && isRecovering(before, task)))
+    isSound &&
+    tasks.some(task => hasWorked(task, nowMs) || (!watch && runsAfterCrashes(before, task)))
   const keepsPrevious = next.previousSpecVersion !== meta?.specVersion
   const skipsTo = works ? 0 : watch?.workingVersion
   const result = {
@@ -119,7 +123,7 @@ function workingFields(
  * Whether a task with recent crashes runs again, or belongs to a completed update. A dependency's
  * outage causes such crashes, and must not leave the next release without a working revision.
  */
-function isRecovering({ updateStatus }: Service, task: Task): boolean {
+function runsAfterCrashes({ updateStatus }: Service, task: Task): boolean {
   if (updateStatus?.state === UpdateState.UPDATE_COMPLETED) return Boolean(task.status?.runningAtMs)
   return observedState(task) === TaskState.RUNNING && !isMonitored(task)
 }

@@ -5,7 +5,7 @@ import t from 'tap'
 import { Registry } from 'prom-client'
 import { loopDeps } from '../../../manager/loops/loop.ts'
 import { removeUnused } from '../../../manager/workloads/stack/lifecycle/leaving.ts'
-import { stackReconciler } from '../../../manager/workloads/stack/lifecycle/keeper.ts'
+import { stackReconciler } from '../../../manager/workloads/stack/lifecycle/reconciler.ts'
 import { make, type InitOf } from '../../../proto/codec.ts'
 import {
   MountType,

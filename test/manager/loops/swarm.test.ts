@@ -3,7 +3,7 @@
 // Method: use an in-memory store, virtual time, and in-memory agents that follow their assignments.
 import t from 'tap'
 import { removeNetwork } from '../../../manager/api/network/network.ts'
-import { restored } from '../../../manager/workloads/rollout/restore.ts'
+import { rolledBackService } from '../../../manager/workloads/rollout/restore.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   EndpointState,
@@ -174,7 +174,7 @@ t.test(
     await w.store.update(tx => {
       const service = tx.get('service', id)
       if (!service?.previousSpec) throw new Error('no previous spec')
-      const back = restored(tx, service, service.previousSpec, {
+      const back = rolledBackService(tx, service, service.previousSpec, {
         nowMs: w.clock.now(),
         message: '',
       })

@@ -34,7 +34,7 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
 /** Whether a task of the new revision has failed through its own fault soon after starting. */
 export function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   if (!isFailure(task) || appliedAtMs(task) < (draft.service.watch?.startedAtMs ?? 0)) return false
-  if (!(hasCrashed(task) || isServer(task)) || runTimeMs(task, draft.nowMs) >= WATCH_MS)
+  if (!(hasCrashed(task) || hasRouteOrPort(task)) || runTimeMs(task, draft.nowMs) >= WATCH_MS)
     return false
   return isOfNewRevision(draft, task) && !isExcused(draft, slot, task)
 }
@@ -50,11 +50,11 @@ export function isUnproven(draft: PlanDraft): boolean {
   const tasks = draft.tasks.filter(task => isOfNewRevision(draft, task))
   const isProof = (task: Task): boolean =>
     (runTimeMs(task, draft.nowMs) >= WATCH_MS && !onLostNode(draft, task)) ||
-    (hasCompleted(task) && !isServer(task))
+    (hasCompleted(task) && !hasRouteOrPort(task))
   return (tasks.some(isDesired) || draft.isReturning) && !tasks.some(isProof)
 }
 
 /** Workers may exit with code 0 to be recycled, but clients depend on a server. */
-function isServer(task: Task): boolean {
+function hasRouteOrPort(task: Task): boolean {
   return task.routePorts.length + publishedTcpPorts(task).length > 0
 }

@@ -15,7 +15,7 @@ import {
 import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { revisionsOf, partsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
+import { newestRevisionOf, partsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
 import { needsService, withPrerequisites } from '../../../gate/dependents.ts'
 
 /** How long one outage of a dependency or a node excuses failures. */
@@ -46,8 +46,7 @@ export function areConnected(tx: ReadTx, a: Service, b: Service): boolean {
 
 /** Whether the stack's latest deploy is atomic, and its outcome still depends on the service. */
 export function isInAtomicDeploy(tx: ReadTx, service: Service): boolean {
-  const [stack] = tx.byName('stack', stackOf(service) ?? '')
-  const outcome = stack && revisionsOf(tx, stack.id).at(-1)?.outcome
+  const outcome = newestRevisionOf(tx, stackOf(service) ?? '')?.outcome
   if (!outcome?.atomic) return false
   return outcome.services.some(
     each => each.name === nameOf(service) && (isUnfinished(each) || each.watched),

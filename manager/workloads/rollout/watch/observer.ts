@@ -5,7 +5,6 @@ import {
   type RevisionWatch,
   type Service,
   type Task,
-  TaskState,
   type UsageAnswer,
   v1,
 } from '../../../../proto/index.ts'
@@ -15,7 +14,7 @@ import { isEngineUp } from '../../../../services/model/node.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { appliedAtMs, isRunningAsDesired } from '../../../../services/model/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { NO_RESPONSES } from '../responses.ts'
@@ -162,7 +161,7 @@ export class RevisionObserver {
     const { clock } = this.#deps
     const stored = watch.responses
     const old = this.#tasksOf(service).filter(this.#isOld)
-    const serving = old.filter(isServing)
+    const serving = old.filter(isRunningAsDesired)
     const hasBegun =
       serving.length === 0 ||
       tasks.some(({ status }) => (status?.runningAtMs ?? 0) >= watch.startedAtMs)
@@ -267,7 +266,7 @@ export class RevisionObserver {
   ): Promise<boolean> {
     const nodeIds = this.#deps.store.view(tx =>
       services
-        .map(({ id }) => tx.tasksOfService(id).filter(isServing))
+        .map(({ id }) => tx.tasksOfService(id).filter(isRunningAsDesired))
         .sort((a, b) => a.length - b.length)
         .flatMap(tasks => tasks.map(({ nodeId }) => nodeId))
         .filter(id => isEngineUp(tx.get('node', id)) && !skippedIds.includes(id)),
@@ -319,10 +318,6 @@ function isInWindow(service: Service, tasks: readonly Task[], nowMs: number): bo
   const config = watchConfig(service)
   const windowMs = !config || hasDefaultMonitor(config) ? WATCH_MS : config.monitorMs
   return tasks
-    .filter(isServing)
+    .filter(isRunningAsDesired)
     .some(task => service.watch?.completedAtMs || runTimeMs(task, nowMs) < windowMs)
-}
-
-function isServing(task: Task): boolean {
-  return isDesired(task) && observedState(task) === TaskState.RUNNING
 }

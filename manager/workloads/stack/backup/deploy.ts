@@ -19,7 +19,11 @@ import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
 import { earlierManager } from '../../../state/earlier-manager.ts'
 import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { type ApplyBackupSettings, describeChange, withDeclared } from '../data/backup-settings.ts'
+import {
+  type ApplyBackupSettings,
+  describeBackupChange,
+  withDeclared,
+} from '../data/backup-settings.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
@@ -60,7 +64,7 @@ export function deployStackBackup(
   )
   if (equal(stack.backupSettings, after.backupSettings)) return
   storeBackupSettings(tx, after)
-  const details = describeChange(before, settings).filter(text => text !== NO_FAILOVER)
+  const details = describeBackupChange(before, settings).filter(text => text !== NO_FAILOVER)
   plan.add({
     kind: 'backup',
     name,

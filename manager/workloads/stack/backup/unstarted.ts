@@ -67,7 +67,7 @@ export function unstartedGaps(tx: ReadTx, volume: Volume, nowMs: number): readon
       const data = isAnonymousMount(mount) ? `${name}:${mount.target}` : volumeOfMount(mount)?.name
       return data !== undefined && !settled.has(data)
     }
-    if (!writtenMounts(service).some(isMissing)) return []
+    if (!localWrittenMounts(service).some(isMissing)) return []
     return {
       omitted: `the data of service ${name}, which has not started`,
       remedy: `skein why ${shellQuote(name)}`,
@@ -103,7 +103,7 @@ function unstartedServices(tx: ReadTx, stack: Stack): readonly Service[] {
     if (isJob(spec) || desiredReplicas(spec, scaling) === 0) return false
     const tasks = tx.tasksOfService(id)
     const started = tasks.filter(
-      task => hasRunWith(task, writtenMounts(service)) && isRecorded(service, task),
+      task => hasRunWith(task, localWrittenMounts(service)) && isRecorded(service, task),
     )
     const isNew = (task: Task): boolean => !started.some(each => isSameSlot(each, task))
     return started.length === 0 || tasks.filter(isDesired).some(isNew)
@@ -128,7 +128,7 @@ function isRecorded(service: Service, task: Task): boolean {
   return keptVolumesOf(service, task, task.spec) !== undefined
 }
 
-function writtenMounts(service: Service): readonly Mount[] {
+function localWrittenMounts(service: Service): readonly Mount[] {
   const spec: ServiceSpec | null = hasFallenBack(service) ? service.workingSpec : service.spec
   return (spec?.task?.container?.mounts ?? []).filter(
     each => !each.readOnly && !isRemote(each.volumeDriver, each.volumeOptions),

@@ -29,11 +29,11 @@ export function keepAnonymousVolumes(
   const keeping = new Set<string>()
   for (const service of declared) {
     const { spec } = service
-    const stored = mountsOf(spec).some(ownerOf) ? storedOf(spec) : undefined
+    const stored = mountsOf(spec).some(sharedFrom) ? storedOf(spec) : undefined
     if (!stored || !mountsOf(stored.spec).some(isAnonymousMount)) continue
     if (!tx.tasksOfService(stored.id).some(isActive)) continue
     try {
-      const asBefore = { ...service, spec: unshared(spec, stored, () => true) }
+      const asBefore = { ...service, spec: withoutSharedVolumes(spec, stored, () => true) }
       if (!replaces(stored, asBefore)) keeping.add(specName(spec))
     } catch (error) {
       // Treat the spec as changed. If the error still applies, the deploy reports it when it
@@ -49,8 +49,8 @@ export function keepAnonymousVolumes(
   const warnings: string[] = []
   const services = declared.map(service => {
     const name = specName(service.spec)
-    const spec = unshared(service.spec, storedOf(service.spec), mount => {
-      const [owner, { target }] = [ownerOf(mount), mount]
+    const spec = withoutSharedVolumes(service.spec, storedOf(service.spec), mount => {
+      const [owner, { target }] = [sharedFrom(mount), mount]
       const keeper = keeping.has(owner) && hasOwnAt(owner, target) ? owner : name
       if (!keeping.has(keeper)) return false
       if (name !== owner)
@@ -68,7 +68,7 @@ export function keepAnonymousVolumes(
  * Returns the spec without the shared volumes that match `isLeftOut`, except for those that the
  * stored service already mounts.
  */
-function unshared(
+function withoutSharedVolumes(
   spec: ServiceSpec,
   stored: Service | undefined,
   isLeftOut: (mount: Mount) => boolean,
@@ -77,13 +77,14 @@ function unshared(
   if (!task?.container) return spec
   const mounts = task.container.mounts.flatMap(mount => {
     const before = mountsOf(stored?.spec).find(({ target }) => target === mount.target)
-    if (ownerOf(mount) === '' || (before && ownerOf(before)) || !isLeftOut(mount)) return mount
-    if (ownerOf(mount) === specName(spec)) return { ...mount, source: '', volumeLabels: {} }
+    if (sharedFrom(mount) === '' || (before && sharedFrom(before)) || !isLeftOut(mount))
+      return mount
+    if (sharedFrom(mount) === specName(spec)) return { ...mount, source: '', volumeLabels: {} }
     return before && isAnonymousMount(before) ? before : []
   })
   return { ...spec, task: { ...task, container: { ...task.container, mounts } } }
 }
 
-const ownerOf = ({ volumeLabels }: Mount): string => volumeLabels[ANONYMOUS_LABEL] ?? ''
+const sharedFrom = ({ volumeLabels }: Mount): string => volumeLabels[ANONYMOUS_LABEL] ?? ''
 const mountsOf = (spec: ServiceSpec | null | undefined): readonly Mount[] =>
   spec?.task?.container?.mounts ?? []

@@ -68,7 +68,7 @@ export function deployVolume(
   if (!backup && !failover) {
     if (stored?.policyStack !== stack || !(policyOf(stored).backup || stored.failover))
       return undefined
-    return step(StackChange.CHANGE, describeChange(stored, endPolicy(tx, stored)))
+    return step(StackChange.CHANGE, describeBackupChange(stored, endPolicy(tx, stored)))
   }
   if (!backup || backupsOf(declared).some(({ everyMs }) => everyMs === 0))
     throw new StatusError('InvalidArgument', `volume ${name}: x-skein requires scheduled backups`)
@@ -77,7 +77,7 @@ export function deployVolume(
       'InvalidArgument',
       `volume ${name}: cannot be backed up because its data is not stored on a node`,
     )
-  if (stored) requireOwn(tx, stored, stack)
+  if (stored) requireOwnVolume(tx, stored, stack)
   else tx.create('volume', { ...make(v1.Volume, { id: newId }), spec })
   // This write makes authorization reject the caller before an error can reveal the settings.
   if (stored && stored.policyStack !== stack) tx.update('volume', stored)
@@ -90,7 +90,7 @@ export function deployVolume(
   requireWorkingFailover(tx, after)
   if (equal(before, after)) return step(StackChange.KEEP)
   tx.update('volume', after)
-  return step(stored ? StackChange.CHANGE : StackChange.ADD, describeChange(before, after))
+  return step(stored ? StackChange.CHANGE : StackChange.ADD, describeBackupChange(before, after))
 }
 
 /** Returns the volume with the declared destinations and those that commands have added. */
@@ -124,7 +124,7 @@ function asDeclared(stored: VolumeBackup): VolumeBackup {
 }
 
 /** Describes all schedules that apply after the deploy, and those that it removes. */
-export function describeChange(before: Volume, after: Volume): readonly string[] {
+export function describeBackupChange(before: Volume, after: Volume): readonly string[] {
   return [
     ...describePolicy(
       policyOf(mapBackups(after, each => (isStackOnly(each) ? each : asDeclared(each)))),
@@ -163,7 +163,7 @@ export function endPolicy(tx: Tx, volume: Volume): Volume {
  * Throws if the volume belongs to another stack. A volume created outside any stack is recorded as
  * its own owner.
  */
-function requireOwn(tx: ReadTx, volume: Volume, stack: string): void {
+function requireOwnVolume(tx: ReadTx, volume: Volume, stack: string): void {
   const name = nameOf('volume', volume)
   const owner = volume.policyStack || ownerOf(tx, 'volume', volume)
   if (![stack, name].map(foldName).includes(foldName(owner)))

@@ -41,7 +41,7 @@ function leftOverPairs(
   earlier: readonly Service[],
   declared: ServicesBefore,
 ): readonly ServiceHandover[] {
-  const leftOver = earlier.filter(({ id }) => !declared.has(id) && isKept(tx, id))
+  const leftOver = earlier.filter(({ id }) => !declared.has(id) && remainsInStack(tx, id))
   return findHandovers([
     ...leftOver.map(before => ({ before, after: undefined })),
     ...addedServices(tx, declared).map(after => ({ before: undefined, after })),
@@ -52,7 +52,7 @@ function addedServices(tx: ReadTx, declared: ServicesBefore): readonly Service[]
   return [...declared].flatMap(([id, before]) => (before ? [] : (tx.get('service', id) ?? [])))
 }
 
-function isKept(tx: ReadTx, id: string): boolean {
+function remainsInStack(tx: ReadTx, id: string): boolean {
   const service = tx.get('service', id)
   return service !== undefined && !service.retiring
 }
@@ -74,7 +74,7 @@ export function dataWarnings(
       return mountChangeWarnings(tx, old, passed.get(old.id)).map(
         text => `service ${nameOf(old)}: ${text}`,
       )
-    if (isKept(tx, old.id)) return []
+    if (remainsInStack(tx, old.id)) return []
     const [left] = leftAnonymousTexts(tx, old)
     if (left === undefined) return []
     const renamed = added.filter(service => hasSameRepository(old, service))
@@ -134,7 +134,7 @@ function emptySuccessorWarnings(
 
 /** The sharing may be intended, as when a profile or another file declares the old service. */
 function leftOverWriters(old: Service, added: Service): readonly DataRisk[] {
-  if (!isServer(old) || !isServer(added)) return []
+  if (!shouldKeepRunning(old) || !shouldKeepRunning(added)) return []
   return sharedData(old, added).map(([, ours]) => ({
     service: nameOf(added),
     kind: 'second-writer',
@@ -155,7 +155,7 @@ export function hasSameRepository(a: Service, b: Service): boolean {
   return repositoryOf(imageOf(a.spec)) === repositoryOf(imageOf(b.spec))
 }
 
-export function isServer({ spec }: Service): boolean {
+export function shouldKeepRunning({ spec }: Service): boolean {
   return spec !== null && !isJob(spec) && desiredReplicas(spec) !== 0
 }
 
@@ -169,7 +169,7 @@ export function sharedData(a: Service, b: Service): readonly (readonly [DataMoun
   )
 }
 
-export function copyWarnings(specs: readonly ServiceSpec[]): readonly string[] {
+export function writableCopyWarnings(specs: readonly ServiceSpec[]): readonly string[] {
   return specs.flatMap(spec =>
     writableCopies(spec).map(target =>
       isGlobal(spec)

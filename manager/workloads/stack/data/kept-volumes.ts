@@ -23,7 +23,7 @@ import type { StackPlanBuilder } from '../model/plan.ts'
 
 /** Whether the deploy has to replace the service's tasks to give them new anonymous volumes. */
 export function renewsVolumes(stored: Service, declared: DeclaredStack): boolean {
-  return declared.renewsVolumes === true && anonymousTargets(stored, declared).length > 0
+  return declared.renewsVolumes === true && anonymousVolumeTargets(stored, declared).length > 0
 }
 
 /**
@@ -52,7 +52,7 @@ export function deployKeptVolumes(
     const renewal = isRenewed ? (service.spec.task?.forceUpdate ?? 0) : 0
     if (isSupported && (isRenewed || isCancelled || !service.keptVolumes))
       tx.update('service', withRenewal(service, renewal))
-    const targets = anonymousTargets(service, declared).join(', ')
+    const targets = anonymousVolumeTargets(service, declared).join(', ')
     if (targets === '') continue
     const subject = `service ${nameOf(service)}: the anonymous volume at ${targets}`
     if (isSupported && !isRenewed && !isGlobal(service.spec))
@@ -64,7 +64,7 @@ export function deployKeptVolumes(
           `is replaced by a new one, and a rollback does not bring the old one back. ${leftVolumesText(tx, slots) || REMOUNT_ADVICE}`,
         ]
       : isSupported
-        ? [...risksOf(tx, service)]
+        ? [...keptVolumeRisks(tx, service)]
         : ['is lost with its task until you run skein upgrade --finish and deploy again']
     const isRestored = declared.restoredCheckpointId !== undefined
     if (crossesRenewal && !isRestored && slots.some(slot => !slot.predatesRenewal))
@@ -81,7 +81,7 @@ function isRollbackAcrossRenewal(stored: Service | undefined, declared: Declared
   return !isRenewedSpec(stored, target?.spec.task)
 }
 
-function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
+function keptVolumeRisks(tx: ReadTx, { id, spec }: Service): readonly string[] {
   if (!spec) return []
   const risks: string[] = []
   if (isExplicitStartFirst(spec.update))
@@ -102,7 +102,7 @@ function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
 }
 
 /** An image's volumes are known only once some node has the image. */
-function anonymousTargets(service: Service, { images }: DeclaredStack): readonly string[] {
+function anonymousVolumeTargets(service: Service, { images }: DeclaredStack): readonly string[] {
   const { spec, keptVolumes } = service
   if (!spec || isJob(spec)) return []
   const listed = spec.task?.container?.mounts.filter(isAnonymousMount) ?? []

@@ -51,7 +51,7 @@ export function deployModeChanges(
     if (!old?.spec || !service?.spec || !changesMode(old.spec, service.spec)) continue
     const change = { old, service, spec: service.spec, nodeIds: usedNodes(tx, old) }
     if (isGlobal(old.spec) === isGlobal(service.spec)) {
-      plan.add({ kind: 'service', name: nameOf(service), ...dataOf(tx, change, change.nodeIds) })
+      plan.add({ kind: 'service', name: nameOf(service), ...dataNotes(tx, change, change.nodeIds) })
       continue
     }
     users ??= groupBy(
@@ -68,9 +68,9 @@ export function deployModeChanges(
     for (const name of names.filter(each => !hasDataOfOthers(tx, old, each))) {
       const mount = service.spec.task?.container?.mounts.find(({ source }) => source === name)
       if (mount && homes.length > 0) ensureVolume(tx, mount, `${newId}-m${created++}`)
-      recordCopies(tx, change, { name, homes, isShared: shared.includes(name), nowMs })
+      recordSlotCopies(tx, change, { name, homes, isShared: shared.includes(name), nowMs })
     }
-    plan.add({ kind: 'service', name: nameOf(service), ...dataOf(tx, change, homes) })
+    plan.add({ kind: 'service', name: nameOf(service), ...dataNotes(tx, change, homes) })
   }
 }
 
@@ -144,7 +144,7 @@ interface CopyOrder {
 }
 
 /** A global service's copies have no records, so without these a replica could start anywhere. */
-function recordCopies(tx: Tx, { service }: ModeChange, order: CopyOrder): void {
+function recordSlotCopies(tx: Tx, { service }: ModeChange, order: CopyOrder): void {
   const { name, homes, isShared, nowMs } = order
   const [volume] = tx.byName('volume', name)
   if (!volume || volume.move) return
@@ -165,7 +165,7 @@ interface StepNotes {
   readonly marks?: readonly StepMark[]
 }
 
-function dataOf(tx: ReadTx, change: ModeChange, homes: readonly string[]): StepNotes {
+function dataNotes(tx: ReadTx, change: ModeChange, homes: readonly string[]): StepNotes {
   const { old, spec, nodeIds } = change
   const volumes = keptNames(change)
     .filter(name => !isGlobal(old.spec ?? spec) || !hasDataOfOthers(tx, old, name))
@@ -177,7 +177,7 @@ function dataOf(tx: ReadTx, change: ModeChange, homes: readonly string[]): StepN
   const left = nodeIds.filter(id => !homes.includes(id))
   const texts = [
     ...(left.length > 0 ? [`the data in ${all} on ${on(left)} is no longer used`] : []),
-    ...(anonymous.length > 0 && (isJob(spec) || hasNeighbours(old))
+    ...(anonymous.length > 0 && (isJob(spec) || hasSlotsOnSameNode(old))
       ? ['some of its anonymous volumes are no longer mounted, because no new task inherits them']
       : []),
   ]
@@ -189,7 +189,7 @@ function dataOf(tx: ReadTx, change: ModeChange, homes: readonly string[]): StepN
 }
 
 /** Whether several replicas have anonymous volumes on one node. */
-function hasNeighbours({ spec, keptVolumes }: Service): boolean {
+function hasSlotsOnSameNode({ spec, keptVolumes }: Service): boolean {
   const slots = spec && !isGlobal(spec) ? (keptVolumes?.slots ?? []) : []
   const nodeIds = slots.filter(({ slot }) => slot > 0).map(({ nodeId }) => nodeId)
   return new Set(nodeIds).size < nodeIds.length

@@ -61,13 +61,14 @@ export async function findPreviousDeployment(
   const writers: DataRisk[] = []
   if (!openStream || store.view(tx => partsOf(tx, 'service', stack).length > 0))
     return { writers, warnings }
-  const volumes = specs.flatMap(writtenVolumes)
+  const volumes = specs.flatMap(writtenVolumeNames)
   const paths = specs.flatMap(writtenPaths)
   const written = new Map(
     specs.flatMap(spec =>
-      [...writtenVolumes(spec), ...writtenPaths(spec).filter(path => !path.endsWith('.sock'))].map(
-        source => [source, specName(spec)] as const,
-      ),
+      [
+        ...writtenVolumeNames(spec),
+        ...writtenPaths(spec).filter(path => !path.endsWith('.sock')),
+      ].map(source => [source, specName(spec)] as const),
     ),
   )
   const check = async (nodeId: string, tool: (typeof TOOLS)[number]): Promise<void> => {
@@ -130,7 +131,7 @@ function startsWithEngine(inspected: unknown): boolean {
   return asObject(policy)['Name'] === 'always'
 }
 
-function writtenVolumes({ task }: ServiceSpec): readonly string[] {
+function writtenVolumeNames({ task }: ServiceSpec): readonly string[] {
   const mounts = task?.container?.mounts ?? []
   return literalVolumes(mounts.filter(mount => !mount.readOnly))
 }

@@ -19,19 +19,22 @@ export function checkRisks(tx: ReadTx, comparison: StackComparison): void {
   if (force) return
   const deploy = commit ? `git sync ${name}` : 'deploy'
   const command = isRollback ? `stack rollback ${name}` : deploy
-  rejectRisks(risksOf(tx, comparison), `skein ${command} --force`)
+  rejectRisks(deployRisks(tx, comparison), `skein ${command} --force`)
 }
 
 /** Call this before the stack's data is assigned to nodes, like checkRisks(). */
 export function markRisks(tx: ReadTx, comparison: StackComparison, plan: StackPlanBuilder): void {
   if (!comparison.declared.force) return
-  for (const { service, kind, text } of risksOf(tx, comparison)) {
+  for (const { service, kind, text } of deployRisks(tx, comparison)) {
     const marks = [make(v1.StepMark, { kind: MARK_KINDS[kind], text })]
     plan.add({ kind: 'service', name: service, marks })
   }
 }
 
-function risksOf(tx: ReadTx, { declared, earlier, before }: StackComparison): readonly DataRisk[] {
+function deployRisks(
+  tx: ReadTx,
+  { declared, earlier, before }: StackComparison,
+): readonly DataRisk[] {
   return [
     ...(declared.outsideWriters ?? []),
     ...leftOverWriterRisks(tx, earlier, before),

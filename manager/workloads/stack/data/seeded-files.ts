@@ -4,7 +4,6 @@ import {
   type Service,
   type ServiceSpec,
   StackChange,
-  type StackContent,
   type StackStep,
   type Volume,
   v1,
@@ -15,7 +14,7 @@ import { isReverting } from '../../../../services/model/seed.ts'
 import { beginRevert, versionedVolumes } from '../../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { revisionsOf } from '../../revisions/stacks.ts'
+import { newestRevisionOf } from '../../revisions/stacks.ts'
 
 export interface SeededFileChanges {
   /** A step for each path that a rollback restores. The client reports the files that it copies. */
@@ -43,7 +42,7 @@ export function deploySeededFiles(
       // The result of an earlier rollback does not apply to this deploy.
       tx.update('volume', { ...volume, seed: { ...seed, problem: '', failed: false } })
   }
-  const newest = newestContent(tx, name)
+  const newest = newestRevisionOf(tx, name)?.stack
   const isChanged = (volume: Volume): boolean =>
     volume.seed?.version !== newest?.seedVersions[nameOf(volume)]
   const changed = specs.filter(spec => versionedVolumes(tx, name, [spec]).some(isChanged))
@@ -67,7 +66,8 @@ export function changedFileTargets(
   const pending = mounts.filter(({ bindVolume }) => pendingMounts?.has(bindVolume))
   const changed = versionedVolumes(tx, name, [spec]).flatMap(volume => {
     if (!commit && !seedVersions && !volume.directory) return []
-    const since = (seedVersions ?? newestContent(tx, name)?.seedVersions)?.[nameOf(volume)] ?? 0
+    const since =
+      (seedVersions ?? newestRevisionOf(tx, name)?.stack?.seedVersions)?.[nameOf(volume)] ?? 0
     return mounts.flatMap(mount => {
       const use = volumeOfMount(mount)
       if (use?.name !== nameOf(volume)) return []
@@ -75,10 +75,6 @@ export function changedFileTargets(
     })
   })
   return [...new Set([...pending.map(({ target }) => target), ...changed])]
-}
-
-function newestContent(tx: ReadTx, stack: string): StackContent | null | undefined {
-  return revisionsOf(tx, tx.byName('stack', stack)[0]?.id ?? '').at(-1)?.stack
 }
 
 function revertStep(volume: Volume): StackStep {

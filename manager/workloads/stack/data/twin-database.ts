@@ -5,7 +5,7 @@ import { commonDatabaseMount, storedRecords } from '../../../../services/model/d
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { DataRisk } from '../../../data/risks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { hasSameRepository, isServer } from './checks.ts'
+import { hasSameRepository, shouldKeepRunning } from './checks.ts'
 
 /**
  * Finds another service that runs the same server on the data of a service that has just been
@@ -34,7 +34,7 @@ interface DatabaseServer {
 function databaseOf(tx: ReadTx, service: Service): DatabaseServer | undefined {
   const task = service.spec?.task ?? null
   const mount = commonDatabaseMount(task, storedRecords(tx, service.id))
-  if (!mount || !task?.container || !isServer(service)) return undefined
+  if (!mount || !task?.container || !shouldKeepRunning(service)) return undefined
   if (mount.volumeExclusive || mount.source.includes('.Service.')) return undefined
   const { command, args, env } = task.container
   const argv = [...command, ...args]

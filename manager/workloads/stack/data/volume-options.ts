@@ -17,7 +17,7 @@ import {
 import { declaredMounts, ensureVolume } from '../../../data/volumes/driver-options.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import type { ServicesBefore } from '../model/comparison.ts'
+import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { earlierManager } from '../../../state/earlier-manager.ts'
@@ -35,7 +35,7 @@ export function deployVolumeOptions(
   plan: StackPlanBuilder,
 ): void {
   const earlier = usesByVolume(stored)
-  const current = usesByVolume([...before.keys()].flatMap(id => tx.get('service', id) ?? []))
+  const current = usesByVolume(stagedServices(tx, before))
   for (const [at, [name, uses]] of [...current].entries()) {
     const mount = uses[0]?.mount
     if (!mount) continue

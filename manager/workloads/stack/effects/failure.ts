@@ -16,7 +16,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { sourcesTakenOver } from '../../orchestrator/facts.ts'
 import { migratedTasks } from '../../orchestrator/update/migration.ts'
 import { hasOlderImage } from '../../rollout/working.ts'
-import { runningTasks, successorOf } from './order.ts'
+import { runningTasks, plannedSuccessor } from './order.ts'
 import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
 import { hasHookBefore } from '../../../../services/model/pre-start.ts'
 
@@ -32,7 +32,7 @@ export function failureOutcome(tx: ReadTx, service: Service): ServiceEffects['on
   if (!watch || !service.workingSpec) return OnFailure.NO_WORKING_REVISION
   // These are the tasks as they will be once the new revision runs in every slot.
   const tasks = runningTasks(tx, service).map(old => {
-    const { spec: task, specVersion, storage } = successorOf(old, service)
+    const { spec: task, specVersion, storage } = plannedSuccessor(old, service)
     return { ...old, spec: task, specVersion, storage }
   })
   const migrated = migratedTasks(service, {

@@ -5,7 +5,7 @@ import { joinedService } from '../../../../services/model/joined.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { interruption } from '../../../../services/model/step-marks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import type { StackComparison } from '../model/comparison.ts'
+import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { dataLocations } from './data.ts'
 import { losesTasks, runningTasks } from './order.ts'
@@ -24,7 +24,7 @@ export function addJoinedEffects(
   const yielding = new Set(
     handovers.filter(it => it.stopsFirst && losesTasks(tx, it.from)).map(it => nameOf(it.from)),
   )
-  for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? [])) {
+  for (const service of stagedServices(tx, before)) {
     // The service that it used to join may stop for a handover, which does not wait for this one.
     const former = joinedService(before.get(service.id)?.spec?.task?.container)
     const isYielding = former !== undefined && yielding.has(former)

@@ -16,7 +16,12 @@ import { changesMode, desiredReplicas, isGlobal } from '../../../../services/mod
 import { joinedService } from '../../../../services/model/joined.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { portsConflict } from '../../../../services/model/port.ts'
-import { byAge, isDesired, observedState } from '../../../../services/model/task.ts'
+import {
+  byAge,
+  isDesired,
+  isRunningAsDesired,
+  observedState,
+} from '../../../../services/model/task.ts'
 import { watchConfig } from '../../../../services/model/working-revision.ts'
 import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -31,7 +36,7 @@ export type UpdateOrderEffects = Pick<ServiceEffects, 'order' | 'orderReason' | 
 export function runningTasks(tx: ReadTx, { id }: Service): readonly Task[] {
   const slots = groupBy(tx.tasksOfService(id), task => task.slot || task.nodeId)
   return [...slots.values()].flatMap(slot => {
-    const running = slot.filter(it => isDesired(it) && observedState(it) === TaskState.RUNNING)
+    const running = slot.filter(isRunningAsDesired)
     const [next, previous] = slot.toSorted(byAge).reverse()
     const isStarting = next && isDesired(next) && observedState(next) < TaskState.RUNNING
     return running.length === 0 && isStarting && previous?.displaced ? [previous] : running
@@ -58,7 +63,7 @@ export function losesTasks(tx: ReadTx, old: Service): boolean {
 }
 
 /** Returns the task that would replace `old`, prepared on the same node. */
-export function successorOf(old: Task, service: Service): Task {
+export function plannedSuccessor(old: Task, service: Service): Task {
   const endpoint = service.spec?.endpoint ?? null
   const task: Task = {
     ...old,
@@ -154,7 +159,7 @@ export function handoverOrder(
         givesWay: () => false,
       },
     )
-  const inPlace = successorOf(predecessor, service)
+  const inPlace = plannedSuccessor(predecessor, service)
   const order = orderWith(inPlace)
   if (order.overlaps) return order
   // A successor takes its predecessor's place only if it fits nowhere beside it.

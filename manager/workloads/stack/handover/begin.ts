@@ -24,7 +24,7 @@ import { takesRequests } from '../../../nodes/routes/in-force.ts'
 import { pendingMoves } from '../../../nodes/routes/moves.ts'
 import { deleteService } from '../../../state/delete-service.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { hasSameRepository, isRenamed, isServer } from '../data/checks.ts'
+import { hasSameRepository, isRenamed, shouldKeepRunning } from '../data/checks.ts'
 import { keepGroups } from '../groups/kept-groups.ts'
 import { partsOf } from '../model/labels.ts'
 import type { DeclaredStack } from '../model/declared.ts'
@@ -109,11 +109,11 @@ export function beginHandovers(
   )
   for (const [from, own] of groupBy(exclusive, each => each.from)) {
     if (!tx.get('service', from.id)) stopDeletedTasks(tx, from, nowMs)
-    if (!isServer(from)) continue
+    if (!shouldKeepRunning(from)) continue
     const heir = isPruned(from) && !succeeded.has(from.id) ? own[0] : undefined
     for (const each of own)
-      link(tx, each, declared.get(each.to.id), {
-        aliases: each === heir && isServer(each.to) ? dnsNamesOf(from) : [],
+      recordPredecessor(tx, each, declared.get(each.to.id), {
+        aliases: each === heir && shouldKeepRunning(each.to) ? dnsNamesOf(from) : [],
         namesUntilMs: nowMs + NAME_GRACE_MS,
         slots: isPruned(from) && each === own[0] ? pairedSlots(tx, each, pairs.get(from.id)) : [],
         lastVersion: isPruned(from) ? 0 : (from.meta?.specVersion ?? 0),
@@ -154,7 +154,7 @@ function isUnplaced(task: Task): boolean {
 function similarity({ from, to }: ServiceHandover): number {
   const [a, b] = [from, to].map(({ spec }) => spec?.task?.container)
   const same = (['command', 'args', 'mounts'] as const).filter(key => equal(a?.[key], b?.[key]))
-  return isServer(to) ? same.length + Number(hasSameRepository(from, to)) : -1
+  return shouldKeepRunning(to) ? same.length + Number(hasSameRepository(from, to)) : -1
 }
 
 function isExclusive(tx: ReadTx, handover: ServiceHandover, isPruned: boolean): boolean {
@@ -197,7 +197,7 @@ function mayKeepHostPort(service: Service): boolean {
 }
 
 /** @param before the successor before the deploy, if it has existed */
-function link(
+function recordPredecessor(
   tx: Tx,
   { from, to }: ServiceHandover,
   before: Service | undefined,

@@ -15,7 +15,7 @@ import { gapLimit } from '../../../gate/handover.ts'
 import { heldTasks } from '../../../gate/predecessors.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
-import { runningTasks, successorOf } from '../effects/order.ts'
+import { runningTasks, plannedSuccessor } from '../effects/order.ts'
 import { needsService } from '../../../gate/dependents.ts'
 
 export interface GroupExcess {
@@ -81,7 +81,8 @@ export function fitsBeside(tx: ReadTx, old: Service, next: Service): boolean {
     free.length >= (replicas ?? Infinity) &&
     runningTasks(tx, next).every(
       task =>
-        capacityOutlook({ ...successorOf(task, next), nodeId: '', status }, [task], tx) !== 'none',
+        capacityOutlook({ ...plannedSuccessor(task, next), nodeId: '', status }, [task], tx) !==
+        'none',
     )
   )
 }

@@ -16,7 +16,7 @@ import { waitOf } from '../../../../services/model/wait.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { SPEC_CHANGED } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isServer } from '../data/checks.ts'
+import { shouldKeepRunning } from '../data/checks.ts'
 
 /** How long a renamed service's names are kept for clients that do not declare that they use it. */
 export const NAME_GRACE_MS = 600_000
@@ -42,8 +42,8 @@ export class NameUsers {
     const tx = this.#tx
     const newest = client.retiring ? null : client.spec
     const revisions = [client.workingSpec, effectiveService(client).spec].flatMap(it => it ?? [])
-    const declared = new Set(dependenciesOf(newest))
-    for (const name of revisions.flatMap(dependenciesOf))
+    const declared = new Set(dependencyNames(newest))
+    for (const name of revisions.flatMap(dependencyNames))
       if (!declared.has(name)) this.#byDependency.set(name, client)
     const outdated = [
       ...revisions
@@ -89,8 +89,8 @@ export function waitsForClients(
   const declared = clients.filter(({ retiring }) => !retiring)
   const adopted = new Set(declared.flatMap(dnsNamesOf).map(aliasKey))
   const addedVersion = declared
-    .filter(each => !each.previousSpec && isServer(each))
-    .reduce((newest, each) => Math.max(newest, versionOf(each)), -1)
+    .filter(each => !each.previousSpec && shouldKeepRunning(each))
+    .reduce((newest, each) => Math.max(newest, stagedSpecVersion(each)), -1)
   // If a declared service has adopted a name, the pruned one must stop, or both would get clients.
   const open = new Set(pruned.filter(old => !dnsNamesOf(old).some(it => adopted.has(aliasKey(it)))))
   // A service that is kept needs its own dependencies, so this repeats until it keeps no more.
@@ -103,7 +103,7 @@ export function waitsForClients(
       const mayBeRenamed = (handedOver || addedVersion >= 0) && acceptsConnections(tx, old)
       const isUnaware = (client: Service): boolean =>
         (client.previousSpec !== null || client.retiring === true) &&
-        (handedOver === true || addedVersion >= versionOf(client))
+        (handedOver === true || addedVersion >= stagedSpecVersion(client))
       const user = users.find(
         dnsNamesOf(old),
         namesUntilMs,
@@ -142,8 +142,8 @@ export function dnsNamesOf(service: Service): readonly NetworkAlias[] {
 
 export const aliasKey = ({ networkId, name }: NetworkAlias): string => `${networkId} ${name}`
 
-const versionOf = ({ meta }: Service): number =>
+const stagedSpecVersion = ({ meta }: Service): number =>
   meta?.specVersion === SPEC_CHANGED ? Infinity : (meta?.specVersion ?? 0)
 
-const dependenciesOf = (spec: ServiceSpec | null): readonly string[] =>
+const dependencyNames = (spec: ServiceSpec | null): readonly string[] =>
   spec?.rollout?.dependsOn.map(({ service }) => service) ?? []

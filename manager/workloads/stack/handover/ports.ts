@@ -14,7 +14,7 @@ import { isRollback } from '../../../../services/model/update.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import type { ServicesBefore } from '../model/comparison.ts'
+import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { ServiceHandover } from '../model/holdings.ts'
 import { canServeInstead, servingTasks } from './readiness.ts'
 
@@ -33,10 +33,10 @@ export function recordMovingPorts(
   declared: ServicesBefore,
   handovers: readonly ServiceHandover[],
 ): void {
-  const services = [...declared.keys()].flatMap(id => tx.get('service', id) ?? [])
+  const services = stagedServices(tx, declared)
   const leaving = groupBy(handovers, ({ from }) => from.id)
   const takers = new Map(
-    services.flatMap(each => portsOf(each.spec).map(port => [port, each] as const)),
+    services.flatMap(each => endpointPorts(each.spec).map(port => [port, each] as const)),
   )
   const claimed = new PortSet([...takers.keys()])
   for (const service of services) {
@@ -111,8 +111,8 @@ function takePortsFromTasks(tx: Tx, before: Service, after: Service): void {
   }
 }
 
-const portsOf = (spec: ServiceSpec | null): readonly Port[] => spec?.endpoint?.ports ?? []
+const endpointPorts = (spec: ServiceSpec | null): readonly Port[] => spec?.endpoint?.ports ?? []
 
 function declares(spec: ServiceSpec | null, port: Port): boolean {
-  return portsOf(spec).some(each => portsConflict(each, port))
+  return endpointPorts(spec).some(each => portsConflict(each, port))
 }

@@ -1,6 +1,4 @@
 // Says in a deploy's plan what passes to which service, and when.
-import { make } from '../../../../proto/codec.ts'
-import { v1 } from '../../../../proto/index.ts'
 import { groupBy } from '../../../../runtime/collections.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
@@ -9,7 +7,7 @@ import { retirementText } from '../../../../services/status/replacement.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { losesTasks } from '../effects/order.ts'
-import type { StackComparison } from '../model/comparison.ts'
+import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { hasServingTask } from './begin.ts'
 import { excessText, fitsBeside, groupExcess, outageExcess } from './group-limit.ts'
@@ -50,9 +48,7 @@ export function adviseHandovers(
       plan.add({
         ...step,
         details: [`takes over ${what} from ${old}${timingText(handover, isBySlot)}`],
-        marks: isInterrupted
-          ? [make(v1.StepMark, { kind: v1.StepMark.Kind.INTERRUPTION, text })]
-          : [],
+        marks: isInterrupted ? [interruption(text)] : [],
       })
       markBlocked(tx, handover, what, plan)
     }
@@ -92,7 +88,7 @@ function markEarlierHandovers(
   plan: StackPlanBuilder,
 ): void {
   const described = new Set(handovers.map(({ from }) => from.id))
-  for (const next of [...before.keys()].flatMap(id => tx.get('service', id) ?? []))
+  for (const next of stagedServices(tx, before))
     for (const { serviceId, slots } of next.predecessors) {
       const old = tx.get('service', serviceId)
       if (!old?.retiring || described.has(old.id) || slots.length > 0 || !hasServingTask(tx, old))
@@ -108,7 +104,7 @@ function markCachingClients(
   { handovers, before }: StackComparison,
   plan: StackPlanBuilder,
 ): void {
-  const declared = [...before.keys()].flatMap(id => tx.get('service', id) ?? [])
+  const declared = stagedServices(tx, before)
   const heirOf = heirFinder(tx, declared)
   const released = new Set(
     handovers

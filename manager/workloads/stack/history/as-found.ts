@@ -9,7 +9,7 @@ import { hasFailedRevision } from '../../../../services/model/working-revision.t
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { hasSucceeded } from '../../checkpoints/retention.ts'
 import { portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
-import { contentOf, recordStackRevision, type RevisionMetadata } from './revisions.ts'
+import { currentContent, recordStackRevision, type RevisionMetadata } from './revisions.ts'
 
 /**
  * Adds a revision if commands such as `service update` have changed the stack since its last
@@ -24,7 +24,10 @@ export function recordAsFound(
   const services = servicesOf(tx, nameOf(stack))
   if (!hasSucceeded(newest) || services.some(each => hasFailedRevision(each) || isUpdating(each)))
     return
-  if (newest?.stack && equal(codeOf(newest.stack.services), codeOf(contentOf(tx, stack).services)))
+  if (
+    newest?.stack &&
+    equal(codeOf(newest.stack.services), codeOf(currentContent(tx, stack).services))
+  )
     return
   recordStackRevision(tx, stack, { ...about, message: 'changes made outside of deploys' })
 }

@@ -25,14 +25,14 @@ export function failedImageWarnings(
   const undone = revisions.filter(({ number }) => number > working)
   return specs.flatMap(spec => {
     const name = specName(spec)
-    const failed = undone.findLast(each => hasFailed(each, name) && hasImageOf(each, spec))
+    const failed = undone.findLast(each => failedInRevision(each, name) && hasImageOf(each, spec))
     if (!failed || hasImageOf(newest, spec) || declared.pendingBuilds?.has(name)) return []
     return `service ${name}: image ${spec.task?.container?.image} did not succeed in stack revision ${failed.number}, which was rolled back, and this deploy runs it again`
   })
 }
 
 /** A user who sees tasks crash may supersede the deploy before its failure is recorded. */
-function hasFailed({ outcome }: Revision, service: string): boolean {
+function failedInRevision({ outcome }: Revision, service: string): boolean {
   const result = outcome?.services.find(({ name }) => name === service)
   if (!result || result.result === ServiceResult.SERVICE_DEPLOYED) return false
   return isFailure(result) || outcome?.state === DeployState.DEPLOY_SUPERSEDED

@@ -25,10 +25,10 @@ import { versionedVolumes } from '../../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from '../model/declared.ts'
 import { isPendingSuccessor } from '../handover/pending.ts'
-import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from '../model/labels.ts'
+import { type PartKind, SOURCE_LABEL, partsOf, declaredNameOf } from '../model/labels.ts'
 import { migrationNames } from '../../../../services/model/migrations.ts'
 import { isOn } from '../../networks/attachments.ts'
-import { fits } from './size.ts'
+import { fitsInTransaction } from './size.ts'
 import { volumesWithPolicy } from '../data/backup-settings.ts'
 import { servicesOf, revisionsOf, portable } from '../../revisions/stacks.ts'
 import { isMonitored } from '../../../../services/model/monitor.ts'
@@ -81,13 +81,13 @@ export function recordStackRevision(
   const [cluster] = tx.list('cluster')
   const kept = revisionsOf(tx, stack.id)
   const number = (kept.at(-1)?.number ?? 0) + 1
-  const content = contentOf(tx, stack)
+  const content = currentContent(tx, stack)
   // A rollback does not wait for its migrations, because they may reject the newer schema.
   const ignored = migrationNames(isRollback ? content.services : [])
-  const names = changed ? awaited(tx, content, changed, kept.at(-1)) : []
+  const names = changed ? awaitedServices(tx, content, changed, kept.at(-1)) : []
   const target = atomic && rollbackTarget(kept, number)
   const working = (target ? servicesOf(tx, content.name) : [])
-    .filter(service => !names.includes(nameOf(service)) && isWorking(tx, service, nowMs))
+    .filter(service => !names.includes(nameOf(service)) && isRunningSteadily(tx, service, nowMs))
     .map(nameOf)
   const outcome = changed
     ? make(v1.DeployOutcome, {
@@ -113,7 +113,7 @@ export function recordStackRevision(
   const whole = { ...make(v1.Revision, { id, ...metadata }), stack: content, outcome }
   const bytes = revisions.encode(whole).length
   if (bytes <= REVISION_BYTES) tx.create('revision', whole)
-  if (bytes > REVISION_BYTES || !fits(tx, author)) {
+  if (bytes > REVISION_BYTES || !fitsInTransaction(tx, author)) {
     tx.delete('revision', id)
     const problem = `stack ${content.name}: this deploy is too large to record as a revision (${bytes} bytes)`
     if (atomic) throw new StatusError('ResourceExhausted', `${problem}, so it cannot be atomic`)
@@ -131,12 +131,12 @@ export function recordStackRevision(
   const withData = new Set(stack.checkpoints.map(({ revision }) => revision))
   for (const old of unpinned.slice(0, -limit))
     if (old !== target && old !== proven && !withData.has(old.number)) tx.delete('revision', old.id)
-  const skips = `stack ${content.name}: revision ${number - 1} has not succeeded, so if this deploy fails, the stack will be rolled back to revision ${target?.number}`
-  return { revision: number, warnings: target && target !== kept.at(-1) ? [skips] : [] }
+  const warning = `stack ${content.name}: revision ${number - 1} has not succeeded, so if this deploy fails, the stack will be rolled back to revision ${target?.number}`
+  return { revision: number, warnings: target && target !== kept.at(-1) ? [warning] : [] }
 }
 
 /** Whether the service is running steadily, so that a failure can be blamed on the deploy. */
-function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean {
+function isRunningSteadily(tx: ReadTx, service: Service, nowMs: number): boolean {
   if (!service.spec || isJob(service.spec) || service.stopped) return false
   if (isUpdating(service) || isPaused(service) || isWatchOpen(service)) return false
   const isSteady = (task: Task): boolean =>
@@ -153,7 +153,7 @@ function isWorking(tx: ReadTx, service: Service, nowMs: number): boolean {
  * deploy reverted or left unfinished, or that are still watched. An automatic rollback also waits
  * for the unchanged services that caused it.
  */
-function awaited(
+function awaitedServices(
   tx: ReadTx,
   { services }: StackContent,
   changed: readonly string[],
@@ -176,7 +176,7 @@ function awaited(
 }
 
 /** Returns the stack's contents, excluding unused resources that are pending removal. */
-export function contentOf(tx: ReadTx, stack: Stack): StackContent {
+export function currentContent(tx: ReadTx, stack: Stack): StackContent {
   const name = nameOf(stack)
   const leaving = new Set(stack.leaving.map(({ id }) => id))
   const parts = <K extends PartKind>(kind: K): readonly Tables[K][] =>
@@ -270,7 +270,7 @@ function declaredPayloads<K extends 'secret' | 'config'>(
     .map(({ id }) => {
       const object = tx.get(kind, id)
       if (!object?.spec) throw objectError('NotFound', what, `${kind} ${id} has since been removed`)
-      const name = sourceOf(object)
+      const name = declaredNameOf(object)
       const { [SOURCE_LABEL]: _source, ...labels } = object.spec.annotations?.labels ?? {}
       const spec = { ...object.spec, annotations: { name, labels } }
       return { name, spec: spec as NonNullable<Tables[K]['spec']>, newId: newId() }

@@ -30,7 +30,7 @@ export function checkSize(tx: Tx, stack: string, author: string): void {
   }
 }
 
-export function fits(tx: Tx, author: string): boolean {
+export function fitsInTransaction(tx: Tx, author: string): boolean {
   assert(tx instanceof Transaction, 'expected a Transaction, which records its changes')
   try {
     encodeTransaction(tx.actions(), author)

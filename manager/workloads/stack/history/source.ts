@@ -4,8 +4,8 @@ import type { ComposeSource, Stack } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { contentOf } from './revisions.ts'
-import { fits } from './size.ts'
+import { currentContent } from './revisions.ts'
+import { fitsInTransaction } from './size.ts'
 import { revisionsOf } from '../../revisions/stacks.ts'
 
 /**
@@ -22,8 +22,8 @@ export function recordSource(
   const current = tx.get('source', tx.byName('stack', name)[0]?.sourceId ?? '')
   // The current file still describes the stack, so only another file replaces it.
   if (!hasChanges && (!source || (source.text === '' && current?.content?.text))) return []
-  setSource(tx, name, source ? stored(tx, name, source, newId) : '')
-  if (fits(tx, author)) return []
+  setSource(tx, name, source ? ensureSource(tx, name, source, newId) : '')
+  if (fitsInTransaction(tx, author)) return []
   setSource(tx, name, '')
   return [`stack ${name}: this deploy is too large to store its compose file as well`]
 }
@@ -34,7 +34,7 @@ export function deleteSources(tx: Tx, name: string, kept: readonly string[] = []
 }
 
 /** Returns the ID of the version with this content, which is created if there is none. */
-function stored(tx: Tx, stack: string, spec: ComposeSource, newId: string): string {
+function ensureSource(tx: Tx, stack: string, spec: ComposeSource, newId: string): string {
   const same = tx.byName('source', stack).find(each => equal(each.content, spec))
   if (same) return same.id
   tx.create('source', { id: newId, meta: null, stack, content: spec })
@@ -49,7 +49,7 @@ function setSource(tx: Tx, name: string, sourceId: string): void {
   const stack = tx.byName('stack', name)[0] as Stack
   if (stack.sourceId !== sourceId) tx.update('stack', { ...stack, sourceId })
   const newest = revisionsOf(tx, stack.id).at(-1)
-  if (newest && newest.sourceId !== sourceId && equal(newest.stack, contentOf(tx, stack)))
+  if (newest && newest.sourceId !== sourceId && equal(newest.stack, currentContent(tx, stack)))
     tx.update('revision', { ...newest, sourceId })
   deleteSources(tx, name, [sourceId, ...revisionsOf(tx, stack.id).map(each => each.sourceId)])
 }

@@ -37,7 +37,7 @@ export function inUse(tx: ReadTx): InUse {
   }
   for (const task of tx.list('task')) {
     if (isTerminal(observedState(task))) continue
-    for (const id of heldBy(task)) ids.add(id)
+    for (const id of usedByTask(task)) ids.add(id)
   }
   return ids
 }
@@ -54,7 +54,7 @@ function certificatesOf(spec: Pick<ServiceSpec, 'routes'> | null): readonly stri
   return certificateSecrets(spec).map(({ secretId }) => secretId)
 }
 
-function heldBy(task: Task): readonly string[] {
+function usedByTask(task: Task): readonly string[] {
   const networks = task.networks.map(({ networkId }) => networkId)
   return task.spec ? [...networks, ...referencesOf(task.spec)] : networks
 }

@@ -14,7 +14,7 @@ import { reserveNames } from '../networks/reserved-names.ts'
 export function beginRemoval(tx: Tx, services: readonly Service[]): readonly StackPart[] {
   const declared = services.filter(each => !each.oneOff && !each.rollout?.hookOf && !each.retiring)
   const linked = declared.filter(a => declared.some(b => dependsOn(a, b) || dependsOn(b, a)))
-  const isOrdered = supports(tx.list('cluster')[0], 'stoppedStacks') && awaitsTurn(tx, linked)
+  const isOrdered = supports(tx.list('cluster')[0], 'stoppedStacks') && hasTasksToStop(tx, linked)
   const kept = isOrdered ? linked : []
   for (const service of services)
     if (!kept.includes(service)) deleteService(tx, service.id)
@@ -25,7 +25,7 @@ export function beginRemoval(tx: Tx, services: readonly Service[]): readonly Sta
 
 /** Deletes the stopped services once all of their tasks have been told to stop. */
 export function advanceRemoval(tx: Tx, stack: Stack | undefined): void {
-  if (!awaitsTurn(tx, servicesInRemoval(tx, stack))) finishRemoval(tx, stack)
+  if (!hasTasksToStop(tx, servicesInRemoval(tx, stack))) finishRemoval(tx, stack)
 }
 
 export function finishRemoval(tx: Tx, stack: Stack | undefined): void {
@@ -45,7 +45,7 @@ function servicesInRemoval(tx: ReadTx, stack: Stack | undefined): readonly Servi
   return stack?.removing ? stack.leaving.flatMap(({ id }) => tx.get('service', id) ?? []) : []
 }
 
-function awaitsTurn(tx: ReadTx, services: readonly Service[]): boolean {
+function hasTasksToStop(tx: ReadTx, services: readonly Service[]): boolean {
   return services.some(({ id }) =>
     tx.tasksOfService(id).some(task => isRunnable(task) && holdsResources(task)),
   )

@@ -2,9 +2,15 @@ import type { Service, ServiceSpec, StackStep } from '../../../../proto/index.ts
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import type { DeclaredStack } from './declared.ts'
 import type { RecordedHandover } from './holdings.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
 
 /** The declared services as they were before the deploy, by ID. A new service has no value. */
 export type ServicesBefore = ReadonlyMap<string, Service | undefined>
+
+/** Returns the declared services as the transaction has staged them. */
+export function stagedServices(tx: ReadTx, before: ServicesBefore): readonly Service[] {
+  return [...before.keys()].flatMap(id => tx.get('service', id) ?? [])
+}
 
 /** A service whose tasks the deploy replaces. */
 export interface ServiceReplacement {

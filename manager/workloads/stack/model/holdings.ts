@@ -60,7 +60,10 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
   const released = new Map<string, HeldBy[]>()
   for (const { before, after } of services)
     if (before)
-      for (const holding of without(heldBy(before), after ? holdingsOf(after, after.spec) : []))
+      for (const holding of without(
+        retainedHoldings(before),
+        after ? holdingsOf(after, after.spec) : [],
+      ))
         for (const key of indexKeys(holding)) addTo(released, key, [before, holding])
   if (released.size === 0) return []
   const turns = new Map<string, number>()
@@ -115,7 +118,7 @@ export function passedData(
 }
 
 /** Includes the holdings of earlier revisions that the service still runs or may return to. */
-function heldBy(service: Service): readonly Holding[] {
+function retainedHoldings(service: Service): readonly Holding[] {
   const specs = new Set([effectiveService(service).spec, service.spec, service.workingSpec])
   const all = [...specs].flatMap(spec => holdingsOf(service, spec))
   return [...new Map(all.toReversed().map(each => [each.name, each])).values()].toReversed()

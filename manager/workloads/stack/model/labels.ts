@@ -19,7 +19,7 @@ export function labelsOf(object: StackResource): Readonly<Record<string, string>
  * Returns the name under which the object was declared. For a later version of a secret or config,
  * this is the name of the first version.
  */
-export function sourceOf(object: StackResource): string {
+export function declaredNameOf(object: StackResource): string {
   return labelsOf(object)[SOURCE_LABEL] ?? nameOf(object)
 }
 

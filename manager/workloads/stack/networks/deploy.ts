@@ -46,7 +46,7 @@ export function deployNetwork(
   // A network that is renamed in the file, and keeps its subnet, is replaced too.
   for (const other of partsOf(tx, 'network', stack.name))
     if (!isDeclared(stack, other) && !successorName(other) && overlapsNetwork(spec, other))
-      replace(tx, stack, other, name)
+      replaceNetwork(tx, stack, other, name)
 
   const claimed = staticAddresses(stack, name)
   const inPlace = (network: Network): Network | undefined =>
@@ -58,12 +58,12 @@ export function deployNetwork(
   )
   const reused = found && hasSettings(found, spec) ? found : (returning ?? found)
   const changed = reused && inPlace(reused)
-  if (found && changed?.id !== found.id) replace(tx, stack, found, name)
+  if (found && changed?.id !== found.id) replaceNetwork(tx, stack, found, name)
   const next = changed ?? {
     ...make(v1.Network, { id: newId }),
     spec: found ? replacementSpec(found, spec) : spec,
   }
-  store(tx, stack, { ...next, declaredSubnets: declaredSubnets(stack, found, spec) })
+  storeNetwork(tx, stack, { ...next, declaredSubnets: declaredSubnets(stack, found, spec) })
 
   if (!found?.spec || !next.spec) return { id: next.id, change: StackChange.ADD, details: [] }
   const details = [...changedSettings(found.spec, next.spec)]
@@ -74,7 +74,7 @@ export function deployNetwork(
 }
 
 /** @throws StatusError InvalidArgument if a subnet is not available */
-function store(tx: Tx, stack: DeclaredStack, next: Network): void {
+function storeNetwork(tx: Tx, stack: DeclaredStack, next: Network): void {
   const stored = tx.get('network', next.id)
   if (!next.spec || equal(stored, next)) return
   if (stored?.subnet) {
@@ -110,7 +110,7 @@ function isVacated(stack: DeclaredStack, other: Network, spec: NetworkSpec): boo
 }
 
 /** @throws StatusError FailedPrecondition if workloads outside the stack use the network */
-function replace(tx: Tx, stack: DeclaredStack, old: Network, successor: string): void {
+function replaceNetwork(tx: Tx, stack: DeclaredStack, old: Network, successor: string): void {
   const fail = (problem: string): never => {
     throw objectError('FailedPrecondition', `network ${nameOf(old)}`, problem)
   }

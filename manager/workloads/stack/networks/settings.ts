@@ -59,31 +59,31 @@ export function addedSubnets(network: Network): readonly IpamConfig[] {
 
 /** Lists the settings that differ with their old and new values, by their keys in a Compose file. */
 export function changedSettings(before: NetworkSpec, after: NetworkSpec): readonly string[] {
-  const [had, has] = [settingsOf(before), settingsOf(after)]
+  const [had, has] = [composeSettings(before), composeSettings(after)]
   return Object.keys(has)
     .filter(key => had[key] !== has[key])
     .map(key => `${key}: ${had[key] || 'none'} → ${has[key] || 'none'}`)
 }
 
-function settingsOf(spec: NetworkSpec): Readonly<Record<string, string>> {
+function composeSettings(spec: NetworkSpec): Readonly<Record<string, string>> {
   const { driver, askedDriver, configFrom, encrypted, mtu } = spec
   return {
     labels: pairsOf(spec.annotations?.labels ?? {}).join(', '),
-    driver: joined(
+    driver: joinPresent(
       [askedDriver && `${askedDriver} as`, driver, configFrom && `from ${configFrom}`],
       ' ',
     ),
     attachable: String(spec.attachable),
     internal: String(spec.internal),
     enable_ipv6: String(spec.ipv6),
-    driver_opts: joined(
+    driver_opts: joinPresent(
       [...pairsOf(spec.driverOptions), encrypted && 'encrypted', mtu > 0 && `MTU ${mtu}`],
       ', ',
     ),
     subnets:
       [...spec.ipam, ...spec.ipv6Ipam]
         .map(({ subnet, gateway, range, reserved }) =>
-          joined(
+          joinPresent(
             [
               subnet,
               gateway && `gateway ${gateway}`,
@@ -97,7 +97,7 @@ function settingsOf(spec: NetworkSpec): Readonly<Record<string, string>> {
   }
 }
 
-function joined(parts: readonly (string | false)[], separator: string): string {
+function joinPresent(parts: readonly (string | false)[], separator: string): string {
   return parts.filter(Boolean).join(separator)
 }
 
@@ -116,7 +116,7 @@ function changesEngineNetwork(
 ): boolean {
   // The cluster's defaults may have changed since the network was allocated.
   const changesEncryption =
-    !equal(encryptionOf(before), encryptionOf(spec)) &&
+    !equal(encryptionSettings(before), encryptionSettings(spec)) &&
     isToBeEncrypted(tx.cluster(), { ...network, spec }) !== network.encrypted
   return (
     before.internal !== spec.internal ||
@@ -127,7 +127,7 @@ function changesEngineNetwork(
   )
 }
 
-function encryptionOf({ encrypted, driverOptions }: NetworkSpec): readonly unknown[] {
+function encryptionSettings({ encrypted, driverOptions }: NetworkSpec): readonly unknown[] {
   return [encrypted, driverOptions['encrypted']]
 }
 

@@ -40,7 +40,7 @@ export function lateCrashText(
 function watchedSlots(tasks: readonly Task[], nowMs: number): readonly SlotHistory[] {
   return [...groupBy(tasks.toSorted(byAge), taskName).values()].flatMap(slot => {
     const first = slot.findIndex(task => task.status?.runningAtMs && !isMonitored(task))
-    return first >= 0 && isWatched(slot.slice(first), nowMs) ? [slot.slice(first)] : []
+    return first >= 0 && isSlotWatched(slot.slice(first), nowMs) ? [slot.slice(first)] : []
   })
 }
 
@@ -48,7 +48,7 @@ function watchedSlots(tasks: readonly Task[], nowMs: number): readonly SlotHisto
  * A slot is watched for its first minute. One crash in that time does not show whether it recovers,
  * so the watch then lasts until a replacement has run for a minute.
  */
-function isWatched(slot: SlotHistory, nowMs: number): boolean {
+function isSlotWatched(slot: SlotHistory, nowMs: number): boolean {
   const upAtMs = slot[0]?.status?.runningAtMs ?? 0
   if (nowMs < upAtMs + WATCH_MS) return true
   if (!slot.some(task => hasCrashed(task) && appliedAtMs(task) < upAtMs + WATCH_MS)) return false

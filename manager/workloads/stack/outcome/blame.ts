@@ -22,7 +22,7 @@ export function excusesOf(
   const troubledUntilMs = troubleFinder(tx, service, startedAtMs)
   let isNodeMissing: boolean | undefined
   return {
-    awaitsNode: () => (isNodeMissing ??= awaitsNode(tx, service, startedAtMs, nowMs)),
+    awaitsNode: () => (isNodeMissing ??= isEligibleNodeDown(tx, service, startedAtMs, nowMs)),
     isExcused: (task: Task) => {
       const { watch } = service
       const blame = blameFor(task, { watch, node: tx.get('node', task.nodeId), troubledUntilMs })
@@ -32,7 +32,12 @@ export function excusesOf(
 }
 
 /** A node that has long been gone excuses nothing, unless it still has a task of the service. */
-function awaitsNode(tx: ReadTx, service: Service, startedAtMs: number, nowMs: number): boolean {
+function isEligibleNodeDown(
+  tx: ReadTx,
+  service: Service,
+  startedAtMs: number,
+  nowMs: number,
+): boolean {
   const used = new Set(
     tx
       .tasksOfService(service.id)

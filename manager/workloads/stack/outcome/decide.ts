@@ -119,14 +119,16 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   if (target === undefined) return { ...next, obstacle: RollbackObstacle.OBSTACLE_NO_REVISION }
   const isReverted = (name: string): boolean =>
     services.some(each => each.name === name && each.result === ServiceResult.SERVICE_REVERTED)
-  const changed = [...input.services].find(([name, each]) => !isReverted(name) && differs(each))
+  const changed = [...input.services].find(
+    ([name, each]) => !isReverted(name) && differsFromDeploy(each),
+  )
   if (changed)
     return {
       ...next,
       obstacle: RollbackObstacle.OBSTACLE_SERVICE_CHANGED,
       obstacleDetail: changed[0],
     }
-  const awaitedMigration = runningMigration(input)
+  const awaitedMigration = migrationToAwait(input)
   if (awaitedMigration) return { ...next, state: DeployState.DEPLOY_IN_PROGRESS, awaitedMigration }
   return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
 }
@@ -142,7 +144,7 @@ function judgeUnchanged(input: DeployOutcomeInput, state: DeployState): Unchange
 }
 
 /** Returns a service with a running hook, job or migration, for which a rollback has to wait. */
-function runningMigration({ outcome, services, nowMs }: DeployOutcomeInput): string | undefined {
+function migrationToAwait({ outcome, services, nowMs }: DeployOutcomeInput): string | undefined {
   const names = migrationNames([...services.values()].flatMap(each => each.deployedSpec ?? []))
   return outcome.services.find(({ name }) => {
     const { service, tasks = [], hookTasks = [] } = services.get(name) ?? {}
@@ -177,7 +179,7 @@ function followWatch(
   const failed = (result: ServiceResult): ServiceOutcome => ({
     ...settled,
     result,
-    reason: failureOf(service),
+    reason: rolloutFailure(service),
   })
   if (!behavesAlike(deployedSpec, currentSpec)) {
     if (isRollback(service) && !service.previousSpec) return failed(ServiceResult.SERVICE_REVERTED)
@@ -219,12 +221,12 @@ function evaluateService(
   if (!found?.service || found.service.stopped) return as(ServiceResult.SERVICE_SUPERSEDED)
   const { service, tasks } = withoutUnplaced(found.service, found.tasks)
   const outcome = rolloutOutcome(service)
-  if (differs(found))
+  if (differsFromDeploy(found))
     return isRollback(service) || outcome === 'reverted'
-      ? { name, result: ServiceResult.SERVICE_REVERTED, reason: failureOf(service) }
+      ? { name, result: ServiceResult.SERVICE_REVERTED, reason: rolloutFailure(service) }
       : as(ServiceResult.SERVICE_SUPERSEDED)
   if (outcome === 'failed' || (outcome === 'paused' && !isPausedManually(service)))
-    return { name, result: ServiceResult.SERVICE_FAILED, reason: failureOf(service) }
+    return { name, result: ServiceResult.SERVICE_FAILED, reason: rolloutFailure(service) }
   const detail = found.files?.find(({ failed }) => failed)?.problem || found.takeover?.failure
   if (detail)
     return {
@@ -233,7 +235,8 @@ function evaluateService(
     }
   if (found.files?.some(isReverting)) return as(ServiceResult.SERVICE_IN_PROGRESS)
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
-  const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
+  const isDone =
+    outcome !== 'inProgress' && outcome !== 'paused' && areAllSlotsUp(service, tasks, nodes)
   if (!isDone || found.takeover || found.leavesNetwork) return as(ServiceResult.SERVICE_IN_PROGRESS)
   const isWatched =
     isWatchOpen(service) ||
@@ -243,7 +246,7 @@ function evaluateService(
 }
 
 /** A rollout completes even if its `after` hook fails, and that failure is then its last report. */
-function failureOf(service: Service): RolloutReason | null {
+function rolloutFailure(service: Service): RolloutReason | null {
   const { pause, failed, verdict, reports, reason, updateReason } = rolloutOf(service)
   if (failed && verdict === RolloutVerdict.ROLLOUT_PROMOTED) return reports.at(-1) ?? reason
   return pause ?? reason ?? updateReason
@@ -253,26 +256,30 @@ function failureOf(service: Service): RolloutReason | null {
  * Whether the service was added or removed, or its task spec, endpoint or routes changed, since
  * the deploy. Scaling is not considered a change.
  */
-export function differs({ deployedSpec, currentSpec }: StackService): boolean {
+export function differsFromDeploy({ deployedSpec, currentSpec }: StackService): boolean {
   return !equal(
     [deployedSpec?.task, deployedSpec?.endpoint, deployedSpec?.routes],
     [currentSpec?.task, currentSpec?.endpoint, currentSpec?.routes],
   )
 }
 
-/** Like differs(), but scaling counts, and one-off commands do not. */
+/** Like differsFromDeploy(), but scaling counts, and one-off commands do not. */
 export function hasChanged(each: StackService): boolean {
   const { service, deployedSpec, currentSpec } = each
   if (service?.oneOff) return false
-  if (!deployedSpec || !currentSpec) return differs(each)
-  return differs(each) || desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
+  if (!deployedSpec || !currentSpec) return differsFromDeploy(each)
+  return differsFromDeploy(each) || desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
 }
 
 /**
  * Whether every slot has an up-to-date task that is running or has completed. A scheduled job needs
  * none, because no run of it decides a deploy's outcome.
  */
-function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<string, Node>): boolean {
+function areAllSlotsUp(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: ReadonlyMap<string, Node>,
+): boolean {
   const { spec, jobStatus } = service
   if (!spec || spec.schedule) return true
   if (awaitsEligibleNode(service, tasks, nodes)) return false

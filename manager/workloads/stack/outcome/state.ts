@@ -12,11 +12,11 @@ import { nodesById } from '../../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { hookName } from '../../rollout/hook.ts'
 import { isPendingSuccessor, takeoverBy } from '../handover/pending.ts'
-import { contentOf } from '../history/revisions.ts'
+import { currentContent } from '../history/revisions.ts'
 import { isLeavingNetwork, networkMoves } from '../../networks/moves.ts'
 import { excusesOf } from './blame.ts'
 import { decideOutcome, hasChanged, type StackService } from './decide.ts'
-import { portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
+import { newestRevisionOf, portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
 import { hooksOf } from '../../rollout/steps.ts'
 
 export function outcomeNow(
@@ -60,7 +60,7 @@ export function repeatedOutcome(
   const { outcome } = revision ?? {}
   const isPast = [DeployState.DEPLOY_FAILED, DeployState.DEPLOY_SUPERSEDED]
   if (outcome && !isPast.includes(outcome.state)) return outcome
-  const content = contentOf(tx, stack)
+  const content = currentContent(tx, stack)
   const names = content.services.map(spec => ({ name: specName(spec) }))
   return decideOutcome({
     outcome: make(v1.DeployOutcome, { services: names }),
@@ -74,8 +74,7 @@ export function repeatedOutcome(
 
 /** Returns the stack's newest revision, if its outcome depends on more than its services' updates. */
 export function unsettledRevision(tx: ReadTx, name: string): number | undefined {
-  const [stack] = tx.byName('stack', name)
-  const { number, outcome } = (stack && revisionsOf(tx, stack.id).at(-1)) ?? {}
+  const { number, outcome } = newestRevisionOf(tx, name) ?? {}
   if (!outcome) return undefined
   const isPending = isPendingSuccessor(tx)
   const isMoving = isUndecided(outcome) && networkMoves(tx, name).length > 0

@@ -56,7 +56,7 @@ export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): U
   const sinceMs = watch.sinceMs || nowMs
   const blamable = isNodeAwaited(input) ? [] : watch.services
   const failures = blamable.flatMap(name => {
-    const detail = failureText(input, services.get(name), sinceMs)
+    const detail = lastingCrashText(input, services.get(name), sinceMs)
     if (detail === undefined) return []
     const reason = reasonOf(RolloutCode.REASON_TEXT, {
       detail: `the deploy did not change this service, but ${detail}`,
@@ -67,7 +67,9 @@ export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): U
   const open =
     nowMs < sinceMs + WATCH_MS
       ? watch.services
-      : blamable.filter(name => services.get(name)?.tasks.some(task => isRecovering(task, nowMs)))
+      : blamable.filter(name =>
+          services.get(name)?.tasks.some(task => isBetweenRestarts(task, nowMs)),
+        )
   return { failures, ...(open.length > 0 && { watch: { services: [...open], sinceMs } }) }
 }
 
@@ -75,7 +77,7 @@ export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): U
  * A client often crashes while its server restarts, so a slot must still be crashing some time
  * after its first crash since the changed services came up.
  */
-function failureText(
+function lastingCrashText(
   { nodes }: UnchangedInput,
   found: WatchedService | undefined,
   sinceMs: number,
@@ -103,7 +105,7 @@ function isNodeAwaited({ services, nodes }: UnchangedInput): boolean {
   )
 }
 
-function isRecovering(task: Task, nowMs: number): boolean {
+function isBetweenRestarts(task: Task, nowMs: number): boolean {
   if (!isDesired(task)) return false
   if (task.status?.container?.health === 'unhealthy') return true
   const runningAtMs = observedState(task) === TaskState.RUNNING && task.status?.runningAtMs

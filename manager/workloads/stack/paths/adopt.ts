@@ -22,7 +22,7 @@ import { projectVolume, FILE_LABEL } from '../../../../services/model/project-pa
 import { isDesired } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { partsOf } from '../model/labels.ts'
-import { recordedLocations, volumeName } from './known-locations.ts'
+import { recordedLocations, pathVolumeName } from './known-locations.ts'
 import {
   directoriesOf,
   linkedService,
@@ -41,7 +41,7 @@ const FORMER_PATHS_MAX = 32
 export function adoptablePaths(tx: ReadTx, stack: string): readonly PathLocation[] {
   const candidates = recordedLocations(tx, stack)
     .filter(({ copy }) => copy.state === EMPTY || copy.state === CONTENT)
-    .map(({ location }) => ({ ...location, volume: volumeName(stack, location.name) }))
+    .map(({ location }) => ({ ...location, volume: pathVolumeName(stack, location.name) }))
     .filter(location => isUnclaimed(tx, stack, location) && isUsedOnOneNode(tx, stack, location))
   return candidates.filter(
     ({ path }) => !candidates.some(outer => outer.path !== path && isWithin(path, outer.path)),
@@ -139,7 +139,7 @@ export function rebindDirectory(
   nowMs: number,
 ): void {
   const { name, path, nodeId } = location
-  const volume = directoriesOf(tx, stack).find(each => nameOf(each) === volumeName(stack, name))
+  const volume = directoriesOf(tx, stack).find(each => nameOf(each) === pathVolumeName(stack, name))
   if (!volume || !boundDirectory(volume) || directoryOn(volume, nodeId) === path) return
   if (volume.move)
     throw new StatusError(

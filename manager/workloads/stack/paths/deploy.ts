@@ -68,11 +68,11 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
   deployed.checkNewPaths?.()
   chooseHomes(tx, deployed.specs, nowMs)
   for (const spec of deployed.specs) requireCurrentMounts(tx, spec)
-  const around = pathContextOf(tx)
+  const context = pathContextOf(tx)
   for (const [path, mounting] of users) {
     const name = names.get(path) ?? path
     const change = tx.get('path', path) === before.get(path) ? StackChange.KEEP : StackChange.ADD
-    const location = `${name === path ? '' : `${path} `}${describePath(path, mounting, around)}`
+    const location = `${name === path ? '' : `${path} `}${describePath(path, mounting, context)}`
     steps.push(make(v1.StackStep, { kind: 'path', change, name, location }))
   }
   return steps
@@ -131,19 +131,19 @@ function pin(tx: Tx, stack: string, users: readonly ServiceSpec[], location: Pat
  * a single task.
  */
 function chooseHomes(tx: Tx, specs: readonly ServiceSpec[], nowMs: number): void {
-  const around = pathContextOf(tx)
+  const context = pathContextOf(tx)
   const open = specs.flatMap(spec => {
     const replicas = maxReplicas(spec) ?? 1
     if (isGlobal(spec) || replicas === 0) return []
     const user = isJob(spec) ? specName(spec) : `${specName(spec)}.1`
     return pathsOfService(spec).flatMap(bound => {
-      const copies = around.paths.copies(bound.path)
+      const copies = context.paths.copies(bound.path)
       if (isSystemPath(bound.path) || bound.isOptional || copies.some(isPortable)) return []
       // Skip a path that has not been checked on every node, because an unresponsive node may have
       // the data.
-      if (around.paths.surveyedAtMs(bound.path) === 0 || ownCopy(copies, user)) return []
-      if (around.paths.uncheckedNodeIds(bound.path).length > 0) return []
-      const home = pathHome(firstTask(spec), bound, around)
+      if (context.paths.surveyedAtMs(bound.path) === 0 || ownCopy(copies, user)) return []
+      if (context.paths.uncheckedNodeIds(bound.path).length > 0) return []
+      const home = pathHome(firstTask(spec), bound, context)
       const isChoice =
         home.is === 'there' && home.nodeIds.length > 1 && bound.writes && replicas === 1
       return home.is === 'open' || isChoice ? { spec, user, path: bound.path } : []

@@ -57,11 +57,13 @@ export function knownLocations(tx: ReadTx, request: LocatePathsRequest): readonl
   const hasVolume = ({ path }: PathLocation): boolean =>
     directories.some(({ directory }) => directory && isWithin(path, directory.path))
   const onNodes = recordedLocations(tx, stack)
-    .filter(({ location, copy }) => !hasVolume(location) && isKept(tx, request, location, copy))
+    .filter(
+      ({ location, copy }) => !hasVolume(location) && keepsLocation(tx, request, location, copy),
+    )
     .map(({ location }) => location)
   const adopted = directories.map(volume => directoryLocation(tx, request, volume))
   const byName = new Map(
-    [...volumesOf(tx, stack), ...onNodes, ...adopted].map(each => [each.name, each]),
+    [...volumeLocations(tx, stack), ...onNodes, ...adopted].map(each => [each.name, each]),
   )
   const known = [...byName.values()].filter(isWanted)
   const unrecorded = request.paths
@@ -115,14 +117,14 @@ function perNodeLocation(
   const { name: stack = '', services = [] } = request.stack ?? {}
   const users = services.filter(spec => mounts.some(({ service }) => service === specName(spec)))
   if (isFile || mounts.every(({ readOnly }) => readOnly) || !users.every(isGlobal)) return undefined
-  const volume = volumeName(stack, name)
+  const volume = pathVolumeName(stack, name)
   const isMounted = partsOf(tx, 'service', stack).some(({ spec }) =>
     spec?.task?.container?.mounts.some(({ source }) => source === volume),
   )
   return isMounted ? make(v1.PathLocation, { name, volume }) : undefined
 }
 
-function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
+function volumeLocations(tx: ReadTx, stack: string): readonly PathLocation[] {
   return tx.list('volume').flatMap(({ spec, copies, marks }) => {
     // A global service's volume has no single location.
     if (copies.length === 0 && marks.length > 0) return []
@@ -132,7 +134,7 @@ function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
     // Check the name too, because copies of a volume, such as a restored backup, have the same
     // labels.
     const late = lateFileVolumeName(stack, name)
-    if (volume !== (tx.byName('volume', late).length > 0 ? late : volumeName(stack, name)))
+    if (volume !== (tx.byName('volume', late).length > 0 ? late : pathVolumeName(stack, name)))
       return []
     const nodeId = (copies.find(copy => !copy.unclaimed) ?? copies[0])?.nodeId ?? ''
     return make(v1.PathLocation, { name, volume, nodeId, fileName: labels[FILE_LABEL] ?? '' })
@@ -140,7 +142,7 @@ function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
 }
 
 /** Returns a project path's volume name, which is unique and stays the same across deploys. */
-export function volumeName(stack: string, name: string): string {
+export function pathVolumeName(stack: string, name: string): string {
   const below = name === '.' ? '' : name.replace(/^\.\//, '')
   const words = pathWords(below)
   const suffix = words === below ? '' : createHash('sha256').update(name).digest('hex').slice(0, 6)
@@ -150,7 +152,7 @@ export function volumeName(stack: string, name: string): string {
 /** Returns the volume name for a file whose first volume was created for a directory. */
 export function lateFileVolumeName(stack: string, name: string): string {
   // No path's name ends with a slash, so this cannot be another path's volume.
-  return volumeName(stack, `${name}/`)
+  return pathVolumeName(stack, `${name}/`)
 }
 
 const NAME_MAX = 32
@@ -187,7 +189,7 @@ export function recordedLocations(
  * or services are waiting for that data. A client on a node replaces the location if no service
  * writes to the path, or if the data has moved to the client's node.
  */
-function isKept(
+function keepsLocation(
   tx: ReadTx,
   request: LocatePathsRequest,
   location: PathLocation,

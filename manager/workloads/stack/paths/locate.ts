@@ -20,7 +20,7 @@ import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import { stackOf } from '../model/labels.ts'
-import { knownLocations, volumeName } from './known-locations.ts'
+import { knownLocations, pathVolumeName } from './known-locations.ts'
 import { dispensableLocations } from './unwritten.ts'
 import { requireCurrentFiles } from '../../../data/volumes/directories/release.ts'
 
@@ -45,7 +45,7 @@ export function locateProjectPaths(
     if (locationOf(path.name, all()) || isOrdinary(tx, path, request.clientNodeId)) continue
     requireCurrentFiles(tx, stack, path.source, request.clientNodeId)
     const fileName = path.isFile ? posix.basename(path.source) : ''
-    const volume = volumeName(stack, path.name)
+    const volume = pathVolumeName(stack, path.name)
     fresh.set(make(v1.PathLocation, { name: path.name, volume, fileName }), path)
   }
   if (fresh.size === 0) return known

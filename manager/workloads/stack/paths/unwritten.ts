@@ -18,7 +18,7 @@ import { changeCopies } from '../../../data/paths/record.ts'
 import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { partsOf } from '../model/labels.ts'
-import { recordedLocations, volumeName } from './known-locations.ts'
+import { recordedLocations, pathVolumeName } from './known-locations.ts'
 
 const { MISSING, EMPTY } = v1.PathCopy.State
 
@@ -30,19 +30,19 @@ export function dispensableLocations(
 ): (path: ProjectPath) => boolean {
   const stack = request.stack?.name ?? ''
   const services = partsOf(tx, 'service', stack)
-  const deployed = services.flatMap(({ spec }) => mountsOf(spec?.task))
+  const deployed = services.flatMap(({ spec }) => taskMounts(spec?.task))
   return path => {
     const found = locationOf(path.name, known)
     if (!found || path.mounts.some(({ readOnly }) => !readOnly)) return false
     const { location, below } = found
-    const mounts = deployed.filter(mount => shows(mount, location, below))
+    const mounts = deployed.filter(mount => exposesFiles(mount, location, below))
     // If the stack no longer mounts the data that contains this path, it may become project files.
     // A stack without services was removed, and is expected to use its data again.
     const isEnclosed = request.paths.some(outer => pathBelow(path.name, outer.name))
     if (below !== '' && mounts.length === 0) return services.length > 0 && !isEnclosed
 
-    const [volume] = tx.byName('volume', volumeName(stack, location.name))
-    if (location.path === '' || location.movedVolume || isProtected(volume)) return false
+    const [volume] = tx.byName('volume', pathVolumeName(stack, location.name))
+    if (location.path === '' || location.movedVolume || isTreatedAsData(volume)) return false
     const isClients =
       location.nodeId === request.clientNodeId && posix.join(location.path, below) === path.source
     const copy = copyAt(tx, location)
@@ -88,14 +88,14 @@ export function recordUnwritten(tx: Tx, stack: string, placed: readonly PathLoca
 }
 
 /** Whether a mount shows any of the files at `below` in a location. */
-function shows(mount: Mount, { path, volume }: PathLocation, below: string): boolean {
+function exposesFiles(mount: Mount, { path, volume }: PathLocation, below: string): boolean {
   if (volume !== '')
     return mount.source === volume && pathsOverlap(`/${mount.volumeSubpath}`, `/${below}`)
   return isDataBind(mount) && pathsOverlap(normalPath(mount.source), posix.join(path, below))
 }
 
 /** Whether a directory's volume shows that the user treats it as data, or that data is missing. */
-function isProtected(volume: Volume | undefined): boolean {
+function isTreatedAsData(volume: Volume | undefined): boolean {
   return Boolean(volume?.backup ?? volume?.move ?? volume?.marks.some(({ missing }) => missing))
 }
 
@@ -106,7 +106,7 @@ function copyAt(tx: ReadTx, { path, nodeId }: PathLocation): PathCopy | undefine
 const isEmpty = ({ state }: PathCopy): boolean => state === MISSING || state === EMPTY
 const isDataBind = ({ type, source }: Mount): boolean =>
   type === MountType.BIND && !isSystemPath(normalPath(source))
-const mountsOf = (task: TaskSpec | null | undefined): readonly Mount[] =>
+const taskMounts = (task: TaskSpec | null | undefined): readonly Mount[] =>
   task?.container?.mounts ?? []
 const bindsOf = (task: TaskSpec | null | undefined): readonly Mount[] =>
-  mountsOf(task).filter(isDataBind)
+  taskMounts(task).filter(isDataBind)

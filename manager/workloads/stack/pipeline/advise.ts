@@ -20,7 +20,7 @@ import { volumesOfDeploy, volumesWithPolicy } from '../data/backup-settings.ts'
 import { describeJointStops } from '../effects/joint-stops.ts'
 import { describeNetworkMoves } from '../networks/steps.ts'
 import { describeTakenAddresses } from '../networks/yielded-addresses.ts'
-import type { StackComparison } from '../model/comparison.ts'
+import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
@@ -54,9 +54,9 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   plan.warn(failedImageWarnings(tx, comparison))
   plan.warn(backupWarnings(tx, comparison))
   adviseStackBackup(tx, declared, plan)
-  plan.warn(backupGapWarnings(tx, comparison))
+  plan.warn(plannedGapWarnings(tx, comparison))
   plan.remark(tagRemarks(tx, comparison))
-  for (const service of [...before.keys()].flatMap(id => tx.get('service', id) ?? []))
+  for (const service of stagedServices(tx, before))
     plan.remark(layoutNotices(tx, service).map(text => `service ${nameOf(service)}: ${text}`))
   addVolumeSteps(tx, comparison, plan)
   // This comes last, because it takes the marks of the other steps into account.
@@ -78,9 +78,9 @@ function backupWarnings(tx: ReadTx, { declared, specs }: StackComparison): reado
   ]
 }
 
-function backupGapWarnings(tx: ReadTx, comparison: StackComparison): readonly string[] {
+function plannedGapWarnings(tx: ReadTx, comparison: StackComparison): readonly string[] {
   const { declared, specs, before } = comparison
-  const services = [...before.keys()].flatMap(id => tx.get('service', id) ?? [])
+  const services = stagedServices(tx, before)
   return volumesOfDeploy(tx, declared.name, specs).flatMap(volume =>
     services.flatMap(service => {
       const image = declared.images?.get(nameOf(service))

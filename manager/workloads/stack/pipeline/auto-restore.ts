@@ -37,7 +37,7 @@ const { Stage } = v1.AutoRestore
 const { Order, OnFailure } = v1.ServiceEffects
 
 /** Stages each service's `autoRestore`, and returns the checkpoint's plan with their names. */
-export function planAutoRestores(
+export function stageAutoRestores(
   tx: Tx,
   { declared, before }: StackComparison,
   checkpoint: CheckpointPlan | undefined,
@@ -57,7 +57,7 @@ export function planAutoRestores(
     if (hasSameImage(old.spec?.task, image)) {
       // A second attempt with the same image can still use the copy that the first one made.
       if (isProtected(service) || service.autoRestore?.stage === Stage.RESTORED)
-        describe(name, plan)
+        markRestoresData(name, plan)
       continue
     }
     const isTaken = checkpoint?.action === v1.CheckpointPlan.Action.TAKE
@@ -68,7 +68,7 @@ export function planAutoRestores(
       continue
     }
     unrestored.set(name, unrestoredData(tx, stack, serviceData(tx, stack, service)))
-    describe(name, plan)
+    markRestoresData(name, plan)
     if (!hasCopy(service)) tx.update('service', withAutoRestore(staged, service, declared.nowMs))
   }
   const automaticServices = [...unrestored.keys()]
@@ -110,7 +110,7 @@ function hasReadinessCheck(tx: ReadTx, service: Service): boolean {
 }
 
 /** A failure action of "rollback" and an atomic deploy undo more, so the plan keeps saying that. */
-function describe(name: string, plan: StackPlanBuilder): void {
+function markRestoresData(name: string, plan: StackPlanBuilder): void {
   const { effects } = plan.step({ kind: 'service', name }) ?? {}
   if (effects?.onFailure !== OnFailure.DATA_MAY_BE_MIGRATED) return
   plan.add({ kind: 'service', name, effects: { ...effects, onFailure: OnFailure.RESTORES_DATA } })

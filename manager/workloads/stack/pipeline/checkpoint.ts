@@ -13,7 +13,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { stackData } from '../../checkpoints/coverage.ts'
 import { newestRevision, withNodeNames } from '../../checkpoints/records.ts'
 import { runningTasks } from '../effects/order.ts'
-import type { StackComparison } from '../model/comparison.ts'
+import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 
 const { Action } = v1.CheckpointPlan
@@ -41,7 +41,7 @@ export function planCheckpoint(
   const isDeclared = settings?.enabled === true && changes.length > 0
   const isWanted = isForced ?? isDeclared
   if (!isWanted && !isDeclared && (settings || isForced === false || changes.length === 0)) return
-  const services = [...stored, ...[...before.keys()].flatMap(id => tx.get('service', id) ?? [])]
+  const services = [...stored, ...stagedServices(tx, before)]
   const data = stackData(tx, name, { services, exclude: settings?.exclude ?? [] })
   const plan = make(v1.CheckpointPlan, { ...data, covered: withNodeNames(tx, data.covered) })
   if (isWanted) return { ...plan, ...takenCheckpoint(tx, comparison, plan), action: Action.TAKE }

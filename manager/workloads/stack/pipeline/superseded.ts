@@ -1,7 +1,7 @@
 import { successorName } from '../../../allocator/replaced-networks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { type PartKind, partsOf, sourceOf } from '../model/labels.ts'
+import { type PartKind, partsOf, declaredNameOf } from '../model/labels.ts'
 
 /**
  * Returns the IDs of superseded secret and config versions, and of replaced networks.
@@ -21,7 +21,7 @@ export function supersededParts(
     ...partsOf(tx, 'network', stack).flatMap(each => (successorName(each) ? each.id : [])),
     ...(['secret', 'config'] as const).flatMap(kind =>
       partsOf(tx, kind, stack)
-        .filter(each => sources[kind].has(sourceOf(each)) && !kept[kind].has(each.id))
+        .filter(each => sources[kind].has(declaredNameOf(each)) && !kept[kind].has(each.id))
         .map(each => each.id),
     ),
   ])

@@ -1,17 +1,17 @@
 // Changes that only cause a warning in a manual deploy. The deploy of a commit is automatic, so it
 // rejects them until a user confirms.
-import { DependencyCondition, type Node, type Service, TaskState } from '../../../../proto/index.ts'
+import { DependencyCondition, type Node, type Service } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { isDesired, observedState, taskName } from '../../../../services/model/task.ts'
+import { isRunningAsDesired, taskName } from '../../../../services/model/task.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
 import { isLargeEnough } from '../../../../services/resource/demand.ts'
 import { leftVolumesText } from '../../../data/left-volumes.ts'
 import { abandonedData, dataMounts, emptyCopies } from '../../../data/mount-changes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { firstUnplaceable } from '../../scheduler/room.ts'
-import { isServer } from '../data/checks.ts'
+import { shouldKeepRunning } from '../data/checks.ts'
 import { quorumWarnings } from '../groups/checks.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { imageVolumeWarnings } from '../../../data/image-volumes.ts'
@@ -30,7 +30,7 @@ export function checkUnattended(
 ): void {
   const known = new Set(earlier.map(({ id }) => id))
   const all = servicesOf(tx, stack)
-  const added = all.filter(each => !known.has(each.id) && isServer(each))
+  const added = all.filter(each => !known.has(each.id) && shouldKeepRunning(each))
   const kept = earlier.filter(({ id }) => all.some(each => each.id === id))
   const risks = earlier.flatMap(old => {
     const current = tx.get('service', old.id)
@@ -45,7 +45,7 @@ export function checkUnattended(
           ]
         : [
             ...removalRisks(tx, old, current ? [] : added),
-            ...(isServer(old) ? leftDataRisks(old, all) : []),
+            ...(shouldKeepRunning(old) ? leftDataRisks(old, all) : []),
             ...(current && added.length > 0 ? [] : dependentRisks(old, kept)),
           ]
     return texts.map(text => `service ${nameOf(old)}: ${text}`)
@@ -69,8 +69,8 @@ function placementRisks(tx: ReadTx, old: Service, current: Service): readonly st
   const placement = current.spec?.task?.placement ?? null
   const displaced = tx.tasksOfService(old.id).filter(task => {
     const node = tx.get('node', task.nodeId)
-    const isRunning = isDesired(task) && observedState(task) === TaskState.RUNNING
-    return isRunning && task.slot > 0 && node && !satisfies(placement?.constraints ?? [], node)
+    const isExcluded = node && !satisfies(placement?.constraints ?? [], node)
+    return isRunningAsDesired(task) && task.slot > 0 && isExcluded
   })
   const task = firstUnplaceable(displaced, placement, tx)
   if (!task) return []
@@ -123,7 +123,7 @@ function leftDataRisks(old: Service, all: readonly Service[]): readonly string[]
 
 function removalRisks(tx: ReadTx, old: Service, added: readonly Service[]): readonly string[] {
   const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
-  const [successor] = isServer(old) ? added : []
+  const [successor] = shouldKeepRunning(old) ? added : []
   return [
     left !== '' && `it is removed, and no rollback restores its anonymous volumes. ${left}`,
     successor !== undefined &&

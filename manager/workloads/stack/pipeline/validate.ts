@@ -26,6 +26,6 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   // The next errors advise --force, which does not help against those above. It overrides both of
   // the next checks, so the user has to see their errors together.
   errors.run(() => checkRisks(tx, comparison))
-  if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier, comparison.declared.images))
+  if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier, declared.images))
   errors.throwAny()
 }

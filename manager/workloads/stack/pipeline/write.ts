@@ -4,7 +4,7 @@ import { specName } from '../../../../services/model/object-names.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { recordRevisions } from '../../revisions/history.ts'
 import { recordStackRevision } from '../history/revisions.ts'
-import { checkSize, fits } from '../history/size.ts'
+import { checkSize, fitsInTransaction } from '../history/size.ts'
 import { recordSource } from '../history/source.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
@@ -40,7 +40,7 @@ export function write(
       : { revision: 0, warnings: [] }
   plan.warn(history.warnings)
   const revisions = recordRevisions(tx, [...before.keys()], author)
-  if (!fits(tx, author)) for (const id of revisions) tx.delete('revision', id)
+  if (!fitsInTransaction(tx, author)) for (const id of revisions) tx.delete('revision', id)
   plan.warn(recordSource(tx, declared, isChanged))
   return history.revision
 }

@@ -36,16 +36,21 @@ export function lostPeerTexts(tx: ReadTx, change: AttachmentChange): readonly st
   if (left.length === 0) return []
   const losing = (question: string, matches: (peer: Service, next: Service) => boolean): string[] =>
     change.peers
-      .on(change.before, isJoined(change.after) ? [] : left, `${question} ${has.join()}`, peer => {
-        const next = tx.get('service', peer.id)
-        return !!next && !next.retiring && !isJoined(next) && matches(peer, next)
-      })
+      .on(
+        change.before,
+        joinsAnotherService(change.after) ? [] : left,
+        `${question} ${has.join()}`,
+        peer => {
+          const next = tx.get('service', peer.id)
+          return !!next && !next.retiring && !joinsAnotherService(next) && matches(peer, next)
+        },
+      )
       .map(nameOf)
   const parted = losing('parted from', (_, next) => !isOnAny(next.spec, has))
   const interrupted = losing(
     'late on',
     (peer, next) =>
-      isOnAny(next.spec, has) && !isOnAny(servingSpec(peer), has) && isRunning(tx, peer),
+      isOnAny(next.spec, has) && !isOnAny(servingSpec(peer), has) && hasActiveTask(tx, peer),
   )
   const names = namesText(left.map(id => nameOf(tx.get('network', id)) || id))
   const texts = [`leaves ${left.length > 1 ? 'networks' : 'network'} ${names}`]
@@ -93,7 +98,7 @@ export function prunedPeerTexts(tx: ReadTx, change: AttachmentChange): readonly 
       !isJob(peer.spec) &&
       acceptsConnections(tx, peer),
   )
-  if (pruned.length === 0 || !isRunning(tx, change.before)) return []
+  if (pruned.length === 0 || !hasActiveTask(tx, change.before)) return []
   return [
     `loses ${namesText(pruned.map(nameOf))} before its old tasks stop; if they need such a service, remove it in a later deploy`,
   ]
@@ -104,7 +109,7 @@ export function cachedAddressTexts(tx: ReadTx, change: AttachmentChange): readon
   const { before, after, peers } = change
   if (releasedVirtualIps(before, after).length === 0) return []
   const isUnchanged = (peer: Service): boolean =>
-    equal(tx.get('service', peer.id)?.spec?.task, peer.spec?.task) && isRunning(tx, peer)
+    equal(tx.get('service', peer.id)?.spec?.task, peer.spec?.task) && hasActiveTask(tx, peer)
   const clients = peers
     .on(before, networksOf(before.spec), 'unchanged', isUnchanged)
     .filter(peer => !dependsOn(tx.get('service', peer.id) ?? peer, after))
@@ -137,11 +142,11 @@ function runningPeers(
   { before, peers }: AttachmentChange,
   networkIds: readonly string[],
 ): readonly Service[] {
-  return peers.on(before, networkIds, 'running', peer => isRunning(tx, peer))
+  return peers.on(before, networkIds, 'running', peer => hasActiveTask(tx, peer))
 }
 
-const isRunning = (tx: ReadTx, { id }: Service): boolean => tx.tasksOfService(id).some(isActive)
+const hasActiveTask = (tx: ReadTx, { id }: Service): boolean => tx.tasksOfService(id).some(isActive)
 
 /** Such a service is on the networks of the service that it joins. */
-const isJoined = ({ spec }: Service): boolean =>
+const joinsAnotherService = ({ spec }: Service): boolean =>
   serviceOfMode(spec?.task?.container?.networkMode ?? '') !== undefined

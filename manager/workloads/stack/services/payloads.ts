@@ -11,7 +11,7 @@ import {
 import { equal } from '../../../../runtime/equal.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { Tables, Tx } from '../../../state/store/types.ts'
-import { labelled, partsOf, SOURCE_LABEL, sourceOf } from '../model/labels.ts'
+import { labelled, partsOf, SOURCE_LABEL, declaredNameOf } from '../model/labels.ts'
 import { requireOwnedByStack } from '../model/ownership.ts'
 import { mapCertificateSecrets } from '../../../../services/routes/claims.ts'
 
@@ -46,7 +46,7 @@ export function deployPayload(
   const [found] = tx.byName(kind, name)
   if (found) requireOwnedByStack(stack, kind, found)
   const { labels } = labelled(spec.annotations, stack, { [SOURCE_LABEL]: name })
-  const versions = partsOf(tx, kind, stack).filter(each => sourceOf(each) === name)
+  const versions = partsOf(tx, kind, stack).filter(each => declaredNameOf(each) === name)
   const same = versions.find(each => each.spec && sameContent(each.spec, spec))
   if (same) {
     const annotations = { name: nameOf(same) || name, labels }
@@ -99,6 +99,6 @@ export function versionName(source: string, data: Uint8Array, key: string): stri
 }
 
 /** Whether two specs have the same content, regardless of names and labels. */
-export function sameContent(a: SecretSpec | ConfigSpec, b: SecretSpec | ConfigSpec): boolean {
+function sameContent(a: SecretSpec | ConfigSpec, b: SecretSpec | ConfigSpec): boolean {
   return equal({ ...a, annotations: null }, { ...b, annotations: null })
 }

@@ -10,7 +10,7 @@ import { hasFailedRevision } from '../../../../services/model/working-revision.t
 import { restoredImages } from '../../../nodes/engines/image-id.ts'
 import { type SpecOrigin, admitServiceUpdate } from '../../admission/service.ts'
 import { transition } from '../../rollout/machine.ts'
-import { restored } from '../../rollout/restore.ts'
+import { rolledBackService } from '../../rollout/restore.ts'
 import { updatedWithoutRestart, withCreatedSources } from '../paths/compat.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import type { PortRelease } from '../../../allocator/ports.ts'
@@ -99,7 +99,7 @@ export class StackServiceUpdates {
     const next = update(this.#tx, stored, spec, origin)
     if (!next?.spec || next.spec === stored.spec) return next
     if (!this.#declared.isRollback) return resumedAfterPeer(next, origin.nowMs)
-    return restored(this.#tx, stored, next.spec, origin, this.#declared.rollbackCause)
+    return rolledBackService(this.#tx, stored, next.spec, origin, this.#declared.rollbackCause)
   }
 
   origin(spec: ServiceSpec): Required<SpecOrigin> {

@@ -6,7 +6,7 @@ import { rollBackStack } from '../../../../manager/api/stack/stack.ts'
 import { failoverVolume, setVolumeFailover } from '../../../../manager/api/volume/failover.ts'
 import { listVolumes, removeVolume } from '../../../../manager/api/volume/volume.ts'
 import { rolledBack } from '../../../../manager/workloads/admission/revision.ts'
-import { volumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
+import { pathVolumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, StackChange, v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
@@ -100,7 +100,7 @@ t.test('nested paths and single files move with the task', async t => {
   })
   await p.move('n1')
   t.same(p.mounted('web').toSorted(), [
-    `n1 ${volumeName('shop', './app.conf')} app.conf`,
+    `n1 ${pathVolumeName('shop', './app.conf')} app.conf`,
     `n1 ${VOLUME} www`,
   ])
 })

@@ -10,7 +10,7 @@ import { beginChange, oldestVersion } from '../../../../manager/data/volumes/see
 import { rolledBack } from '../../../../manager/workloads/admission/revision.ts'
 import { planNodeDrain } from '../../../../manager/workloads/drain/plan.ts'
 import { historyOf } from '../../../../manager/workloads/revisions/history.ts'
-import { restored } from '../../../../manager/workloads/rollout/restore.ts'
+import { rolledBackService } from '../../../../manager/workloads/rollout/restore.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
 import { aDirectoryWorld, DB, type DirectoryWorld, LOCAL, VOLUME } from './directory-world.ts'
@@ -159,7 +159,10 @@ t.test('rollbacks follow a project that was moved to another directory', async t
   p.world.store.view(tx => {
     const db = tx.resolve('service', 'shop_db')
     const first = historyOf(tx, db).find(({ number }) => number === 1)!.spec!
-    for (const spec of [db.previousSpec, restored(tx, db, first, { nowMs: 0, message: '' }).spec])
+    for (const spec of [
+      db.previousSpec,
+      rolledBackService(tx, db, first, { nowMs: 0, message: '' }).spec,
+    ])
       t.match(spec?.task?.container?.mounts, [{ source: '/opt/data', bindVolume: VOLUME }])
   })
   const { steps, warnings } = await rollBack(p)

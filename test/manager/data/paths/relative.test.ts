@@ -2,7 +2,7 @@
 // a volume otherwise. Later deploys from any machine use the same data.
 // Method: run the leader's loops in virtual time, with three nodes that each have their own disk.
 import t from 'tap'
-import { volumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
+import { pathVolumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
 import { MountType, StackChange, v1 } from '../../../../proto/index.ts'
 import { parseCompose } from '../../../../services/compose/parse.ts'
 import { pendingTasks } from '../../../compose/placement.ts'
@@ -68,7 +68,7 @@ t.test(
     })
     t.same(p.where('db'), ['n2'])
     t.same(mountsOf(p, 'db'), [
-      `volume ${volumeName('shop', './app.conf')}/app.conf at /a.conf`,
+      `volume ${pathVolumeName('shop', './app.conf')}/app.conf at /a.conf`,
       'volume shop_path-data at /data',
     ])
   },
@@ -84,7 +84,7 @@ t.test('nested paths show the same files, in whichever order they are added', as
   const p = await aPathWorld(t)
   const db = service('db', ['./data/db:/db'])
   await p.deploy(db)
-  const inner = volumeName('shop', './data/db')
+  const inner = pathVolumeName('shop', './data/db')
   await p.deploy(db + service('dump', ['./data:/all']) + service('web', ['./data/www:/www']))
   t.same(mountsOf(p, 'db'), [`volume ${inner} at /db`])
   t.same(mountsOf(p, 'dump'), ['volume shop_path-data at /all', `volume ${inner} at /all/db`])
@@ -191,7 +191,7 @@ t.test('different paths never share a volume name', async t => {
     `./${'x'.repeat(90)}`,
     './данные',
   ]
-  const volumes = names.map(name => volumeName('shop', name))
+  const volumes = names.map(name => pathVolumeName('shop', name))
   t.equal(new Set(volumes).size, names.length)
   for (const volume of volumes) t.match(volume, /^shop_path(?:-[a-z0-9]+){0,4}$/)
 })

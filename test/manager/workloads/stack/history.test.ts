@@ -4,7 +4,7 @@
 import t, { type Test } from 'tap'
 import { Registry } from 'prom-client'
 import { loopDeps } from '../../../../manager/loops/loop.ts'
-import { stackReconciler } from '../../../../manager/workloads/stack/lifecycle/keeper.ts'
+import { stackReconciler } from '../../../../manager/workloads/stack/lifecycle/reconciler.ts'
 import { make } from '../../../../proto/codec.ts'
 import { StackChange, v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
