@@ -37,13 +37,13 @@ import { hooksOf, type PhaseHook, phaseJob } from './steps.ts'
 import { stepWords } from '../../../services/model/pre-start.ts'
 
 export interface RolloutChanges {
-  /** The updated service, or undefined if it is unchanged. */
+  /** Undefined if the service is unchanged. */
   readonly service: Service | undefined
   /** The job to create or rerun for a hook, if any. */
   readonly job: Service | undefined
   /** Hook tasks that have exceeded their timeout and must be stopped. */
   readonly stop: readonly Task[]
-  /** The time at which the next timeout expires, in Unix milliseconds. */
+  /** When the next timeout expires, in Unix ms. */
   readonly dueAtMs: number | undefined
 }
 

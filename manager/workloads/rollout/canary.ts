@@ -19,7 +19,7 @@ import { countsToStore, hasMoreServerErrors } from './responses.ts'
 import type { RolloutStep } from './machine.ts'
 import type { RolloutInput } from './input.ts'
 
-/** How often to poll for the connection counts. */
+/** How often to check whether the connection counts have arrived. */
 const COUNTING_MS = 200
 
 /**

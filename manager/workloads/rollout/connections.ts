@@ -21,7 +21,7 @@ const MARGIN = 0.05
 /** How many of the old tasks are queried. A larger sample would not change the measured rate. */
 const OTHERS_MAX = 50
 
-/** Queries the nodes for connection counts. Nodes that do not respond are left out. */
+/** Nodes that do not respond are left out. */
 export async function compareConnections(
   { rollout }: Service,
   tasks: readonly Task[],

@@ -1,4 +1,3 @@
-// Decides whether a failed update is rolled back or paused.
 import { type Service, type UpdateConfig, UpdateFailureAction } from '../../../proto/index.ts'
 import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { hasSameImage } from '../../../services/model/same-tasks.ts'

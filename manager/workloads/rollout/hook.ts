@@ -130,7 +130,7 @@ function hookSpec(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSp
 }
 
 /**
- * Returns the status of a hook's run. If the hook has timed out, `stop` lists the tasks to stop.
+ * If the hook has timed out, `stop` lists the tasks to stop.
  * @param obstacle why the run cannot end, if that is known
  */
 export function hookResult(

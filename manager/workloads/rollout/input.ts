@@ -15,7 +15,6 @@ export interface ServiceTasks {
 
 export interface RolloutInput extends ServiceTasks {
   readonly nodes: ReadonlyMap<string, Node>
-  /** Looks up another service by name. */
   readonly find: (name: string) => ServiceTasks | undefined
   /** Whether the other service's update is waiting for this service to recover. */
   readonly holdsUp?: (other: ServiceTasks) => boolean
@@ -28,6 +27,5 @@ export interface RolloutInput extends ServiceTasks {
   readonly connections?: ConnectionComparison | undefined
   /** HTTP responses of the canary tasks and the other tasks, if any have been counted. */
   readonly responses?: ResponseCounts | null | undefined
-  /** The leader's wall-clock time, in Unix milliseconds. */
   readonly nowMs: number
 }

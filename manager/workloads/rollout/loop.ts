@@ -213,7 +213,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
 }
 
 /**
- * Logs the result of a phased rollout and counts it in the metrics.
+ * Logs and counts the result of a rollout that has ended.
  * @param service the service immediately after a transition
  */
 export function countVerdict({ registry, log }: LoopDeps, service: Service): void {

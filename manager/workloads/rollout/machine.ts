@@ -31,7 +31,7 @@ export type RolloutStep =
       readonly kind: 'wait'
       readonly reason?: RolloutReason
       readonly canary?: Pick<Rollout, 'canarySlot' | 'canarySlots' | 'runningAtMs'>
-      /** The time at which the phase's timeout expires, in Unix milliseconds. */
+      /** When the phase's timeout expires, in Unix ms. */
       readonly dueAtMs?: number | undefined
     }
   /** The phase has succeeded. `reason`, if set, is the result to record in the history. */

@@ -20,7 +20,7 @@ const GROWTH = 1.2
 export type TaskResponses = ReadonlyMap<string, { readonly total: number; readonly errors: number }>
 
 /**
- * Sums each task's responses over all routes.
+ * Sums over all routes.
  * @param isLenient if true, a task's own 503 responses are not errors. A 0.5 agent does not report
  * them separately, so all of its 5xx responses remain errors
  */

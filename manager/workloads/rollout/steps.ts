@@ -25,7 +25,7 @@ export interface PhaseHook extends RolloutHook {
   readonly step?: PreStartStep
 }
 
-/** Returns the commands of a phase, in the order in which they run. */
+/** The commands run in this order. */
 export function hooksOf(spec: ServiceSpec | null, kind: HookKind): readonly PhaseHook[] {
   const steps = (kind === 'before' ? stepsOf(spec) : []).map(step => {
     const { command, timeoutMs, force } = step

@@ -17,11 +17,9 @@ import { recordRemarks, type StandingRemarks } from './pipeline/remarks.ts'
 import type { ApplyBackupSettings } from './data/backup-settings.ts'
 
 export interface StackDeployResult extends StackPlan, StandingRemarks {
-  /**
-   * IDs of all declared services, including unchanged ones, so that the client can wait for them.
-   */
+  /** The IDs of all declared services, even unchanged ones, for the client to wait for. */
   readonly services: readonly string[]
-  /** The revision number of the deploy, or 0 if no revision was recorded. */
+  /** 0 if no revision was recorded. */
   readonly revision: number
   readonly checkpoint?: CheckpointPlan
 }

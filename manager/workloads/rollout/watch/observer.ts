@@ -92,7 +92,7 @@ export class RevisionObserver {
     this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, groupOf, isWarm)
   }
 
-  /** Returns the fields of the watch that have to change. */
+  /** Returns the fields that have to change. */
   async observe(service: Service, watch: RevisionWatch): Promise<WatchEvidence> {
     const tasks = this.#tasksOf(service).filter(this.#isNew)
     const [failures, responses] = await Promise.all([

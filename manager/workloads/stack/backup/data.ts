@@ -47,7 +47,6 @@ export function backedUpData(tx: ReadTx, stack: Stack): StackBackupData {
   return { volumes, omitted }
 }
 
-/** Describes the data that is left out, except what the user has excluded. */
 export function omissionWarnings(
   stack: Stack,
   omitted: StackBackupData['omitted'],

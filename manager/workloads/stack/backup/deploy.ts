@@ -124,7 +124,7 @@ export function adviseStackBackup(
   plan.add({ kind: 'backup', name, details })
 }
 
-/** Returns the volumes that the service will write to, which need not exist yet. */
+/** The volumes need not exist yet. */
 function writtenData(
   tx: ReadTx,
   service: Service,

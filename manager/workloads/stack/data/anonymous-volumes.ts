@@ -64,10 +64,7 @@ export function keepAnonymousVolumes(
   return { services, warnings }
 }
 
-/**
- * Returns the spec without the shared volumes that match `isLeftOut`, except for those that the
- * stored service already mounts.
- */
+/** A volume that the stored service already shares is never left out. */
 function withoutSharedVolumes(
   spec: ServiceSpec,
   stored: Service | undefined,

@@ -137,7 +137,6 @@ export function volumesWithPolicy(tx: ReadTx, stack: string): readonly Volume[] 
   return tx.list('volume').filter(({ policyStack }) => policyStack === stack)
 }
 
-/** Returns the volumes that the stack manages or mounts. */
 export function volumesOfDeploy(
   tx: ReadTx,
   stack: string,
@@ -149,9 +148,7 @@ export function volumesOfDeploy(
     .filter(each => each.policyStack === stack || mounted.has(nameOf('volume', each)))
 }
 
-/**
- * Disables the declared schedules and failover. Existing backups can still be restored.
- */
+/** Disables the declared schedules and failover. Existing backups can still be restored. */
 export function endPolicy(tx: Tx, volume: Volume): Volume {
   const ended = mapBackups(volume, backup => (backup.manual ? backup : { ...backup, everyMs: 0 }))
   const after = { ...ended, failover: null, policyStack: '' }

@@ -94,7 +94,7 @@ export function dataWarnings(
   return [...new Set(changed), ...shared, ...missed, ...emptied]
 }
 
-/** Describes the anonymous volumes of a removed service that no other service mounts. */
+/** Describes the anonymous volumes that a removed service leaves behind. */
 export function leftAnonymousTexts(tx: ReadTx, { keptVolumes }: Service): readonly string[] {
   const left = leftVolumesText(tx, keptVolumes?.slots ?? [])
   if (left === '') return []

@@ -26,10 +26,7 @@ export function renewsVolumes(stored: Service, declared: DeclaredStack): boolean
   return declared.renewsVolumes === true && anonymousVolumeTargets(stored, declared).length > 0
 }
 
-/**
- * Sets `keptVolumes` on the deployed services, and adds warnings to the plan.
- * @param before the declared services as they were before the deploy, by ID
- */
+/** @param before the declared services as they were before the deploy, by ID */
 export function deployKeptVolumes(
   tx: Tx,
   declared: DeclaredStack,

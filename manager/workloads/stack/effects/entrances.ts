@@ -3,7 +3,7 @@ import type { Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { unheldBy } from '../model/holdings.ts'
 
-/** Maps the ID of each removed service to what its interruption's mark says, if it has one. */
+/** Returns the text of each service's interruption mark, by its ID. */
 export function closedEntranceTexts(
   removed: readonly Service[],
   remaining: readonly Service[],

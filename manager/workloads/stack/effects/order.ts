@@ -43,7 +43,6 @@ export function runningTasks(tx: ReadTx, { id }: Service): readonly Task[] {
   })
 }
 
-/** Returns the running tasks that the service's staged spec replaces. */
 export function outdatedTasks(tx: ReadTx, service: Service): readonly Task[] {
   // The staged spec gets its version at the commit, so only the content can be compared.
   return runningTasks(tx, service).filter(task =>

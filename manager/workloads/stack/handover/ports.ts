@@ -63,7 +63,6 @@ export function recordMovingPorts(
   }
 }
 
-/** Hands over those of the service's moving ports whose successor is ready. */
 export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
   const from = tx.get('service', id)
   if (!from) return

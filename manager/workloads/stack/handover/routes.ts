@@ -85,7 +85,6 @@ export function withMovedRoutes(
   return recordMovedRoutes(tx, [tx.resolve('service', id)], served, nowMs)
 }
 
-/** Hands over those of the service's moving routes whose successor is ready. */
 export function advanceMovedRoutes(tx: Tx, id: string, nowMs: number): void {
   const service = tx.get('service', id)
   if (service) storeMoves(tx, id, routeMoves(tx, [service]), nowMs)

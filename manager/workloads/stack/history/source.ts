@@ -28,7 +28,6 @@ export function recordSource(
   return [`stack ${name}: this deploy is too large to store its compose file as well`]
 }
 
-/** Deletes the versions of a stack's file, except those with the given IDs. */
 export function deleteSources(tx: Tx, name: string, kept: readonly string[] = []): void {
   for (const { id } of tx.byName('source', name)) if (!kept.includes(id)) tx.delete('source', id)
 }

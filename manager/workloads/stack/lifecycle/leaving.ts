@@ -24,7 +24,6 @@ export interface InUse {
   has(id: string): boolean
 }
 
-/** Collects the IDs that are in use, in a single pass over services, revisions and tasks. */
 export function inUse(tx: ReadTx): InUse {
   const ids = new Set<string>()
   for (const service of tx.list('service')) for (const id of referredBy(service)) ids.add(id)

@@ -76,7 +76,6 @@ export interface DeclaredStack {
   readonly renewsVolumes?: boolean
   /** The compose file that declares the stack, if the client sent it. */
   readonly source: ComposeSource | null
-  /** The resolved images. By default, no images are resolved. */
   readonly images?: ResolvedImages
   /**
    * Whether the specs come from an earlier revision. If so, they keep their images and skip the
@@ -91,9 +90,7 @@ export interface DeclaredStack {
   readonly declaresAtomic?: boolean
   /** The value of `x-skein.backup`. If unset, the deploy removes the destinations of earlier ones. */
   readonly backupSettings?: StackBackupSettings | undefined
-  /**
-   * Set for an atomic deploy. An automatic rollback runs with the permissions of this credential.
-   */
+  /** Set for an atomic deploy, whose automatic rollback has this credential's permissions. */
   readonly atomic?: { readonly credentialId: string }
   /** Unset for a rollback, which takes no checkpoint and keeps the stack's settings. */
   readonly checkpoint?: DeclaredCheckpoint
@@ -109,7 +106,6 @@ export interface DeclaredStack {
   readonly hidesValues?: boolean
   /** The current time in Unix ms, used as the start time of jobs. */
   readonly nowMs: number
-  /** The change message recorded with the services' new specs. */
   readonly message: string
   readonly author: string
 }

@@ -23,7 +23,7 @@ export function declaredNameOf(object: StackResource): string {
   return labelsOf(object)[SOURCE_LABEL] ?? nameOf(object)
 }
 
-/** Adds the stack label, which clients use to identify the stack that an object belongs to. */
+/** Adds the label by which clients find an object's stack. */
 export function labelled(
   annotations: Annotations | null,
   stack: string,

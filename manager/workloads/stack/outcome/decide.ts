@@ -86,15 +86,11 @@ export interface DeployOutcomeInput {
   readonly nodes: ReadonlyMap<string, Node>
   /** The number of the revision that a rollback would restore. */
   readonly target: number | undefined
-  /** Whether this is the stack's newest revision. */
   readonly isNewest: boolean
   readonly nowMs: number
 }
 
-/**
- * Computes the deploy's current outcome. If the result sets `restoredRevision`, the caller must
- * perform that rollback in the same transaction.
- */
+/** If the result sets `restoredRevision`, the caller must roll back in the same transaction. */
 export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   const { target } = input
   const { awaitedMigration: _awaited, unchanged: _unchanged, ...outcome } = input.outcome
@@ -252,11 +248,8 @@ function rolloutFailure(service: Service): RolloutReason | null {
   return pause ?? reason ?? updateReason
 }
 
-/**
- * Whether the service was added or removed, or its task spec, endpoint or routes changed, since
- * the deploy. Scaling is not considered a change.
- */
-export function differsFromDeploy({ deployedSpec, currentSpec }: StackService): boolean {
+/** Whether the service was added, removed or changed since the deploy. Scaling does not count. */
+function differsFromDeploy({ deployedSpec, currentSpec }: StackService): boolean {
   return !equal(
     [deployedSpec?.task, deployedSpec?.endpoint, deployedSpec?.routes],
     [currentSpec?.task, currentSpec?.endpoint, currentSpec?.routes],

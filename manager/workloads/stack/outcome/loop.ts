@@ -141,10 +141,7 @@ function openRevisions(tx: ReadTx): readonly Revision[] {
   })
 }
 
-/**
- * Whether the new outcome should be stored. A revision may be large, so while a deploy is
- * progressing normally, the revision is not rewritten each time a service finishes updating.
- */
+/** A revision may be large, so it is not rewritten each time that a service finishes updating. */
 function isWorthWriting(before: DeployOutcome, after: DeployOutcome): boolean {
   const isRoutine = [before, after].every(({ state }) => state === DeployState.DEPLOY_IN_PROGRESS)
   return isRoutine ? before.awaitedMigration !== after.awaitedMigration : !equal(before, after)

@@ -98,7 +98,6 @@ function isUsedOnOneNode(tx: ReadTx, stack: string, { path, nodeId }: PathLocati
   return users.length > 0 && tasks.every(task => [nodeId, ''].includes(task.nodeId))
 }
 
-/** Creates the volume for one of the adoptablePaths(). */
 export function adoptDirectory(
   tx: Tx,
   stack: string,

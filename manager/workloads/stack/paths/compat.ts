@@ -44,10 +44,7 @@ export const updatedWithoutRestart: typeof admitServiceUpdate = (tx, service, re
   return admitServiceUpdate(tx, service, requested, how)
 }
 
-/**
- * Preserves a mount's stored `bindCreateSource` flag, so that tasks are not replaced just because
- * the flag differs.
- */
+/** Keeps a mount's stored `bindCreateSource`, because a difference would replace the tasks. */
 export function withCreatedSources(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
   const container = spec.task?.container
   if (!spec.task || !container) return spec

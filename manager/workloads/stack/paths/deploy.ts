@@ -31,10 +31,7 @@ import { addTo } from '../../../../runtime/collections.ts'
 export interface DeployedPaths {
   readonly stack: string
   readonly specs: readonly ServiceSpec[]
-  /**
-   * The locations of the project paths. Each comes with the ID to assign if a volume is created for
-   * it.
-   */
+  /** `newId` is used if a volume is created for the path. */
   readonly locations: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly nowMs: number
   /** Runs once the project paths have their nodes, and before any other path is given one. */

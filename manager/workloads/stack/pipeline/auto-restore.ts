@@ -77,7 +77,7 @@ export function stageAutoRestores(
   )
 }
 
-/** The copy from before an earlier image is still complete if that image was never ready. */
+/** Whether an earlier attempt's copy is still current, because that image was never ready. */
 function hasCopy(service: Service): boolean {
   return isProtected(service) && (service.autoRestore?.stage ?? 0) >= Stage.FINISHING
 }
@@ -100,7 +100,7 @@ function qualifies(tx: ReadTx, stack: Stack, service: Service, plan: StackPlanBu
   return false
 }
 
-/** Without a check, a task can be reached as soon as it starts, so a copy would never be used. */
+/** Data is restored only if the new task was never ready. Without a check, it is ready at once. */
 function hasReadinessCheck(tx: ReadTx, service: Service): boolean {
   const [kind] = service.spec?.task?.container?.healthcheck?.test ?? []
   const tasks = tx.tasksOfService(service.id)

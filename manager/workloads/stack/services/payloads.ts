@@ -16,10 +16,7 @@ import { requireOwnedByStack } from '../model/ownership.ts'
 import { mapCertificateSecrets } from '../../../../services/routes/claims.ts'
 
 const DIGEST_LENGTH = 8
-/**
- * The declared name is truncated to this length. This leaves room for the digest suffix within the
- * length limit for secret names.
- */
+/** The declared name is cut to this length, so that it is still valid with the digest suffix. */
 const SOURCE_LENGTH = 55
 
 export type PayloadKind = 'secret' | 'config'
@@ -32,10 +29,7 @@ export interface DeployedPayload {
   readonly details: readonly string[]
 }
 
-/**
- * Reuses the stack's existing version of a secret or config if it has the declared content, and
- * otherwise creates a new version.
- */
+/** Creates a new version of a secret or config, unless an existing one has the same content. */
 export function deployPayload(
   tx: Tx,
   stack: string,
@@ -98,7 +92,6 @@ export function versionName(source: string, data: Uint8Array, key: string): stri
   return `${source.slice(0, SOURCE_LENGTH)}-${digest.slice(0, DIGEST_LENGTH)}`
 }
 
-/** Whether two specs have the same content, regardless of names and labels. */
 function sameContent(a: SecretSpec | ConfigSpec, b: SecretSpec | ConfigSpec): boolean {
   return equal({ ...a, annotations: null }, { ...b, annotations: null })
 }

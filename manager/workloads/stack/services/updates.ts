@@ -41,7 +41,6 @@ export class StackServiceUpdates {
     this.isReleased = releasedPorts(declared.services.map(({ spec }) => spec))
   }
 
-  /** Whether deploying the declared service would replace the stored service's tasks. */
   replaces(stored: Service, declared: DeclaredService): boolean {
     // Comparing with another stack's spec would let the caller test guesses of its hidden values.
     requireOwnedByStack(this.#declared.name, 'service', stored)
