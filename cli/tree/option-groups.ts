@@ -1,4 +1,4 @@
-// Orders a command's flags for the help and for docs/reference/commands.md. The most common flags
+// Orders a command's flags for the help and for docs/reference/commands/. The most common flags
 // come first, and long lists are divided into groups.
 import { Help, type HelpConfiguration, type Option } from 'commander'
 import { groupBy } from '../../runtime/collections.ts'

@@ -1,4 +1,4 @@
-// Formats the usage examples that appear in `--help` and in docs/reference/commands.md. Both the
+// Formats the usage examples that appear in `--help` and in docs/reference/commands/. Both the
 // CLI and the daemon use this module.
 import { ALERT_EXAMPLES } from './alert-examples.ts'
 import { CLUSTER_EXAMPLES } from './cluster-examples.ts'

@@ -1,16 +1,14 @@
 // Goal: no command takes a guessed subcommand for a file name.
 // Method: run each command in the generated reference whose first argument is a file.
-import { readFileSync } from 'node:fs'
+import { readFileSync, readdirSync } from 'node:fs'
 import t from 'tap'
 import { Exit } from '../../cli/failure.ts'
 import { realControl } from './real-control.ts'
 
 t.test('a word that looks like a subcommand is rejected in place of a file', async t => {
   const { skein } = await realControl(t)
-  const reference = readFileSync(
-    new URL('../../docs/reference/commands.md', import.meta.url),
-    'utf8',
-  )
+  const directory = new URL('../../docs/reference/commands/', import.meta.url)
+  const reference = readdirSync(directory).map(page => readFileSync(new URL(page, directory), 'utf8')).join('')
   const commands = [...reference.matchAll(/^#+ skein ([a-z -]+) \\?[[<](?:file|path|dir)/gm)].map(
     ([, command = '']) => command,
   )

@@ -1,10 +1,10 @@
-// Lists a command's flags for the reference, and refers to those that the page has already listed.
+// Lists a command's flags for the reference, and refers to those that it has already listed.
 import { Command, type Option } from 'commander'
 import { addListOptions } from '../../cli/commands/list-options.ts'
 import { addWaitOptions } from '../../cli/spec/options.ts'
 import { groupOptions } from '../../cli/tree/option-groups.ts'
 
-/** Flags that the page lists in one place. */
+/** Flags that the reference lists in one place. */
 export interface FlagSet {
   /** How other sections refer to the set, as Markdown. */
   readonly reference: string
@@ -12,17 +12,17 @@ export interface FlagSet {
 }
 
 export const LIST_FLAGS: FlagSet = {
-  reference: 'the [list flags](#list-flags)',
+  reference: 'the [list flags](../commands.md#list-flags)',
   options: addListOptions(new Command()).options,
 }
 export const WAIT_FLAGS: FlagSet = {
-  reference: 'the [wait flags](#wait-flags)',
+  reference: 'the [wait flags](../commands.md#wait-flags)',
   options: addWaitOptions(new Command()).options,
 }
 /** With fewer flags in common, a reference saves less than it costs the reader. */
 const SHARED_MIN = 3
 
-/** @param earlier the flags of the commands that precede this one on the page */
+/** @param earlier the flags of the commands that precede this one in the reference */
 export function flagsText(
   path: string,
   options: readonly Option[],

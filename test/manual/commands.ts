@@ -1,112 +1,50 @@
-// Generates docs/reference/commands.md from the CLI's command and flag declarations.
+// Generates the pages in docs/reference/commands/ from the CLI's command and flag declarations.
 import type { Command } from 'commander'
-import { EXIT_HELP } from '../../cli/failure.ts'
 import { TREE } from '../../cli/tree.ts'
 import { EXAMPLES } from '../../services/help/examples.ts'
 import { type BuiltCommand, builtCommands } from '../support/built-commands.ts'
-import { type FlagSet, flagList, flagsText, LIST_FLAGS, WAIT_FLAGS } from './command-flags.ts'
-import { table } from './table.ts'
+import { type FlagSet, flagsText } from './command-flags.ts'
 
-export async function commandsPage(): Promise<string> {
+/** The commands that share a page. */
+export interface CommandGroup {
+  /** The page's file name, without the extension. */
+  readonly name: string
+  readonly title: string
+  readonly summary: string
+}
+
+export const TOP_LEVEL: CommandGroup = {
+  name: 'top-level',
+  title: 'Top-level commands',
+  summary: 'these commands belong to no group',
+}
+export const GROUPS: readonly CommandGroup[] = TREE.filter(entry => 'children' in entry).map(
+  ({ name, summary }) => ({ name, title: `skein ${name}`, summary }),
+)
+
+export async function commandGroupPage(group: CommandGroup): Promise<string> {
   const commands = await builtCommands()
-  const single = commands.filter(({ path }) => !path.includes(' ') && path !== 'daemon')
-  const groups = TREE.filter(entry => 'children' in entry).map(({ name, summary }) => ({
-    heading: `## skein ${name}\n${capital(summary)}.`,
-    inside: commands.filter(({ path }) => path.startsWith(`${name} `)),
-  }))
-  const order = [...single, ...groups.flatMap(({ inside }) => inside)]
-  const section = (built: BuiltCommand): string =>
-    sectionOf(built, order.slice(0, order.indexOf(built)))
-  const sections = groups.map(({ heading, inside }) =>
-    [heading, ...inside.map(section)].join('\n\n'),
+  const order = [TOP_LEVEL, ...GROUPS].flatMap(each => commandsOf(each, commands))
+  const sections = commandsOf(group, commands).map(built =>
+    sectionOf(built, order.slice(0, order.indexOf(built))),
   )
-  return `# Command-line reference
+  return `# ${group.title}
 
-Add \`--help\` to any command to see its flags and examples. Where Docker has an equivalent command (\`docker swarm\`, \`docker node\`,
-\`docker service\` and \`docker stack\`), Skein uses the same flags and output. To enable completion of commands, flags and object names, run
-\`source <(skein completion bash)\`. Scripts for zsh and fish are also available. For the options of \`skein daemon\`, see
-[configuration.md](configuration.md).
-
-## Conventions
-- **Previews.** \`--dry-run\` shows what a command would do, and changes nothing.
-- **Waiting.** \`--timeout\` limits a wait. The command then exits with code 3, and the operation continues. \`rebalance\`,
-  \`network update\` and \`upgrade\` start each step themselves, so run them again for the remaining steps.
-  \`run --timeout\` stops its command instead.
-- **Cancelling.** If an operation can be cancelled, pass \`--cancel\` to the command that started it.
-- **Formats.** A \`--format\` value that the command does not list is a usage error. A Go template must contain \`{{\`.
-- **Names.** If a service name is mistyped or lacks its stack's prefix, the command fails and suggests a service that you may view.
-- **Aliases.** \`list\` is an alias of \`ls\`, and \`remove\` of \`rm\`. \`--plan\` is an alias of \`--dry-run\` in \`node drain\` and
-  \`rebalance\`, and \`upgrade --check\` of \`upgrade --dry-run --verify\`. \`volume move --cancel\` also cancels a restore.
-
-Where a command lists a flag that it also accepts by reference, its own description applies.
-
-### List flags
-${flagList(LIST_FLAGS.options)}
-
-### Wait flags
-${flagList(WAIT_FLAGS.options)}
-
-## Global flags
-Global flags must appear before the command name.
-
-${table(
-  ['flag', 'description'],
-  [
-    [
-      '`-H`, `--host <address>`',
-      'daemon to connect to: `unix://`, [`https://` or `ssh://`](../operations/remote.md) (default: the current context, or `unix:///run/skein/control.sock`)',
-    ],
-    [
-      '`-c`, `--context <name>`',
-      '[context](../operations/remote.md#contexts) to use instead of the current one',
-    ],
-    ['`--color <when>`', 'when to use colored output: `auto`, `always` or `never`'],
-    ['`--progress <mode>`', 'progress output: `auto`, `tty`, `plain` or `quiet`'],
-    ['`--debug`', 'print stack traces for errors'],
-  ],
-)}
-
-## Environment
-${table(
-  ['variable', 'description'],
-  [
-    ['`SKEIN_HOST`', 'default value for `--host`'],
-    ['`SKEIN_TOKEN`', 'API token for an `https://` address in `--host` or `SKEIN_HOST`'],
-    ['`SKEIN_CONTEXT`', 'default value for `--context`; ignored if `SKEIN_HOST` is set'],
-    [
-      '`SKEIN_CONFIG_DIR`',
-      'directory that stores contexts (default: `skein` in `$XDG_CONFIG_HOME` or `~/.config`, or in `%APPDATA%` on Windows)',
-    ],
-    ['`SKEIN_PROGRESS`', 'default value for `--progress`'],
-    ['`NO_COLOR`, `FORCE_COLOR`', 'disable or enable colored output'],
-    ['`COMPOSE_FILE`', 'Compose files to deploy if none are specified, separated by `:`'],
-    ['`COMPOSE_PROJECT_NAME`', 'stack name for `skein deploy`, unless `--name` is given'],
-    ['`COMPOSE_PROFILES`', 'Compose profiles to enable, equivalent to `--profile`'],
-    [
-      '`DOCKER_CONFIG`',
-      'directory that contains the `config.json` file with your registry credentials',
-    ],
-  ],
-)}
-
-## Exit codes
-${table(['code', 'meaning'], exitCodes())}
-
-## Top-level commands
-${single.map(section).join('\n\n')}
+${capital(group.summary)}. The [command-line reference](../commands.md) lists the other commands, the global flags and the exit codes.
 
 ${sections.join('\n\n')}
 `
 }
 
-function exitCodes(): string[][] {
-  return [...EXIT_HELP.matchAll(/^ {2}(\d+) +(.+)$/gm)].map(([, code = '', text = '']) => [
-    code,
-    text,
-  ])
+/** Leaves out `skein daemon`, whose options are in the configuration reference. */
+export function commandsOf(group: CommandGroup, commands: readonly BuiltCommand[]): readonly BuiltCommand[] {
+  return commands.filter(({ path }) => path !== 'daemon' && groupNameOf(path) === group.name)
 }
 
-/** @param earlier the commands that precede this one on the page */
+const groupNameOf = (path: string): string =>
+  path.includes(' ') ? path.slice(0, path.indexOf(' ')) : TOP_LEVEL.name
+
+/** @param earlier the commands that precede this one in the reference */
 function sectionOf(
   { path, entry, command }: BuiltCommand,
   earlier: readonly BuiltCommand[],
@@ -116,7 +54,7 @@ function sectionOf(
     aliases.length === 0 ? '' : ` Aliases: ${aliases.map(name => `\`${name}\``).join(', ')}.`
   const description = capital(command.description() || entry.summary).replace(/\.$/, '')
   const original = earlier.find(each => EXAMPLES[each.path] === EXAMPLES[path])
-  const heading = `### skein ${path}${argumentsOf(command)}`
+  const heading = `## skein ${path}${argumentsOf(command)}`
   if (original) return `${heading}\nThe same as ${linkTo(original)}.`
   const sets = earlier.map(
     (each): FlagSet => ({
@@ -139,11 +77,12 @@ const USUAL_ALIASES: Readonly<Record<string, string>> = { ls: 'list', rm: 'remov
 const visible = ({ options }: Command): Command['options'] =>
   options.filter(({ hidden }) => !hidden)
 
-function linkTo({ path, command }: BuiltCommand): string {
+/** @param directory the path from the linking page to the command pages */
+export function linkTo({ path, command }: BuiltCommand, directory = '', text = `skein ${path}`): string {
   const anchor = `skein ${path}${argumentsOf(command)}`
     .replaceAll(/[^\w -]/g, '')
     .replaceAll(' ', '-')
-  return `[\`skein ${path}\`](#${anchor.toLowerCase()})`
+  return `[\`${text}\`](${directory}${groupNameOf(path)}.md#${anchor.toLowerCase()})`
 }
 
 /** The commands whose simplest example says something that their description does not. */
@@ -176,4 +115,4 @@ function argumentsOf(command: Command): string {
     .join('')
 }
 
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)

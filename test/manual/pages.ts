@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
-import { commandsPage } from './commands.ts'
+import { commandIndexPage } from './command-index.ts'
+import { commandGroupPage, GROUPS, TOP_LEVEL } from './commands.ts'
 import { composePage } from './compose.ts'
 import { configurationPage } from './configuration.ts'
 import { dashboard } from './dashboard.ts'
@@ -9,7 +10,10 @@ import { waitsPage } from './waits.ts'
 
 /** The generated files, indexed by their path relative to docs/. */
 export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
-  'reference/commands.md': commandsPage,
+  'reference/commands.md': commandIndexPage,
+  ...Object.fromEntries(
+    [TOP_LEVEL, ...GROUPS].map(group => [`reference/commands/${group.name}.md`, () => commandGroupPage(group)]),
+  ),
   'reference/compose.md': composePage,
   'reference/configuration.md': configurationPage,
   'reference/limits.md': limitsPage,

@@ -14,6 +14,7 @@ import { builtCommands } from '../support/built-commands.ts'
 const root = resolve(import.meta.dirname, '../..')
 const pages = [...readdirSync(root).filter(file => file.endsWith('.md')), ...manualPages(root)]
 const read = (page: string): string => readFileSync(join(root, page), 'utf8')
+const sidebar = sidebarOf(read(INDEX), manualPages(root))
 
 /** The directory in docs/ for each section of the index. */
 const SECTIONS: Readonly<Record<string, string>> = {
@@ -30,7 +31,7 @@ const SECTIONS: Readonly<Record<string, string>> = {
 const CONTRIBUTOR_PAGE = /^docs\/(contributing|design|decisions)\//
 const UPGRADE_PAGE = 'docs/operations/upgrade.md'
 /** The command reference includes the help of `skein upgrade`. */
-const VERSION_PAGES = [UPGRADE_PAGE, 'docs/reference/commands.md']
+const VERSION_PAGES = [UPGRADE_PAGE, 'docs/reference/commands/top-level.md']
 /** Matches "before 0.4" or "an earlier release", but not "restic 0.14" or "0.3 s". */
 const OLDER_VERSION =
   /\b(?:skein|release|version|before|since|from|to|runs?|running|an?)\s+0\.\d\b(?![.\d]\d|\s+(?:m?s|%))|\b(?:earlier|older|previous)\s+(?:skein\s+)?releases?\b|\bupgraded\s+cluster|\bfinish\s+the\s+upgrade|\bupgrade\s+is\s+(?:not\s+)?finished/gi
@@ -43,6 +44,13 @@ for (const [name, page] of Object.entries(PAGES))
       'to regenerate it, run: npm run docs',
     )
   })
+
+t.test('every page of the command reference is generated', async t => {
+  t.same(
+    readdirSync(pagePath('reference/commands')).filter(file => !(`reference/commands/${file}` in PAGES)),
+    [],
+  )
+})
 
 t.test('links point to existing files and headings', async t => {
   const headings = (page: string): readonly string[] =>
@@ -60,7 +68,7 @@ t.test('links point to existing files and headings', async t => {
 })
 
 t.test(`${INDEX} lists every page`, async t => {
-  const listed = sidebarOf(read(INDEX)).flatMap(({ items }) => items.map(({ link }) => link))
+  const listed = sidebar.flatMap(({ items }) => items).flatMap(item => [item, ...(item.items ?? [])]).map(({ link }) => link)
   t.same(
     manualPages(root).filter(page => page !== INDEX && !listed.includes(`/${sitePath(page)}`)),
     [],
@@ -68,7 +76,7 @@ t.test(`${INDEX} lists every page`, async t => {
 })
 
 t.test('each page is in the directory of its section', async t => {
-  const misplaced = sidebarOf(read(INDEX)).flatMap(({ text, items }) =>
+  const misplaced = sidebar.flatMap(({ text, items }) =>
     items
       .map(({ link }) => link)
       .filter(link => !link.startsWith('/repository/') && dirname(link) !== `/${SECTIONS[text]}`),

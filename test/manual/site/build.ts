@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { INDEX, sidebarOf, siteSources } from './pages.ts'
+import { INDEX, manualPages, sidebarOf, siteSources } from './pages.ts'
 
 const ROOT = resolve(import.meta.dirname, '../../..')
 const SETTINGS = join(ROOT, 'docs/.vitepress')
@@ -37,7 +37,7 @@ export function buildSite(base: string): void {
     rmSync(join(WORK, stale), { recursive: true, force: true })
   for (const [path, content] of sources) write(join(WORK, 'pages', path), content)
   cpSync(SETTINGS, join(WORK, '.vitepress'), { recursive: true })
-  const sidebar = sidebarOf(readFileSync(join(ROOT, INDEX), 'utf8'))
+  const sidebar = sidebarOf(readFileSync(join(ROOT, INDEX), 'utf8'), manualPages(ROOT))
   write(join(WORK, '.vitepress/sidebar.json'), JSON.stringify(sidebar))
   const vitepress = join(WORK, 'node_modules/vitepress/bin/vitepress.js')
   run(process.execPath, [vitepress, 'build', '--outDir', SITE_DIRECTORY, '--base', base])

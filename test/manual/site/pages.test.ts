@@ -38,7 +38,7 @@ t.test('all broken links are reported', async t => {
 
 t.test('the sidebar has the first link of each list item in the index', async t => {
   const index = '# Manual\n[a](a.md)\n\n## Start\n- [B](b.md): see [c](c.md)\n- [D](../D.md)\n'
-  t.strictSame(sidebarOf(index), [
+  t.strictSame(sidebarOf(index, ['docs/b.md', 'docs/c.md']), [
     {
       text: 'Start',
       collapsed: false,
@@ -47,5 +47,12 @@ t.test('the sidebar has the first link of each list item in the index', async t 
         { text: 'D', link: '/repository/D.md' },
       ],
     },
+  ])
+})
+
+t.test('the sidebar nests the pages of a directory below the page with its name', async t => {
+  const [section] = sidebarOf('## Start\n- [B](b.md)\n', ['docs/b.md', 'docs/b/c.md', 'docs/d/e.md'])
+  t.strictSame(section?.items, [
+    { text: 'B', link: '/b.md', collapsed: true, items: [{ text: 'c', link: '/b/c.md' }] },
   ])
 })

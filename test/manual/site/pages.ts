@@ -1,7 +1,7 @@
 // Converts the repository's Markdown files to the pages of the static site. The site must work
 // without the repository, so every file or directory that a page links to becomes a page too.
 import { readFileSync, readdirSync, statSync } from 'node:fs'
-import { dirname, extname, join, relative } from 'node:path/posix'
+import { basename, dirname, extname, join, relative } from 'node:path/posix'
 
 export const INDEX = 'docs/README.md'
 
@@ -22,7 +22,14 @@ const LANGUAGES: Readonly<Record<string, string>> = {
 export interface SidebarSection {
   readonly text: string
   readonly collapsed: boolean
-  readonly items: readonly { readonly text: string; readonly link: string }[]
+  readonly items: readonly SidebarItem[]
+}
+
+export interface SidebarItem {
+  readonly text: string
+  readonly link: string
+  readonly collapsed?: boolean
+  readonly items?: readonly SidebarItem[]
 }
 
 /** Returns the paths of all Markdown files in docs/, relative to the repository. */
@@ -62,8 +69,11 @@ export function siteSources(root: string): ReadonlyMap<string, string | Buffer> 
   return sources
 }
 
-/** Returns a section for each heading of the index, with the first link of each list item. */
-export function sidebarOf(index: string): readonly SidebarSection[] {
+/**
+ * Returns a section for each heading of the index, with the first link of each list item.
+ * @param pages the manual's pages. Those in a directory `NAME/` are nested below the item `NAME.md`.
+ */
+export function sidebarOf(index: string, pages: readonly string[]): readonly SidebarSection[] {
   return index
     .split(/^## /m)
     .slice(1)
@@ -72,9 +82,18 @@ export function sidebarOf(index: string): readonly SidebarSection[] {
       // VitePress also expands the section of the current page.
       collapsed: position >= 2,
       items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\)/gm)].map(
-        ([, text = '', link = '']) => ({ text, link: `/${sitePath(join('docs', link))}` }),
+        ([, text = '', link = '']) => sidebarItem(text, join('docs', link), pages),
       ),
     }))
+}
+
+function sidebarItem(text: string, path: string, pages: readonly string[]): SidebarItem {
+  const link = `/${sitePath(path)}`
+  const items = pages
+    .filter(page => `${dirname(page)}.md` === path)
+    .toSorted()
+    .map(page => sidebarItem(basename(page, '.md'), page, pages))
+  return items.length === 0 ? { text, link } : { text, link, collapsed: true, items }
 }
 
 /** Maps a path in the repository to the path of its page or image in the site. */
