@@ -25,8 +25,7 @@ WantedBy=multi-user.target
 `
 
 const installing = new ManualPage('docs/start/install.md')
-// These hosts have no journal, and no logs of an earlier release to search.
-const page = new ManualPage('docs/operations/upgrade.md', ['Secrets in error messages'])
+const page = new ManualPage('docs/operations/upgrade.md')
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], line => t.comment(line))
 const packages = await builtPackages()
 const lab = await labFor(t, 'remote', 3)
