@@ -80,7 +80,8 @@ export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
 
 export function composePage(): string {
   const restricted = RESTRICTED_VALUES.map(({ value, result, reason }) => [value, result, reason])
-  const supported = Object.entries(PLACES).map(([place, keys]) => [
+  const standard = Object.entries(PLACES).filter(([place]) => !place.includes('x-skein'))
+  const supported = standard.map(([place, keys]) => [
     locationOf(place),
     Object.entries(keys)
       .flatMap(([key, { kind }]) => (kind === 'honoured' ? `\`${key}\`` : []))
@@ -104,6 +105,10 @@ Plan for shop
 
 As in \`docker compose\`, a deploy waits for a service's [dependencies](../workloads/rollouts.md#dependencies), and starts all other
 services concurrently. Bind mounts are [project files or data](../workloads/host-paths.md).
+
+## Skein's own keys
+Routes, backups, checkpoints, hooks and the other settings that Compose does not have go under \`x-skein\`.
+[The \`x-skein\` keys](compose/x-skein.md) explains each of them, with its default.
 
 ## Values and overrides
 Files are interpreted as in Docker Compose 5. They can be UTF-8 or UTF-16, with any line endings. There are
@@ -157,10 +162,6 @@ Services on the same network can reach each other by service name, \`container_n
 the same node as that container, starts after it, and is replaced together with it. Publish any ports on the other service. If there are
 several replicas, each one joins the container with the same slot number. Other containers can reach the pair by either service name.
 
-## Checkpoints
-The top-level \`x-skein.checkpoint\` is \`true\`, \`false\`, or a mapping with \`keep\` and \`exclude\`. It makes a deploy copy the stack's data
-first, so that you can [undo a release with its data](../workloads/checkpoints.md).
-
 ## Services that exit
 Unlike in \`docker compose\`, a service without \`restart:\` is restarted whenever it exits, even with code 0.
 
@@ -193,7 +194,7 @@ ${reasonTable('warned')}
 ${table(['value', 'result', 'reason'], restricted)}
 
 ### Supported keys
-The [restricted values](#restricted-values) are the exceptions to this table.
+The [restricted values](#restricted-values) are the exceptions to this table. The keys under \`x-skein\` have [their own page](compose/x-skein.md).
 
 ${table(['location', 'keys'], supported)}
 `
