@@ -8,7 +8,9 @@ import { realControl } from './real-control.ts'
 t.test('a word that looks like a subcommand is rejected in place of a file', async t => {
   const { skein } = await realControl(t)
   const directory = new URL('../../docs/reference/commands/', import.meta.url)
-  const reference = readdirSync(directory).map(page => readFileSync(new URL(page, directory), 'utf8')).join('')
+  const reference = readdirSync(directory)
+    .map(page => readFileSync(new URL(page, directory), 'utf8'))
+    .join('')
   const commands = [...reference.matchAll(/^#+ skein ([a-z -]+) \\?[[<](?:file|path|dir)/gm)].map(
     ([, command = '']) => command,
   )

@@ -18,7 +18,10 @@ Add \`--help\` to any command to see its flags and examples. Where Docker has an
 ## Top-level commands
 ${table(
   ['command', 'description'],
-  commandsOf(TOP_LEVEL, commands).map(built => [linkTo(built, 'commands/'), cell(capital(built.entry.summary))]),
+  commandsOf(TOP_LEVEL, commands).map(built => [
+    linkTo(built, 'commands/'),
+    cell(capital(built.entry.summary)),
+  ]),
 )}
 
 ## Command groups

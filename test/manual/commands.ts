@@ -37,7 +37,10 @@ ${sections.join('\n\n')}
 }
 
 /** Leaves out `skein daemon`, whose options are in the configuration reference. */
-export function commandsOf(group: CommandGroup, commands: readonly BuiltCommand[]): readonly BuiltCommand[] {
+export function commandsOf(
+  group: CommandGroup,
+  commands: readonly BuiltCommand[],
+): readonly BuiltCommand[] {
   return commands.filter(({ path }) => path !== 'daemon' && groupNameOf(path) === group.name)
 }
 
@@ -78,7 +81,11 @@ const visible = ({ options }: Command): Command['options'] =>
   options.filter(({ hidden }) => !hidden)
 
 /** @param directory the path from the linking page to the command pages */
-export function linkTo({ path, command }: BuiltCommand, directory = '', text = `skein ${path}`): string {
+export function linkTo(
+  { path, command }: BuiltCommand,
+  directory = '',
+  text = `skein ${path}`,
+): string {
   const anchor = `skein ${path}${argumentsOf(command)}`
     .replaceAll(/[^\w -]/g, '')
     .replaceAll(' ', '-')

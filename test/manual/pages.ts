@@ -12,7 +12,10 @@ import { waitsPage } from './waits.ts'
 export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'reference/commands.md': commandIndexPage,
   ...Object.fromEntries(
-    [TOP_LEVEL, ...GROUPS].map(group => [`reference/commands/${group.name}.md`, () => commandGroupPage(group)]),
+    [TOP_LEVEL, ...GROUPS].map(group => [
+      `reference/commands/${group.name}.md`,
+      () => commandGroupPage(group),
+    ]),
   ),
   'reference/compose.md': composePage,
   'reference/configuration.md': configurationPage,

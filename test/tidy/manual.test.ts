@@ -31,7 +31,12 @@ const SECTIONS: Readonly<Record<string, string>> = {
 const CONTRIBUTOR_PAGE = /^docs\/(contributing|design|decisions)\//
 const UPGRADE_PAGE = 'docs/operations/upgrade.md'
 /** The command reference includes the help of `skein upgrade`. */
-const VERSION_PAGES = [UPGRADE_PAGE, 'docs/operations/earlier-upgrades.md', 'docs/start/release-notes.md', 'docs/reference/commands/top-level.md']
+const VERSION_PAGES = [
+  UPGRADE_PAGE,
+  'docs/operations/earlier-upgrades.md',
+  'docs/start/release-notes.md',
+  'docs/reference/commands/top-level.md',
+]
 /** Matches "before 0.4" or "an earlier release", but not "restic 0.14" or "0.3 s". */
 const OLDER_VERSION =
   /\b(?:skein|release|version|before|since|from|to|runs?|running|an?)\s+0\.\d\b(?![.\d]\d|\s+(?:m?s|%))|\b(?:earlier|older|previous)\s+(?:skein\s+)?releases?\b|\bupgraded\s+cluster|\bfinish\s+the\s+upgrade|\bupgrade\s+is\s+(?:not\s+)?finished/gi
@@ -47,7 +52,9 @@ for (const [name, page] of Object.entries(PAGES))
 
 t.test('every page of the command reference is generated', async t => {
   t.same(
-    readdirSync(pagePath('reference/commands')).filter(file => !(`reference/commands/${file}` in PAGES)),
+    readdirSync(pagePath('reference/commands')).filter(
+      file => !(`reference/commands/${file}` in PAGES),
+    ),
     [],
   )
 })
@@ -68,7 +75,10 @@ t.test('links point to existing files and headings', async t => {
 })
 
 t.test(`${INDEX} lists every page`, async t => {
-  const listed = sidebar.flatMap(({ items }) => items).flatMap(item => [item, ...(item.items ?? [])]).map(({ link }) => link)
+  const listed = sidebar
+    .flatMap(({ items }) => items)
+    .flatMap(item => [item, ...(item.items ?? [])])
+    .map(({ link }) => link)
   t.same(
     manualPages(root).filter(page => page !== INDEX && !listed.includes(`/${sitePath(page)}`)),
     [],

@@ -15,7 +15,9 @@ function explainedKeys(page: string): readonly string[] {
     .slice(1)
     .flatMap(section => {
       const places = codeSpans(section.split('\n')[1] ?? '')
-      const keys = [...section.matchAll(/^\| (`[^|]+) \| \S[^|]+ \|/gm)].flatMap(([, cell = '']) => codeSpans(cell))
+      const keys = [...section.matchAll(/^\| (`[^|]+) \| \S[^|]+ \|/gm)].flatMap(([, cell = '']) =>
+        codeSpans(cell),
+      )
       return places.flatMap(place => keys.map(key => `${place}.${key}`))
     })
 }
@@ -30,7 +32,9 @@ function pathsOf(place: string): readonly string[] {
 t.test('the reference explains every x-skein key once, and no other', async t => {
   const accepted = Object.entries(PLACES)
     .filter(([place]) => place.includes('x-skein'))
-    .flatMap(([place, keys]) => pathsOf(place).flatMap(path => Object.keys(keys).map(key => `${path}.${key}`)))
+    .flatMap(([place, keys]) =>
+      pathsOf(place).flatMap(path => Object.keys(keys).map(key => `${path}.${key}`)),
+    )
   const explained = explainedKeys(readFileSync(pagePath('reference/compose/x-skein.md'), 'utf8'))
   t.ok(accepted.includes('services.NAME.x-skein.routes[].cors.max_age'), 'nested keys are compared')
   t.strictSame(explained.toSorted(), accepted.toSorted())

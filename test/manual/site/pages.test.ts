@@ -51,7 +51,11 @@ t.test('the sidebar has the first link of each list item in the index', async t 
 })
 
 t.test('the sidebar nests the pages of a directory below the page with its name', async t => {
-  const [section] = sidebarOf('## Start\n- [B](b.md)\n', ['docs/b.md', 'docs/b/c.md', 'docs/d/e.md'])
+  const [section] = sidebarOf('## Start\n- [B](b.md)\n', [
+    'docs/b.md',
+    'docs/b/c.md',
+    'docs/d/e.md',
+  ])
   t.strictSame(section?.items, [
     { text: 'B', link: '/b.md', collapsed: true, items: [{ text: 'c', link: '/b/c.md' }] },
   ])

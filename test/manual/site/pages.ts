@@ -81,8 +81,8 @@ export function sidebarOf(index: string, pages: readonly string[]): readonly Sid
       text: section.slice(0, section.indexOf('\n')),
       // VitePress also expands the section of the current page.
       collapsed: position >= 2,
-      items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\)/gm)].map(
-        ([, text = '', link = '']) => sidebarItem(text, join('docs', link), pages),
+      items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\)/gm)].map(([, text = '', link = '']) =>
+        sidebarItem(text, join('docs', link), pages),
       ),
     }))
 }
