@@ -47,7 +47,7 @@ const { values, positionals } = parseArgs({
     arch: { type: 'string', multiple: true },
     /** Use the existing dist/ instead of rebuilding it. */
     built: { type: 'boolean', default: false },
-    /** Skip compression, which makes packaging about five times faster. Intended for tests. */
+    /** Skip compression, which makes packaging about five times faster. */
     fast: { type: 'boolean', default: false },
   },
 })
