@@ -109,6 +109,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'etcd-replicas': '10.80.122',
   rabbitmq: '10.80.123',
   clustered: '10.80.124',
+  'new-addresses': '10.80.166',
   staging: '10.80.125',
   placement: '10.80.113',
   'sick-node': '10.80.231',
