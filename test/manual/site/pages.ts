@@ -71,7 +71,7 @@ export function siteSources(root: string): ReadonlyMap<string, string | Buffer> 
 
 /**
  * Returns a section for each heading of the index, with the first link of each list item.
- * @param pages the manual's pages. Those in a directory `NAME/` are nested below the item `NAME.md`.
+ * @param pages the manual's pages. Those in a directory `NAME/` are nested below `NAME.md`.
  */
 export function sidebarOf(index: string, pages: readonly string[]): readonly SidebarSection[] {
   return index
