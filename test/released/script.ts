@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { parse } from 'yaml'
 import { make } from '../../proto/codec.ts'
-import { MountType, TaskState, v1 } from '../../proto/index.ts'
+import { MountType, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { shellWords } from '../../services/format/shell-words.ts'
 import { observedState } from '../../services/model/task.ts'
 import { aCluster, type SimulatedCluster } from '../histories/cluster.ts'
@@ -19,6 +19,8 @@ export interface ScriptStep {
   /** The ID of a node that loses power. */
   readonly powerOff?: string
   readonly powerOn?: string
+  /** A value that the application stores in each of these volumes. */
+  readonly store?: Readonly<Record<string, string>>
   /** The command's arguments. Those that start with `./` are in the project directory. */
   readonly skein?: string
   /** Seconds that pass after the command. */
@@ -35,10 +37,15 @@ export interface ScriptStep {
   readonly runsOn?: Readonly<Record<string, readonly string[]>>
   /** The nodes that have data in each volume or host path. */
   readonly data?: Readonly<Record<string, readonly string[]>>
+  /** The value in each of these volumes. */
+  readonly holds?: Readonly<Record<string, string>>
+  /** All services that have a running task which did not run before this step. */
+  readonly restarts?: readonly string[]
 }
 
-const KEYS =
-  'write directories powerOff powerOn skein wait exit prints json runs runsOn data'.split(' ')
+const ACTION_KEYS = ['write', 'directories', 'powerOff', 'powerOn', 'store', 'skein', 'wait']
+const CHECK_KEYS = ['exit', 'prints', 'json', 'runs', 'runsOn', 'data', 'holds', 'restarts']
+const KEYS = [...ACTION_KEYS, ...CHECK_KEYS]
 /** Long enough for the managers to consider a node down, and to hear from one that returns. */
 const POWER_MS = 40 * SECOND
 
@@ -51,24 +58,37 @@ export function readScripts(path: string): Readonly<Record<string, readonly Scri
   return scripts
 }
 
-export async function runScript(t: Test, steps: readonly ScriptStep[]): Promise<void> {
+export async function runScript(
+  t: Test,
+  steps: readonly ScriptStep[],
+  setUp: (cluster: SimulatedCluster) => void = () => undefined,
+): Promise<void> {
   const cluster = await aCluster(t)
+  setUp(cluster)
   for (const [index, step] of steps.entries()) {
     const title = `step ${index + 1}${step.skein ? ` (skein ${step.skein})` : ''}`
+    const before = new Set(runningTasks(cluster).map(({ id }) => id))
     await prepare(cluster, step)
     if (step.skein) await runCommand(t, cluster, step, title)
     if (step.wait) await cluster.run(step.wait * SECOND)
     checkState(t, cluster, step, title)
+    if (step.restarts) {
+      const started = runningTasks(cluster).filter(({ id }) => !before.has(id))
+      const services = [...new Set(started.map(({ serviceName }) => serviceName))]
+      t.strictSame(services.toSorted(), step.restarts, `${title}: the services with new tasks`)
+    }
     if (!t.passing()) return
   }
 }
 
 async function prepare(cluster: SimulatedCluster, step: ScriptStep): Promise<void> {
-  const { write, directories = {}, powerOff, powerOn } = step
+  const { write, directories = {}, store = {}, powerOff, powerOn } = step
   if (write) cluster.write(write)
   for (const { id, disk } of cluster.nodes) {
     const source = directories[id]
     if (source) disk.mount(make(v1.Mount, { type: MountType.BIND, source }))
+    for (const [volume, value] of Object.entries(store))
+      if (disk.hasData(volume)) disk.contents.set(volume, value)
   }
   if (powerOff) {
     cluster.agent(powerOff).silent = true
@@ -97,12 +117,15 @@ async function runCommand(
   if (json) t.hasStrict(JSON.parse(output.slice(output.search(/^[[{]/m))), json, title, { output })
 }
 
+function runningTasks(cluster: SimulatedCluster): readonly Task[] {
+  return cluster.store
+    .view(tx => tx.list('task'))
+    .filter(task => observedState(task) === TaskState.RUNNING && !cluster.agent(task.nodeId).silent)
+}
+
 function checkState(t: Test, cluster: SimulatedCluster, step: ScriptStep, title: string): void {
   const tasksOf = (service: string) =>
-    cluster.store
-      .view(tx => tx.list('task'))
-      .filter(task => task.serviceName === service && observedState(task) === TaskState.RUNNING)
-      .filter(({ nodeId }) => !cluster.agent(nodeId).silent)
+    runningTasks(cluster).filter(({ serviceName }) => serviceName === service)
   for (const [service, expected] of Object.entries(step.runs ?? {})) {
     const images = tasksOf(service).map(({ spec }) => spec?.container?.image.split('@')[0] ?? '')
     t.strictSame(images.toSorted(), expected, `${title}: the images of ${service}`)
@@ -116,5 +139,9 @@ function checkState(t: Test, cluster: SimulatedCluster, step: ScriptStep, title:
       .filter(({ disk }) => disk.hasData(source) || disk.state(source) === 'directory')
       .map(({ id }) => id)
     t.strictSame(nodeIds, expected, `${title}: the data in ${source}`)
+  }
+  for (const [volume, expected] of Object.entries(step.holds ?? {})) {
+    const values = cluster.nodes.flatMap(({ disk }) => disk.contents.get(volume) ?? [])
+    t.strictSame(values, [expected], `${title}: the value in ${volume}`)
   }
 }
