@@ -39,7 +39,7 @@ const ROW_OF_LOOP: Readonly<Record<string, string>> = {
   'git-statuses': 'Deploys a commit',
   'group-health': 'Leaves an unhealthy member',
   'kept-volumes': 'Holds back new tasks',
-  'node-enforcer': "Abandons a node's replaced tasks",
+  'node-enforcer': "Stops waiting for a node's replaced tasks",
   'one-offs': 'Stops a `skein run` command',
   orchestrator: 'Replaces a task',
   reaper: "Removes a replica's oldest stopped task",
