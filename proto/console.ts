@@ -172,6 +172,11 @@ export interface PastRevision {
   readonly changes: readonly string[]
   /** The changes that would result from rolling back from the latest revision to this one. */
   readonly back: readonly string[]
+  /**
+   * Set on the revision that a service rolls back to by default. These are the changes of that
+   * rollback, which may keep the current replica count.
+   */
+  readonly backByDefault?: readonly string[]
 }
 
 /**

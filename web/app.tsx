@@ -35,11 +35,11 @@ const TaskPage = lazy(() => import('./screens/services/task.tsx').then(screen =>
 const Stacks = lazy(() => import('./screens/stacks/stacks.tsx').then(screen => screen.Stacks))
 const StackPage = lazy(() => import('./screens/stacks/stack.tsx').then(screen => screen.StackPage))
 const Editor = lazy(() => import('./screens/stacks/editor.tsx').then(screen => screen.Editor))
-const DomainsPage = lazy(() =>
-  import('./screens/domains/domains.tsx').then(screen => screen.DomainsPage),
+const RoutesPage = lazy(() =>
+  import('./screens/routes/routes.tsx').then(screen => screen.RoutesPage),
 )
 const RequestsPage = lazy(() =>
-  import('./screens/domains/requests.tsx').then(screen => screen.RequestsPage),
+  import('./screens/routes/requests.tsx').then(screen => screen.RequestsPage),
 )
 const Logs = lazy(() => import('./screens/logs/logs.tsx').then(screen => screen.Logs))
 const Containers = lazy(() =>
@@ -124,9 +124,8 @@ function Pages() {
       </Route>
       <Route path="/stacks/:name/edit">{({ name }) => <Editor key={name} stack={name} />}</Route>
       <Route path="/stacks/:name">{({ name }) => <StackPage key={name} name={name} />}</Route>
-      <Route path="/domains" component={DomainsPage} />
-      <Route path="/domains/requests" component={RequestsPage} />
-      <Route path="/routes" component={DomainsPage} />
+      <Route path="/routes" component={RoutesPage} />
+      <Route path="/routes/requests" component={RequestsPage} />
       <Route path="/logs">
         <Logs />
       </Route>

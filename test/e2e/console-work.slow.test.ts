@@ -80,15 +80,16 @@ step('creates an application by form, and fixes its missing variable', async t =
   await admin.fill({ Value: 'redis://db:6379' })
   await admin.press('Save changes')
   await admin.sees('1 of 1 running')
+  await admin.follow('Settings')
   await admin.sees('QUEUE_URL=')
   t.notMatch(await admin.page.getByRole('main').innerText(), 'redis://db', 'the value is masked')
   await admin.follow('Logs')
   await admin.sees('PONG')
 })
 
-step('gives the application a domain', async () => {
-  await admin.open('Domains')
-  await admin.press('Add domain')
+step('gives the application a route', async () => {
+  await admin.open('Routes')
+  await admin.press('Add route')
   await admin.dialog.getByLabel('Service').selectOption({ label: 'shop_app' })
   await admin.fill({ 'Host name': 'shop.test', 'Container port': '80' }, admin.dialog)
   await admin.confirm('Add')
@@ -174,7 +175,7 @@ step('a limited role can change its own stack, and nothing else', async t => {
   await bob.press('Create service')
   await bob.heading('shop_cache')
 
-  await bob.open('Domains')
+  await bob.open('Routes')
   await bob.sees('shop.test')
   await bob.open('Backups')
   await bob.sees('Succeeded', bob.row('shop_data'))

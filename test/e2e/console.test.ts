@@ -81,7 +81,7 @@ t.test('logs and a shell work for a task on a worker', async () => {
 })
 
 t.test('the service page charts the resource usage of its tasks', async t => {
-  await go('/services/demo_clock')
+  await go('/services/demo_clock?tab=usage')
   const memory = page.getByRole('figure', { name: 'Memory over the last hour' })
   await memory
     .locator('b')

@@ -1,18 +1,11 @@
 // Goal: a user takes a checkpoint, and undoes a failed release with its data, in the console.
 // Method: drive Chromium against the real leader and simulated nodes.
-import { Registry } from 'prom-client'
 import t from 'tap'
-import { consoleSite } from '../../daemon/api/console/site.ts'
-import { ok } from '../../daemon/api/http/response.ts'
-import { controlHandlers } from '../../manager/api/control.ts'
 import { TaskState } from '../../proto/index.ts'
-import { systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { silentLog } from '../../runtime/log.ts'
 import { SimulatedCluster } from '../histories/cluster.ts'
-import { documents } from '../support/documents.ts'
 import { browserFor, watchedPage } from './browser.ts'
-import { servedHost } from './served.ts'
+import { servedSimulation } from './served-simulation.ts'
 
 const fileOf = (version: number): string => `x-skein: { checkpoint: true }
 services: { db: { image: "store:${version}", volumes: ["db:/db"] } }
@@ -29,38 +22,7 @@ node.onReport = (task, state) => {
     cluster.clock.after(500, () => node.report(task, TaskState.FAILED))
 }
 
-const handlers = controlHandlers({
-  ...cluster.deps,
-  registry: new Registry(),
-  nodeId: () => node.id,
-  openStream: (nodeId, request) => cluster.dispatcher.openStream(nodeId, request),
-}) as unknown as Record<string, (...args: readonly unknown[]) => never>
-const site = consoleSite({
-  documents,
-  registry: new Registry(),
-  clock: systemClock,
-  log: silentLog,
-  calls: {
-    precheck: () => undefined,
-    unary: async (_service, method, request, caller) => handlers[method]?.(request, caller),
-    stream: (_service, method, request, outlet, caller) =>
-      handlers[method]?.(request, outlet, caller),
-    docker: async () => ok({}),
-  },
-})
-let isRunning = true
-const running = (async () => {
-  while (isRunning) await Promise.all([cluster.run(200), new Promise(done => setTimeout(done, 50))])
-})()
-const host = await servedHost(t, {
-  site,
-  async stop() {
-    isRunning = false
-    site.close()
-    await running
-    await cluster.close()
-  },
-})
+const host = await servedSimulation(t, cluster)
 const { page, faults } = await watchedPage(await browserFor(t), [host])
 const dialog = page.getByRole('dialog')
 const table = (name: string) => page.getByRole('table', { name })

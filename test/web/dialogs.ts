@@ -9,7 +9,7 @@ import { pagesOf } from './pages.ts'
 
 const HOUR_MS = 3_600_000
 /** The labels of the buttons that open a dialog. Links to forms have similar labels. */
-const OPENER = /…$|^(Create \w+|Add (domain|channel)|Pull image)$/
+const OPENER = /…$|^(Create \w+|Add (route|channel)|Pull image)$/
 
 /** The steps that lead from a freshly loaded page to a dialog. */
 export type Steps = (user: ConsoleUser) => Promise<void>

@@ -147,7 +147,8 @@ t.test('keyboard shortcuts work, and Ctrl+K also works in text fields', async t 
     ['/shell/service/shop_api', 'Connected'],
   ] as const) {
     await page.goto(`http://${host}/#${path}`)
-    if (path.startsWith('/stacks')) await page.getByRole('button', { name: 'Reveal file' }).click()
+    if (path.startsWith('/stacks'))
+      await page.getByRole('button', { name: 'Reveal and edit' }).click()
     await page.getByRole('main').getByText(text).first().waitFor()
     if (path.startsWith('/shell')) await page.locator('.xterm-rows').getByText('root@web').waitFor()
     await page.keyboard.press('Control+k')

@@ -7,7 +7,7 @@ import { attentionFirst } from '../../web/model/attention.ts'
 import { isBadNews } from '../../web/model/event-groups.ts'
 import { fullnessOf } from '../../web/model/node-fullness.ts'
 import { problemHref } from '../../web/model/problems.ts'
-import { domainStates, tallyOf } from '../../web/model/tally.ts'
+import { routeStates, tallyOf } from '../../web/model/tally.ts'
 import { aNode } from '../manager/world.ts'
 
 t.test('a tile shows the most severe state', async t => {
@@ -19,7 +19,7 @@ t.test('a tile shows the most severe state', async t => {
   t.match(tallyOf(['waiting', 'failed'], ''), { look: 'failed', text: '2 need attention' })
 })
 
-t.test('a domain counts once, and needs attention only if a problem is listed', async t => {
+t.test('a route needs attention only if a problem is listed', async t => {
   const route = (id: string, state: string) => ({ id, host: id.charAt(0), state })
   const routes = [
     route('a', 'serving'),
@@ -32,14 +32,14 @@ t.test('a domain counts once, and needs attention only if a problem is listed', 
     { code: 'route-failing', severity: 'critical', kind: 'route', id: 'a/api' },
     { code: 'certificate-expiring', severity: 'warning', kind: 'certificate', id: 'c' },
   ]
-  t.same(domainStates(routes, problems), ['failed', 'running', 'waiting', 'off'])
+  t.same(routeStates(routes, problems), ['running', 'failed', 'running', 'waiting', 'off'])
 })
 
 t.test('a problem links to the page of its object', async t => {
   const href = (kind: string, code = '') => problemHref(make(v1.Problem, { kind, code, id: 'x' }))
   t.same(
     [href('container'), href('route'), href('volume'), href('cluster', 'backup-failed')],
-    ['#/containers/x', '#/domains', '#/volumes', '#/backups'],
+    ['#/containers/x', '#/routes', '#/volumes', '#/backups'],
   )
 })
 

@@ -50,7 +50,7 @@ t.test('empty pages explain their purpose and how to create the first object', a
     ['/map', 'which tasks run on each node', 'skein deploy compose.yml'],
     ['/services', 'A service keeps its tasks running', 'skein deploy compose.yml'],
     ['/stacks', 'A stack is the set of services', 'skein deploy compose.yml'],
-    ['/domains', 'A route sends', 'skein service update --route-add shop.example.com SERVICE'],
+    ['/routes', 'A route sends', 'skein service update --route-add shop.example.com SERVICE'],
     ['/logs', 'shows service logs', 'skein deploy compose.yml'],
     ['/networks', 'can reach each other by name', 'skein network create NAME'],
     ['/volumes', 'A volume preserves data', 'skein volume create NAME'],

@@ -202,8 +202,8 @@ t.test('a changed row keeps its other options, and values stay masked or hidden'
   t.notMatch(shellLine([command], false), 's3cret')
   t.same(describeEdit(edit, false), [
     'Add variable NEW=••••••••',
-    'Remove domain a.test to port 80',
-    'Add domain b.test to port 80',
+    'Remove route a.test to port 80',
+    'Add route b.test to port 80',
   ])
 })
 

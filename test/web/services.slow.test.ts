@@ -64,14 +64,19 @@ t.test('problems are fixed with buttons', async t => {
   )
 
   await page.goto(`http://${host}/#/services/app_web`)
-  await page.getByRole('table', { name: 'Revisions' }).waitFor()
+  await page.getByRole('table', { name: 'Tasks' }).waitFor()
   t.same(await page.locator('.port-links a').allTextContents(), ['8080 → 80'])
+  await page.getByRole('link', { name: 'Revisions' }).click()
+  await page.getByRole('table', { name: 'Revisions' }).waitFor()
   t.notMatch(await page.content(), /(first|second)-secret/)
   await page
     .getByRole('table', { name: 'Revisions' })
     .getByRole('button', { name: 'Reveal values' })
     .click()
   await page.getByText('PASSWORD=first-secret → PASSWORD=second-secret').waitFor()
+  await page.getByRole('link', { name: 'Settings' }).click()
+  await page.getByRole('heading', { name: 'Environment' }).waitFor()
+  t.notMatch(await page.content(), /(first|second)-secret/)
   await page.getByRole('button', { name: 'Reveal values' }).click()
   await page.getByText('PASSWORD=second-secret', { exact: true }).waitFor()
 

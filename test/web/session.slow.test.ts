@@ -49,17 +49,17 @@ async function expire(next: string): Promise<string> {
   return html
 }
 
-t.test('a stored file is hidden until revealed, and its edit survives a login', async t => {
+t.test('a stored file is masked until revealed, and its edit survives a login', async t => {
   await page.goto(`http://${host}/#/stacks/note/edit`)
-  await user.sees('This file is hidden')
+  await user.sees('Environment values are masked')
   t.notMatch(await page.content(), 'hunter2')
-  await user.press('Reveal file')
+  await user.press('Reveal and edit')
   await user.sees('hunter2')
   await page.getByRole('textbox', { name: 'Compose file' }).focus()
   await page.keyboard.insertText('# my edit\n')
   await page.getByText('# my edit').waitFor()
   t.notMatch(await expire('anna'), /my edit|hunter2/)
-  await user.press('Reveal file')
+  await user.press('Reveal and edit')
   await user.sees('# my edit')
   await page.getByRole('link', { name: 'Services', exact: true }).click()
   await user.press('Discard changes')

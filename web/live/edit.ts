@@ -44,11 +44,6 @@ export function setRoutes(
   return update(service, spec => ({ ...spec, routes }) as ServiceSpec)
 }
 
-export async function rollBack({ id, meta }: ConsoleServiceRow): Promise<void> {
-  const specVersion = meta?.specVersion ?? 0
-  await control.updateService({ id, specVersion, rollback: true })
-}
-
 export async function changeNode(
   node: Node,
   edit: (spec: NodeSpec) => Partial<NodeSpec>,

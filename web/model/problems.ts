@@ -13,6 +13,6 @@ export function problemHref({ code, kind, id, name }: Problem): string {
   if (kind === 'cluster' || code === 'manager-unreachable') return '#/managers'
   if (kind === 'link' || kind === 'stack') return `#/stacks/${name}`
   if (kind === 'channel') return '#/alerts'
-  if (kind === 'route' || kind === 'certificate') return '#/domains'
+  if (kind === 'route' || kind === 'certificate') return '#/routes'
   return kind === 'network' || kind === 'volume' ? `#/${kind}s` : `#/${kind}s/${id}`
 }

@@ -84,7 +84,7 @@ function canaryLeft({ reason, runningAtMs }: Rollout, waitsFor: string, nowMs: n
 
 /**
  * Returns the phases of a failed rollout. The last entry is the failure: either the phase that
- * caused the revert or the final hook.
+ * caused the rollback or the final hook.
  */
 function endedPhases({ passed, verdict, reason, message }: Rollout): readonly Phase[] {
   const failure = reason?.code === RolloutCode.REVERT_REQUESTED ? '' : reasonText(reason)

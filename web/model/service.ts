@@ -143,7 +143,7 @@ function summarizeService(
   if (wanted === 0) return statusSummary('off', 'scaled to 0')
   if (running < wanted) return statusSummary('starting', `${wanted - running} missing`)
   if (rollout?.verdict === RolloutVerdict.ROLLOUT_REVERTED)
-    return statusSummary('running', 'last revision reverted')
+    return statusSummary('running', 'last update rolled back')
   if (isRollback(service))
     return statusSummary('running', 'rolled back', service.updateStatus?.message)
   return statusSummary('running', 'running')

@@ -1,6 +1,5 @@
 // Summarizes the states of many objects in a few words.
 import type { Problem, RouteStatus } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { type DisplayState, needsAttention } from './display-state.ts'
 import { problemLook } from './problems.ts'
 
@@ -29,15 +28,16 @@ export function tallyOf(states: readonly DisplayState[], healthy: string): Tally
   return { total, look: 'running', text: `${running === total ? 'all' : running} ${healthy}` }
 }
 
-/** Returns one state per host name. A domain needs attention only if the overview lists a problem. */
-export function domainStates(
+/** Returns one state per route. A route needs attention only if the overview lists a problem. */
+export function routeStates(
   routes: readonly Pick<RouteStatus, 'id' | 'host' | 'state'>[],
   problems: readonly Pick<Problem, 'code' | 'severity' | 'kind' | 'id'>[],
 ): readonly DisplayState[] {
   const looks = new Map(problems.map(each => [`${each.kind} ${each.id}`, problemLook(each)]))
-  return [...groupBy(routes, ({ host }) => host)].map(([host, own]) => {
-    const keys = [...own.map(({ id }) => `route ${id}`), `certificate ${host}`]
-    const isServed = own.some(({ state }) => state === 'serving')
-    return keys.map(key => looks.get(key)).find(Boolean) ?? (isServed ? 'running' : 'off')
-  })
+  return routes.map(
+    ({ id, host, state }) =>
+      looks.get(`route ${id}`) ??
+      looks.get(`certificate ${host}`) ??
+      (state === 'serving' ? 'running' : 'off'),
+  )
 }

@@ -29,6 +29,18 @@ export interface ActionProps {
 }
 
 export function Action(props: ActionProps) {
+  return <DialogButton {...props} dialog={close => <ConfirmDialog {...props} close={close} />} />
+}
+
+type DialogButtonProps = Pick<
+  ActionProps,
+  'label' | 'icon' | 'isPrimary' | 'isDangerous' | 'disabled'
+> & {
+  /** Mounted only while it is open, so that it loads its data when the user asks for it. */
+  readonly dialog: (close: () => void) => ComponentChildren
+}
+
+export function DialogButton(props: DialogButtonProps) {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
@@ -41,7 +53,7 @@ export function Action(props: ActionProps) {
       >
         {props.label}
       </Button>
-      {isOpen && <ConfirmDialog {...props} close={() => setOpen(false)} />}
+      {isOpen && props.dialog(() => setOpen(false))}
     </>
   )
 }

@@ -2,8 +2,8 @@
 import { Menu, Search as SearchIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { useHashLocation } from 'wouter-preact/use-hash-location'
 import { nameOf } from '../../services/model/object-names.ts'
+import { usePath } from '../live/location.ts'
 import { logOut, currentUser } from '../live/session.ts'
 import { cluster, isLoaded, connection, now, problemCount, version } from '../live/store.ts'
 import { span } from '../model/time.ts'
@@ -19,7 +19,7 @@ const otherManagers = () => import('./other-managers.tsx').then(part => part.Oth
 const OtherManagers = lazy(otherManagers, null)
 
 export function Frame({ children }: { readonly children: ComponentChildren }) {
-  const [place] = useHashLocation()
+  const [place] = usePath()
   const [isMenuOpen, setMenuOpen] = useState(false)
   const [dialog, setDialog] = useState<'keys' | 'search'>()
   // Close only this dialog, because another may have been opened since.

@@ -41,7 +41,7 @@ export const NAVIGATION: readonly (readonly [heading: string, links: readonly Na
         ['Containers', '/containers', 'k', Container],
         ['Services', '/services', 's', Boxes],
         ['Stacks', '/stacks', 't', Layers],
-        ['Domains', '/domains', 'u', Globe],
+        ['Routes', '/routes', 'u', Globe],
         ['Logs', '/logs', 'l', ScrollText],
       ],
     ],

@@ -1,9 +1,11 @@
 import { useState } from 'preact/hooks'
 import type { Problem } from '../../proto/index.ts'
 import { type ProblemLine, problemKey, problemLines } from '../../services/status/lines.ts'
+import { tables } from '../live/store.ts'
 import { eventsPath } from '../model/moment.ts'
 import { problemHref, problemLook } from '../model/problems.ts'
 import { clock } from '../model/time.ts'
+import { volumeTitle } from '../model/volume-title.ts'
 import { lazy } from './lazy.tsx'
 import { Shape } from './shape.tsx'
 import './problems.css'
@@ -13,6 +15,11 @@ const ProblemFixes = lazy(() => import('./problem-fixes.tsx').then(part => part.
 /** The number of problems that are listed until the user asks for all of them. */
 const FIRST_PROBLEMS = 8
 
+function subjectOf({ kind, id, name }: Problem): string {
+  const volume = kind === 'volume' && tables.volume.value.get(id)
+  return volume ? volumeTitle(volume, tables.service.value.values()) : name
+}
+
 /** @param hasFixes whether to look up fixes, which takes a request for each problem */
 function ProblemItem({
   problem,
@@ -21,7 +28,7 @@ function ProblemItem({
   readonly problem: ProblemLine
   readonly hasFixes: boolean
 }) {
-  const { name, message, output, remedy, sinceMs, effects } = problem
+  const { message, output, remedy, sinceMs, effects } = problem
   const look = problemLook(problem)
   return (
     <li>
@@ -29,7 +36,7 @@ function ProblemItem({
         <Shape look={look} />
       </span>
       <p>
-        <a href={problemHref(problem)}>{name}</a> {message}
+        <a href={problemHref(problem)}>{subjectOf(problem)}</a> {message}
         {output.length > 0 && <samp>{output.join('\n')}</samp>}
         {effects.length > 0 && (
           <small>
@@ -38,7 +45,7 @@ function ProblemItem({
               <span key={problemKey(each)}>
                 {at > 0 ? ', ' : ' '}
                 <a href={problemHref(each)} title={each.message}>
-                  {each.name}
+                  {subjectOf(each)}
                 </a>
               </span>
             ))}
@@ -52,7 +59,14 @@ function ProblemItem({
   )
 }
 
-export function ProblemList({ all }: { readonly all: readonly Problem[] }) {
+/** @param hasFixes false on a page that offers the fixes itself */
+export function ProblemList({
+  all,
+  hasFixes = true,
+}: {
+  readonly all: readonly Problem[]
+  readonly hasFixes?: boolean
+}) {
   const [isExpanded, setExpanded] = useState(false)
   const lines = problemLines(all)
   const shown = isExpanded ? lines : lines.slice(0, FIRST_PROBLEMS)
@@ -60,7 +74,11 @@ export function ProblemList({ all }: { readonly all: readonly Problem[] }) {
     <div class="card problems">
       <ul aria-label="Problems">
         {shown.map((problem, at) => (
-          <ProblemItem key={problemKey(problem)} problem={problem} hasFixes={at < FIRST_PROBLEMS} />
+          <ProblemItem
+            key={problemKey(problem)}
+            problem={problem}
+            hasFixes={hasFixes && at < FIRST_PROBLEMS}
+          />
         ))}
       </ul>
       {lines.length > FIRST_PROBLEMS && (

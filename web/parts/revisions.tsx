@@ -1,15 +1,14 @@
 // The revision history of a service or stack, with authors, messages and rollback actions.
 import { useEffect } from 'preact/hooks'
 import type { PastRevision } from '../../proto/console.ts'
-import { shellQuote } from '../../runtime/text.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { control, get } from '../live/call.ts'
+import { get } from '../live/call.ts'
 import { useCall } from '../live/query.ts'
 import { may } from '../live/permissions.ts'
-import { services } from '../live/store.ts'
-import { Action } from './action.tsx'
+import { tables } from '../live/store.ts'
+import { DialogButton } from './action.tsx'
 import { Changes } from './changes.tsx'
-import { DeployNotice } from './deploy-notice.tsx'
+import { ServiceRollbackDialog } from './roll-back.tsx'
 import { Section } from './section.tsx'
 import { actionsColumn, type Column, Table } from './table.tsx'
 import { Moment } from './time.tsx'
@@ -50,7 +49,8 @@ export function Revisions(props: RevisionsProps) {
     const timer = revisions[0]?.isOpen ? setTimeout(run, OPEN_MS) : undefined
     return () => clearTimeout(timer)
   }, [revisions])
-  if (revisions.length < 2) return null
+  // A service's revisions have a tab of their own, which must not be empty.
+  if (revisions.length < (of === 'stack' ? 2 : 1)) return null
   const present = revisions[0]?.number
   return (
     <Section title="Revisions">
@@ -97,53 +97,25 @@ const COLUMNS: readonly Column<PastRevision>[] = [
 
 function rollbackColumn(props: RevisionsProps, present: number | undefined): Column<PastRevision> {
   return actionsColumn(
-    revision => revision.number !== present && <RollBackTo {...props} revision={revision} />,
+    ({ number }) => number !== present && <RollBackTo {...props} revision={number} />,
   )
 }
 
-function RollBackTo(props: RevisionsProps & { readonly revision: PastRevision }) {
-  const { of, id, name, checkpoints: list } = props
-  const { number, back } = props.revision
-  const changes = (
-    <>
-      {back.length === 0 ? (
-        <p>This revision is identical to the current one.</p>
-      ) : (
-        <>
-          <p>The rollback uses that revision’s secrets and configs, and makes these changes:</p>
-          <Changes changes={back} isOpen />
-        </>
-      )}
-      <DeployNotice
-        objects={services.value.filter(view => view.id === id).map(view => view.service)}
-      />
-    </>
-  )
-  const checkpoint = list?.checkpoints.findLast(
-    each => each.revision === number && each.state === CheckpointState.READY && !isSetAside(each),
-  )
-  if (list && checkpoint)
+function RollBackTo(props: RevisionsProps & { readonly revision: number }) {
+  const { of, id, name, revision, checkpoints: list } = props
+  const service = tables.service.value.get(id)
+  if (of === 'service')
     return (
-      <StackRollback
-        label="Roll back…"
-        name={name}
-        checkpoint={checkpoint}
-        withoutData={changes}
-        isAdvised={Object.values(list.undoIds).includes(checkpoint.id)}
-      />
+      service && (
+        <DialogButton
+          label="Roll back…"
+          dialog={close => <ServiceRollbackDialog {...{ service, name, revision, close }} />}
+        />
+      )
     )
-  return (
-    <Action
-      label="Roll back…"
-      title={`Roll back ${name} to revision ${number}`}
-      command={`skein ${of} rollback --to ${number} ${shellQuote(name)}`}
-      run={async () => {
-        if (of === 'service') await control.updateService({ id, rollback: true, revision: number })
-        else await control.rollBackStack({ name, revision: number })
-        return `${name}: rolling back to revision ${number}`
-      }}
-    >
-      {changes}
-    </Action>
+  const checkpoint = list?.checkpoints.findLast(
+    each => each.revision === revision && each.state === CheckpointState.READY && !isSetAside(each),
   )
+  const isAdvised = Object.values(list?.undoIds ?? {}).some(each => each === checkpoint?.id)
+  return <StackRollback label="Roll back…" {...{ name, revision, checkpoint, isAdvised }} />
 }

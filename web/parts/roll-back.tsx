@@ -1,8 +1,12 @@
 import { Undo2 } from 'lucide-preact'
 import { shellQuote } from '../../runtime/text.ts'
-import { rollBack } from '../live/edit.ts'
+import { control, get } from '../live/call.ts'
+import { useQuery } from '../live/query.ts'
 import type { ServiceView } from '../model/service.ts'
-import { Action } from './action.tsx'
+import { ConfirmDialog, DialogButton } from './action.tsx'
+import { Alert } from './alert.tsx'
+import { Changes } from './changes.tsx'
+import { Loading } from './loading.tsx'
 import { DeployNotice } from './deploy-notice.tsx'
 import { rollbackCommand } from '../../services/model/rollback-command.ts'
 import { STACK_LABEL } from '../../services/model/compose-project.ts'
@@ -20,25 +24,76 @@ export function RollBack({ service, name }: RollBackProps) {
       {checkpoint && (
         <StackRollback label="Roll back with data…" name={stack} checkpoint={checkpoint} />
       )}
-      <RollBackService service={service} name={name} />
+      {service.hasPrevious && (
+        <DialogButton
+          label="Roll back…"
+          icon={Undo2}
+          dialog={close => <ServiceRollbackDialog service={service} name={name} close={close} />}
+        />
+      )}
     </>
   )
 }
 
-function RollBackService({ service, name }: RollBackProps) {
-  if (!service.hasPrevious) return null
+interface RollbackDialogProps extends RollBackProps {
+  /** By default, the managers choose the revision. */
+  readonly revision?: number
+  readonly close: () => void
+}
+
+export function ServiceRollbackDialog({ service, name, revision, close }: RollbackDialogProps) {
+  const { id, meta } = service
+  // The managers reject the rollback if the spec has changed since its plan was made.
+  const history = useQuery(
+    async () => ({
+      specVersion: meta?.specVersion ?? 0,
+      revisions: await get(`/api/history/service/${id}`),
+    }),
+    [meta?.version],
+  )
+  const target = history.data?.revisions.find(each =>
+    revision ? each.number === revision : each.backByDefault,
+  )
+  const changes = revision ? target?.back : target?.backByDefault
+  const to = target ? ` to revision ${target.number}` : ''
   return (
-    <Action
-      label="Roll back…"
-      icon={Undo2}
-      title={`Roll back ${name}`}
-      command={`skein service rollback ${shellQuote(name)}`}
+    <ConfirmDialog
+      label="Roll back"
+      title={`Roll back ${name}${to}`}
+      command={`skein service rollback ${revision ? `--to ${revision} ` : ''}${shellQuote(name)}`}
+      isIncomplete={!history.data}
+      close={close}
       run={async () => {
-        await rollBack(service)
-        return `${name}: rolling back to the previous version`
+        const specVersion = history.data?.specVersion ?? 0
+        await control.updateService({
+          id,
+          specVersion,
+          rollback: true,
+          ...(revision && { revision }),
+        })
+        return `${name}: rolling back${to}`
       }}
     >
-      <p>This restores the service’s settings from before the last change.</p>
+      {!history.data &&
+        (history.error ? <Alert text={history.error} /> : <Loading what="the plan" />)}
+      {history.data && !target && (
+        <p>
+          No plan is available for this rollback. You can{' '}
+          <a href={`#/services/${id}?tab=revisions`} onClick={close}>
+            choose a revision
+          </a>{' '}
+          instead.
+        </p>
+      )}
+      {changes && (
+        <div class="stack-plan">
+          <h3>{changes.length > 0 ? 'Planned changes' : 'No changes'}</h3>
+          <Changes changes={changes} isOpen />
+          <p class="soft">
+            Tasks that do not match this revision are replaced. Data is not restored.
+          </p>
+        </div>
+      )}
       {service.filesChangedAtMs ? (
         <p>
           The last deploy also changed files in its volumes. To restore those too, roll the stack
@@ -46,6 +101,6 @@ function RollBackService({ service, name }: RollBackProps) {
         </p>
       ) : null}
       <DeployNotice objects={[service]} />
-    </Action>
+    </ConfirmDialog>
   )
 }

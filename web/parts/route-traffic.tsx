@@ -41,7 +41,7 @@ function RequestsLink({ routeId }: RouteTraffic) {
   return (
     <Allowed right="logs" stacks="any">
       <a
-        href={`#/domains/requests?route=${encodeURIComponent(routeId)}`}
+        href={`#/routes/requests?route=${encodeURIComponent(routeId)}`}
         title={`Show the requests for ${routeId}`}
       >
         Requests

@@ -8,7 +8,10 @@ export function ServiceRoutes({ id }: { readonly id: string }) {
     <>
       <section>
         <h2>Routes</h2>
-        <RouteList state={state} empty="The routes take effect when the revision is promoted." />
+        <RouteList
+          state={state}
+          empty="The routes take effect when the new revision starts serving."
+        />
       </section>
       {Boolean(state.found?.routes.length) && <Traffic ownerIds={[id]} />}
     </>

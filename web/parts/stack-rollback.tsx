@@ -1,52 +1,49 @@
 // Rolls a stack back, with its data if it has a checkpoint.
-import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Checkpoint, DeployStackResponse } from '../../proto/index.ts'
+import type { Checkpoint, CheckpointPlan } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { restoreSummary } from '../../services/format/checkpoint.ts'
-import { planWarnings, stepSummary } from '../../services/format/plan.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { capitalize } from '../../services/model/enum-names.ts'
-import { isChange } from '../../services/model/stack-steps.ts'
 import { control } from '../live/call.ts'
 import { useQuery } from '../live/query.ts'
-import { ConfirmDialog } from './action.tsx'
+import { ConfirmDialog, DialogButton } from './action.tsx'
 import { Alert } from './alert.tsx'
-import { Button } from './button.tsx'
-import { Changes } from './changes.tsx'
 import { Loading } from './loading.tsx'
+import { Plan } from './plan.tsx'
 
 interface StackRollbackProps {
   readonly label: string
   readonly name: string
-  readonly checkpoint: Checkpoint
-  /** If set, the user may also roll back only the code, which these elements describe. */
-  readonly withoutData?: ComponentChildren
+  readonly checkpoint: Checkpoint | undefined
+  /** If set, the user may roll back to this revision without its data. */
+  readonly revision?: number
   /** Whether the checkpoint is from before a release that has failed. */
   readonly isAdvised?: boolean
 }
 
 export function StackRollback(props: StackRollbackProps) {
-  const [isOpen, setOpen] = useState(false)
   return (
-    <>
-      <Button onClick={() => setOpen(true)}>{props.label}</Button>
-      {isOpen && <RollbackDialog {...props} close={() => setOpen(false)} />}
-    </>
+    <DialogButton
+      label={props.label}
+      dialog={close => <RollbackDialog {...props} close={close} />}
+    />
   )
 }
 
 function RollbackDialog(props: StackRollbackProps & { readonly close: () => void }) {
-  const { label, name, checkpoint, withoutData, isAdvised = false, close } = props
-  const { id: checkpointId, revision } = checkpoint
-  const [withData, setWithData] = useState(isAdvised || !withoutData)
-  const request = { name, withData: true, checkpointId }
-  const preview = useQuery(
-    async () => (withData ? control.rollBackStack({ ...request, dryRun: true }) : undefined),
+  const { label, name, checkpoint, isAdvised = false, close } = props
+  const isDataOptional = props.revision !== undefined
+  const revision = props.revision ?? checkpoint?.revision ?? 0
+  const checkpointId = checkpoint?.id ?? ''
+  const [withData, setWithData] = useState(isAdvised || !isDataOptional)
+  const request = withData ? { name, withData, checkpointId } : { name, revision }
+  const { data, error, isBusy } = useQuery(
+    () => control.rollBackStack({ ...request, dryRun: true }),
     [withData, checkpointId],
   )
-  // A 0.5 leader returns no such plan, and would roll back only the code.
-  const planned = preview.error === '' && preview.data?.checkpoint ? preview.data : undefined
+  // A 0.5 leader plans no restore, and would roll back only the code.
+  const plan = !isBusy && error === '' && (!withData || data?.checkpoint) ? data : undefined
   const choice = withData ? `--checkpoint ${shortCheckpointId(checkpointId)}` : `--to ${revision}`
   return (
     <ConfirmDialog
@@ -55,50 +52,33 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
       title={`Roll back ${name}${revision ? ` to revision ${revision}` : ''}`}
       command={`skein stack rollback ${choice} ${shellQuote(name)}`}
       isDangerous={withData}
-      isIncomplete={withData && !planned}
+      isIncomplete={!plan}
       close={close}
       run={async () => {
-        await control.rollBackStack(withData ? request : { name, revision })
+        await control.rollBackStack(request)
         // The stack's page follows the rollback.
         location.hash = `/stacks/${name}`
         return `${name}: rolling back${withData ? ' with data' : ` to revision ${revision}`}`
       }}
     >
-      {withoutData && (
+      {checkpoint && isDataOptional && (
         <label class="check">
           <input type="checkbox" checked={withData} onChange={() => setWithData(!withData)} />
           With data, from checkpoint {shortCheckpointId(checkpointId)}
         </label>
       )}
-      {!withData && withoutData}
-      {withData && planned && <RestorePlan name={name} response={planned} />}
-      {withData && preview.isBusy && <Loading what="the plan" />}
-      {withData && preview.error !== '' && <Alert text={capitalize(preview.error)} />}
+      {plan && <Plan plan={plan} />}
+      {withData && plan?.checkpoint && <RestorePlan name={name} plan={plan.checkpoint} />}
+      {isBusy ? <Loading what="the plan" /> : error && <Alert text={capitalize(error)} />}
     </ConfirmDialog>
   )
 }
 
-function RestorePlan({
-  name,
-  response,
-}: {
-  readonly name: string
-  readonly response: DeployStackResponse
-}) {
-  if (!response.checkpoint) return null
-  const { restores, discards, discarded, notes } = restoreSummary(
-    name,
-    response.checkpoint,
-    Date.now(),
-  )
-  const changes = response.steps.filter(isChange).flatMap(step => {
-    const lines = step.details.length === 0 ? [stepSummary(step)] : step.details
-    return lines.map(line => `${step.kind} ${step.name}: ${line.replace(/^task\.container\./, '')}`)
-  })
+function RestorePlan({ name, plan }: { readonly name: string; readonly plan: CheckpointPlan }) {
+  const { restores, discards, discarded, notes } = restoreSummary(name, plan, Date.now())
   return (
     <>
       <p>{restores}</p>
-      <Changes changes={changes} />
       <div class="notice wait">
         <p>{discards}</p>
         <ul aria-label="Discarded writes">
@@ -107,7 +87,7 @@ function RestorePlan({
           ))}
         </ul>
       </div>
-      {[...notes, ...planWarnings(response).caused].map(text => (
+      {notes.map(text => (
         <p key={text}>{text}</p>
       ))}
     </>

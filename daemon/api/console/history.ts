@@ -12,10 +12,10 @@ export async function listHistory(
 ): Promise<readonly PastRevision[]> {
   if (kind !== 'service' && kind !== 'stack')
     throw new StatusError('NotFound', `${kind} objects have no revision history`)
-  const [{ revisions }, { nodes }] = await Promise.all([
+  const [history, { nodes }] = await Promise.all([
     kind === 'service' ? control.listRevisions({ id: name }) : control.listStackRevisions({ name }),
     control.listNodes({}),
   ])
   const hosts = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]))
-  return run('describeRevisions', { revisions, hosts })
+  return run('describeRevisions', { ...history, hosts })
 }

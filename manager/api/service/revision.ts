@@ -1,8 +1,9 @@
-import type { Revision } from '../../../proto/index.ts'
+import type { ListRevisionsResponse, Revision } from '../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { servingText } from '../../../services/model/serving-text.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { defaultRollbackTarget } from '../../workloads/admission/revision.ts'
 import {
   historyOf,
   revisionId,
@@ -17,7 +18,7 @@ import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
 export async function listRevisions(
   { store }: ControlDeps,
   request: { readonly id: string },
-): Promise<{ revisions: readonly Revision[] }> {
+): Promise<ListRevisionsResponse> {
   const { events } = store
   return store.view(tx => {
     const service = tx.resolve('service', request.id)
@@ -27,11 +28,13 @@ export async function listRevisions(
       tx.tasksOfService(service.id),
       serviceUndoCommand(tx, service),
     )
+    const rollbackTarget = defaultRollbackTarget(tx, service)
+    const listed = { revisions, ...(rollbackTarget && { rollbackTarget }) }
     const newest = revisions.at(-1)
-    if (serving === '' || !newest) return { revisions }
+    if (serving === '' || !newest) return listed
     // This result is not stored, because the update can be resumed.
     const result = `failed: ${service.rollout?.pause?.failure ?? 'the update is paused'}; ${serving}`
-    return { revisions: revisions.with(-1, { ...newest, result }) }
+    return { ...listed, revisions: revisions.with(-1, { ...newest, result }) }
   })
 }
 

@@ -1,6 +1,7 @@
-import type { Service, ServiceSpec, UpdateServiceRequest } from '../../../proto/index.ts'
+import type { Revision, Service, ServiceSpec, UpdateServiceRequest } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { redact } from '../../../services/kinds/redact.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { resolveReferences } from './references.ts'
 import { keepCredentials, requireChangeable } from './service.ts'
@@ -33,7 +34,9 @@ export function requireValidMessage(message = ''): string {
 type RollbackRequest = Pick<UpdateServiceRequest, 'revision' | 'toPrevious'>
 
 /** A revision in the history, or a spec that the service itself holds. */
-type RollbackTarget = number | { readonly spec: ServiceSpec; readonly name: string }
+type RollbackTarget =
+  | number
+  | { readonly spec: ServiceSpec; readonly version: number; readonly name: string }
 
 /** Returns the spec that a rollback would restore, if it exists. */
 export function rollbackSpec(
@@ -44,6 +47,20 @@ export function rollbackSpec(
   const target = targetOf(tx, service, request)
   if (typeof target !== 'number') return target.spec
   return historyOf(tx, service).find(({ number }) => number === target)?.spec
+}
+
+/** Returns the revision that a rollback restores by default, unless it would be rejected. */
+export function defaultRollbackTarget(tx: ReadTx, service: Service): Revision | undefined {
+  const history = historyOf(tx, service)
+  try {
+    const target = targetOf(tx, service, {})
+    if (typeof target === 'number') return history.find(({ number }) => number === target)
+    const revision = history.find(({ specVersion }) => specVersion === target.version)
+    return revision && redact('revision', { ...revision, spec: target.spec })
+  } catch (error) {
+    if (error instanceof StatusError) return undefined
+    throw error
+  }
 }
 
 /** Returns the service after a rollback, or undefined if it already has that revision's spec. */
@@ -69,7 +86,12 @@ function targetOf(tx: ReadTx, service: Service, request: RollbackRequest): Rollb
   const target =
     revisionBeforeRestart(tx, service) || (!request.toPrevious && workingTarget(tx, service))
   if (target) return target
-  if (service.previousSpec) return { spec: service.previousSpec, name: 'the previous spec' }
+  if (service.previousSpec)
+    return {
+      spec: service.previousSpec,
+      version: service.previousSpecVersion,
+      name: 'the previous spec',
+    }
   throw new StatusError(
     'FailedPrecondition',
     `service ${displayName(service)} does not have a previous spec to roll back to`,
@@ -81,7 +103,11 @@ function workingTarget(tx: ReadTx, service: Service): RollbackTarget | undefined
   const { spec, workingSpec, rollbackVersion, previousSpecVersion, watch } = service
   if (watch?.workingVersion === previousSpecVersion) return undefined
   if (workingSpec && (rollbackVersion || hasFailedRevision(service)))
-    return { spec: workingSpec, name: 'the last revision that worked' }
+    return {
+      spec: workingSpec,
+      version: watch?.workingVersion ?? 0,
+      name: 'the last revision that worked',
+    }
   if (!rollbackVersion) return undefined
   const revision = historyOf(tx, service).find(each => each.specVersion === rollbackVersion)
   if (revision && !behavesAlike(revision.spec, spec)) return revision.number

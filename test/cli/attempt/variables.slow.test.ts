@@ -91,6 +91,7 @@ t.test('a committed .env is used as it is, with a warning if the link disagrees'
   t.strictSame(env, ['A=file', 'B=same'])
   t.match(stderr, 'a committed file sets A;')
   t.match(JSON.stringify(sources), 'A=file', 'the console can still edit the stack')
+  t.equal(sources[0]?.content?.text, files['compose.yml'])
 })
 
 t.test('reports which variables a rejected commit needs', async t => {

@@ -17,7 +17,14 @@ import { Empty } from '../../parts/empty.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
-import { MoveStatus, VolumeLink } from '../volumes/volume-parts.tsx'
+import {
+  MoveStatus,
+  titleOf,
+  useVolumeDetails,
+  type VolumeDetails,
+  VolumeLink,
+  VolumeUsedBy,
+} from '../volumes/volume-parts.tsx'
 import { ClusterState } from './cluster-state.tsx'
 import { FailOverNow, FailoverProblem, failoverSummary } from './failover.tsx'
 import { isNodeLost, mayRestore, Restore, RestoreLost } from './restore.tsx'
@@ -29,9 +36,13 @@ import { useTargets } from './use-targets.ts'
 import { Warnings } from './warnings.tsx'
 import { BackUpNow, CancelBackup } from './destination-actions.tsx'
 
-function columns(targets: readonly BackupTarget[]): readonly Column<Volume>[] {
+function columns(
+  details: VolumeDetails,
+  targets: readonly BackupTarget[],
+): readonly Column<Volume>[] {
   return [
-    { head: 'Volume', cell: volume => <VolumeLink volume={volume} />, sort: nameOf },
+    { head: 'Volume', cell: volume => <VolumeLink volume={volume} />, sort: titleOf },
+    { head: 'Used by', cell: volume => <VolumeUsedBy volume={volume} details={details} /> },
     {
       head: 'Last backup',
       cell: volume =>
@@ -106,6 +117,7 @@ function Actions({
 
 export function Backups() {
   const query = useTargets()
+  const details = useVolumeDetails(false)
   const targets = query.data ?? []
   const urgency = (volume: Volume): number =>
     needsBackups(volume) ? backupUrgency(mostUrgentBackup(volume, now.value), now.value) : 3
@@ -134,7 +146,7 @@ export function Backups() {
       <Section title="Volumes">
         <Table
           label="Volume backups"
-          columns={columns(targets)}
+          columns={columns(details, targets)}
           rows={volumes}
           empty={
             <Empty

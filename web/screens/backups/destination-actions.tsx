@@ -13,6 +13,7 @@ import { useDraft } from '../../parts/inputs.tsx'
 import { destinationText, NewRepositoryInput } from './schedule.tsx'
 import { destinationFlag, volumeCommand, volumeRequest } from './schedule-form.ts'
 import { showWarnings } from './warnings.tsx'
+import { titleOf } from '../volumes/volume-parts.tsx'
 
 export interface DestinationProps {
   readonly volume: Volume
@@ -35,7 +36,7 @@ export function BackUpNow({
   return (
     <Action
       label="Back up…"
-      title={`Back up ${name}`}
+      title={`Back up ${titleOf(volume)}`}
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
       command={commandLine(
@@ -50,7 +51,7 @@ export function BackUpNow({
           update: { fields: [], newRepository, destination: destinationName(volume, backup) },
         })
         reset()
-        return `${name}: backup started`
+        return `${titleOf(volume)}: backup started`
       }}
     >
       <p>Destination: {destinationText(backup.repository, name)}. The schedule is not changed.</p>
@@ -64,7 +65,7 @@ export function CancelBackup({ volume, backup }: DestinationProps) {
   return (
     <Action
       label="Cancel backup…"
-      title={`Cancel the backup of ${name}`}
+      title={`Cancel the backup of ${titleOf(volume)}`}
       command={commandLine(
         'skein volume backup --cancel',
         { '--to': destinationFlag(volume, backup) },
@@ -75,7 +76,7 @@ export function CancelBackup({ volume, backup }: DestinationProps) {
           id: volume.id,
           destination: destinationName(volume, backup),
         })
-        return `${name}: backup cancelled`
+        return `${titleOf(volume)}: backup cancelled`
       }}
     >
       <p>
@@ -88,16 +89,15 @@ export function CancelBackup({ volume, backup }: DestinationProps) {
 }
 
 export function RemoveSchedule({ volume, backup }: DestinationProps) {
-  const name = nameOf(volume)
   return (
     <Action
       label="Remove schedule…"
-      title={`Stop the scheduled backups of ${name}`}
+      title={`Stop the scheduled backups of ${titleOf(volume)}`}
       isDangerous
       command={volumeCommand(volume, backup, { everyMs: 0 })}
       run={async () => {
         await control.backupVolume(volumeRequest(volume, backup, { everyMs: 0 }))
-        return `${name}: schedule removed`
+        return `${titleOf(volume)}: schedule removed`
       }}
     >
       <p>
@@ -114,13 +114,13 @@ export function RemoveDestination({ volume, backup }: DestinationProps) {
   return (
     <Action
       label="Remove destination…"
-      title={`Stop backing up ${name} to ${destination}`}
+      title={`Stop backing up ${titleOf(volume)} to ${destination}`}
       isDangerous
       command={commandLine('skein volume backup', { '--remove': destination }, name)}
       run={async () => {
         const request = { id: volume.id, destination }
-        showWarnings(`Volume ${name}`, await control.removeBackupDestination(request))
-        return `${name}: destination removed`
+        showWarnings(`Volume ${titleOf(volume)}`, await control.removeBackupDestination(request))
+        return `${titleOf(volume)}: destination removed`
       }}
     >
       <p>

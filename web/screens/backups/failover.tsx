@@ -11,6 +11,7 @@ import { CheckInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { NodeChoice } from '../volumes/volume-actions.tsx'
 import { shortDuration } from './status.ts'
 import { showWarnings } from './warnings.tsx'
+import { titleOf } from '../volumes/volume-parts.tsx'
 
 export function failoverSummary({ failover }: Volume): string {
   return failover ? `After ${shortDuration(failover.afterMs)}` : 'Off'
@@ -48,7 +49,7 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
   return (
     <Action
       label="Failover policy…"
-      title={`Failover policy of ${name}`}
+      title={`Failover policy of ${titleOf(volume)}`}
       verb="Save"
       command={commandLine('skein volume failover', flags, name)}
       run={async () => {
@@ -60,7 +61,7 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
           : null
         showWarnings('Failover', await control.setVolumeFailover({ id: volume.id, policy }))
         reset()
-        return `${name}: automatic failover is ${policy ? 'on' : 'off'}`
+        return `${titleOf(volume)}: automatic failover is ${policy ? 'on' : 'off'}`
       }}
     >
       <StackNotice stack={volume.policyStack} />
@@ -101,14 +102,14 @@ export function FailOverNow({ volume }: { readonly volume: Volume }) {
   return (
     <Action
       label="Fail over now…"
-      title={`Fail over ${name}`}
+      title={`Fail over ${titleOf(volume)}`}
       verb="Fail over"
       isDangerous
       command={commandLine('skein volume failover', { '--to': node, '--force': force }, name)}
       run={async () => {
         await control.failoverVolume({ id: volume.id, toNode: node, force })
         reset()
-        return `${name}: failover started`
+        return `${titleOf(volume)}: failover started`
       }}
     >
       <p>

@@ -30,6 +30,7 @@ import { hasMixedData } from '../../../services/model/backup-data.ts'
 import { destinationFlag } from './schedule-form.ts'
 import { useState } from 'preact/hooks'
 import { toStatusError } from '../../../runtime/errors.ts'
+import { titleOf } from '../volumes/volume-parts.tsx'
 
 const MODES = [
   ['new', 'A new volume'],
@@ -89,7 +90,9 @@ export function Restore({
   return (
     <Action
       label="Restore…"
-      title={repository ? `Restore ${name} from ${repository}` : `Restore ${name}`}
+      title={
+        repository ? `Restore ${titleOf(volume)} from ${repository}` : `Restore ${titleOf(volume)}`
+      }
       verb={isInPlace ? 'Replace data' : 'Restore'}
       command={commandLine('skein volume restore', flags, name)}
       run={async () => {
@@ -102,7 +105,7 @@ export function Restore({
             if (toStatusError(error).reason === 'needs-force') setNeedsForce(true)
             throw error
           })
-        showWarnings(`Restore of ${name}`, response)
+        showWarnings(`Restore of ${titleOf(volume)}`, response)
         setNeedsForce(false)
         reset()
         return `${as || name}: restore started`
@@ -112,15 +115,15 @@ export function Restore({
       <SelectInput label="Restore to" options={MODES} {...fields.mode} />
       {isInPlace ? (
         <p class="callout">
-          Everything written to {name} after this backup is discarded, so back it up first if you
-          might need that data. Its containers restart once the backup has been restored and
-          verified. Volumes that were backed up together with it are restored too.
+          Everything written to {titleOf(volume)} after this backup is discarded, so back it up
+          first if you might need that data. Its containers restart once the backup has been
+          restored and verified. Volumes that were backed up together with it are restored too.
         </p>
       ) : (
         <TextInput
           label="New volume name"
           required
-          hint={`${name} is not changed.`}
+          hint={`${titleOf(volume)} is not changed.`}
           {...fields.as}
         />
       )}

@@ -27,6 +27,7 @@ import {
 } from './schedule-form.ts'
 import { withoutPassword } from './status.ts'
 import { showWarnings } from './warnings.tsx'
+import { titleOf } from '../volumes/volume-parts.tsx'
 
 /** Choices of destination that are not valid names for a backup target. */
 export const UNCHANGED = '(unchanged)'
@@ -95,17 +96,20 @@ export function ScheduleBackups({
   return (
     <Action
       label={backup ? 'Edit schedule…' : volume.backup ? 'Add destination…' : 'Set up backups…'}
-      title={`Backups of ${name}`}
+      title={`Backups of ${titleOf(volume)}`}
       verb="Save and back up"
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
       command={custom.command(volumeCommand(volume, backup, settings))}
       run={async () => {
         const request = volumeRequest(volume, backup, settings)
-        showWarnings(`Volume ${name}`, await custom.save(() => control.backupVolume(request)))
+        showWarnings(
+          `Volume ${titleOf(volume)}`,
+          await custom.save(() => control.backupVolume(request)),
+        )
         reset()
         custom.reset()
-        return `${name}: backup started`
+        return `${titleOf(volume)}: backup started`
       }}
     >
       {backup && !backup.manual && <StackNotice stack={volume.policyStack} />}

@@ -20,7 +20,7 @@ type RowTexts = {
 const ROW_TEXTS: RowTexts = {
   env: ['variable', variableEntry],
   ports: ['port', row => `${row.published || 'automatic'}:${row.target}/${row.protocol}`],
-  routes: ['domain', ({ address, port }) => (port === '' ? address : `${address} to port ${port}`)],
+  routes: ['route', ({ address, port }) => (port === '' ? address : `${address} to port ${port}`)],
   networks: ['network', row => row.name],
   mounts: ['volume', row => `${row.source}:${row.target}${row.isReadOnly ? ' (read-only)' : ''}`],
   secrets: ['secret', ({ name, file }) => (file === '' ? name : `${name} as ${file}`)],

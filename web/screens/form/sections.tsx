@@ -82,13 +82,13 @@ export function Connections({ kind, isNew, networks }: FormContext) {
     <>
       <Card
         name="routes"
-        title="Domains"
+        title="Routes"
         hint={`A route serves the ${kind} over HTTPS by host name.`}
       >
-        <Rows list="routes" noun="domain">
+        <Rows list="routes" noun="route">
           {({ bind }) => (
             <>
-              <Field label="Domain" placeholder="shop.example.com" {...bind('address')} />
+              <Field label="Host name" placeholder="shop.example.com" {...bind('address')} />
               <Field
                 label="Container port"
                 placeholder="Detect"

@@ -1,9 +1,8 @@
-// Shows a rollout's completed and pending phases, with buttons to promote or revert it.
+// Shows a rollout's completed and pending phases, with buttons to promote it or roll it back.
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import { RolloutPhase, RolloutVerdict } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { isRolloutHeld, isRolloutInProgress } from '../../../services/model/rollout.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
 import { control } from '../../live/call.ts'
 import { now } from '../../live/store.ts'
 import type { DisplayState } from '../../model/display-state.ts'
@@ -80,7 +79,7 @@ function titleOf({ phase, verdict }: NonNullable<ConsoleServiceRow['rollout']>):
   if (phase === RolloutPhase.ROLLOUT_STOPPED) return 'The service was not started'
   if (phase < RolloutPhase.ROLLOUT_ENDED) return 'New revision'
   return verdict === RolloutVerdict.ROLLOUT_REVERTED
-    ? 'The last revision was reverted'
+    ? 'The last update was rolled back'
     : 'The last revision is running, but a rollout step failed'
 }
 
@@ -89,15 +88,15 @@ function Verdict({
   name,
   isPromoted,
 }: Pick<ServiceView, 'service' | 'name'> & { readonly isPromoted: boolean }) {
-  const verb = isPromoted ? 'promote' : 'revert'
+  const verb = isPromoted ? 'Promote' : 'Roll back'
   return (
     <Action
-      label={`${capitalize(verb)}…`}
-      title={`${capitalize(verb)} the new revision of ${name}`}
-      command={`skein service ${verb} ${shellQuote(name)}`}
+      label={`${verb}…`}
+      title={`${verb} the new revision of ${name}`}
+      command={`skein service ${isPromoted ? 'promote' : 'revert'} ${shellQuote(name)}`}
       run={async () => {
         await control.decideRollout({ id, promote: isPromoted })
-        return `${name}: new revision ${isPromoted ? 'promoted' : 'reverted'}`
+        return `${name}: new revision ${isPromoted ? 'promoted' : 'rolled back'}`
       }}
     >
       <p>

@@ -3,7 +3,7 @@ import { capitalize } from '../../../services/model/enum-names.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { watchText } from '../../../services/model/watch-text.ts'
 import { useDays } from '../../live/day.ts'
-import { now, services, tasksByService, taskTitle } from '../../live/store.ts'
+import { now, problems, services, tasksByService, taskTitle } from '../../live/store.ts'
 import { eventsPath } from '../../model/moment.ts'
 import { stackOf } from '../../model/rights.ts'
 import type { ServiceView } from '../../model/service.ts'
@@ -13,10 +13,12 @@ import { LinkButton } from '../../parts/button.tsx'
 import { DayKey, WholeDay } from '../../parts/day.tsx'
 import { LastLines } from '../../parts/last-lines.tsx'
 import { Page } from '../../parts/page.tsx'
+import { ProblemList } from '../../parts/problems.tsx'
 import { Revisions } from '../../parts/revisions.tsx'
 import { Section } from '../../parts/section.tsx'
 import { ServiceRoutes } from '../../parts/service-routes.tsx'
 import { Status } from '../../parts/shape.tsx'
+import { type Tab, Tabs } from '../../parts/tabs.tsx'
 import { ServiceUsage } from '../../parts/usage-of.tsx'
 import { Why } from '../../parts/why.tsx'
 import { Autoscaling } from './autoscaling.tsx'
@@ -30,8 +32,20 @@ import { RollBack } from '../../parts/roll-back.tsx'
 
 const ABOVE = [['Services', '#/services']] as const
 
+interface ViewProps {
+  readonly view: ServiceView
+}
+
+const TABS: readonly Tab<ViewProps>[] = [
+  ['Status', StatusTab],
+  ['Routes', RoutesTab],
+  ['Usage', ({ view }) => <ServiceUsage id={view.id} />],
+  ['Revisions', RevisionsTab],
+  ['Activity', ActivityTab],
+  ['Settings', ({ view }) => <ServiceSettings service={view.service} />],
+]
+
 export function ServicePage({ id }: { readonly id: string }) {
-  useDays()
   const view =
     services.value.find(each => each.id === id) ?? services.value.find(each => each.name === id)
   if (!view)
@@ -41,23 +55,31 @@ export function ServicePage({ id }: { readonly id: string }) {
       </Page>
     )
   const { service, name, stack, look, text, detail } = view
-  const all = tasksByService.value.get(service.id) ?? []
-  const pending = pendingTask(view)
-  const failed = currentFailure(view, all, now.value)
-  const isCrashing = failed !== undefined && view.tasks.some(({ crashes }) => crashes > 0)
-  const isExplainedBelow =
-    pending !== undefined || isCrashing || (isRolloutHeld(service) && look !== 'failed')
-  const isUpdateFailing = look === 'failed' && Boolean(service.watch)
-  const status = isExplainedBelow && !isUpdateFailing ? text : detail
+  const found = problems.value.filter(problem => problem.id === view.id)
+  const isExplainedBelow = found.length > 0 || (isRolloutHeld(service) && look !== 'failed')
   const watch = watchText(service, now.value)
   return (
     <Page
       title={name}
       above={stack === '' ? ABOVE : [...ABOVE, [stack, `#/stacks/${stack}`]]}
-      lead={<Status look={look} text={capitalize(status)} />}
+      lead={<Status look={look} text={capitalize(isExplainedBelow ? text : detail)} />}
       actions={<Actions view={view} />}
     >
+      {found.length > 0 && <ProblemList all={found} hasFixes={false} />}
       {watch !== '' && <p class="notice wait">{capitalize(watch)}.</p>}
+      <Tabs tabs={TABS} props={{ view }} />
+    </Page>
+  )
+}
+
+/** The cards that offer a fix or a decision come first. */
+function StatusTab({ view }: ViewProps) {
+  const { service, name } = view
+  const all = tasksByService.value.get(service.id) ?? []
+  const pending = pendingTask(view)
+  const failed = currentFailure(view, all, now.value)
+  return (
+    <>
       {pending && (
         <Section title={`Why ${taskTitle(pending)} is pending`}>
           <Why taskId={pending.id} version={pending.version} />
@@ -70,28 +92,26 @@ export function ServicePage({ id }: { readonly id: string }) {
           title={`Last log lines of ${taskTitle(failed)}`}
         />
       )}
-      <ServiceSummary view={view} />
       <Rollout service={service} name={name} />
+      <ServiceSummary view={view} />
       <Autoscaling service={service} name={name} />
       <Runs service={service} name={name} />
       <CurrentTasks view={view} all={all} />
-      {Boolean(service.spec?.routes.length) && <ServiceRoutes id={service.id} />}
-      <ServiceUsage id={service.id} />
-      <Activity view={view} />
-      <ServiceSettings service={service} />
-      <Revisions
-        of="service"
-        id={service.id}
-        name={name}
-        stack={stackOf(service)}
-        at={`${service.meta?.specVersion} ${service.rollout?.pause ? detail : ''}`}
-      />
-      <TaskHistory all={all} />
-    </Page>
+    </>
   )
 }
 
-function Actions({ view }: { readonly view: ServiceView }) {
+function RoutesTab({ view: { id, service } }: ViewProps) {
+  if (service.spec?.routes.length) return <ServiceRoutes id={id} />
+  return <p class="card">This service has no routes.</p>
+}
+
+function RevisionsTab({ view: { id, name, service, detail } }: ViewProps) {
+  const at = `${service.meta?.specVersion} ${service.rollout?.pause ? detail : ''}`
+  return <Revisions of="service" id={id} name={name} stack={stackOf(service)} at={at} />
+}
+
+function Actions({ view }: ViewProps) {
   const { id, service, name } = view
   const stacks = [stackOf(service)]
   return (
@@ -114,14 +134,16 @@ function Actions({ view }: { readonly view: ServiceView }) {
       <Allowed right="deploy" stacks={stacks}>
         <Scale views={[view]} />
         <Restart views={[view]} />
-        <RollBack service={service} name={name} />
+        {/* While a rollout holds the new revision back, its card has this button. */}
+        {!isRolloutHeld(service) && <RollBack service={service} name={name} />}
         <Remove views={[view]} then={() => (location.hash = '/services')} />
       </Allowed>
     </>
   )
 }
 
-function Activity({ view }: { readonly view: ServiceView }) {
+function ActivityTab({ view }: ViewProps) {
+  useDays()
   const actions = (
     <>
       <DayKey />
@@ -131,8 +153,11 @@ function Activity({ view }: { readonly view: ServiceView }) {
     </>
   )
   return (
-    <Section title="Last 24 hours" actions={actions}>
-      <WholeDay view={view} />
-    </Section>
+    <>
+      <Section title="Last 24 hours" actions={actions}>
+        <WholeDay view={view} />
+      </Section>
+      <TaskHistory all={tasksByService.value.get(view.id) ?? []} />
+    </>
   )
 }

@@ -49,7 +49,7 @@ const FIRST: readonly Column<ServiceView>[] = [
 ]
 const LAST: readonly Column<ServiceView>[] = [
   {
-    head: 'Domains and ports',
+    head: 'Routes and ports',
     cell: view => <ServiceLinks view={view} max={1} />,
     isExtra: true,
     className: 'service-links',
@@ -127,7 +127,7 @@ export function Services() {
           <input
             type="search"
             aria-label="Filter services"
-            placeholder="Filter by name, state, image or domain"
+            placeholder="Filter by name, state, image or route"
             value={text}
             onInput={event => setText(event.currentTarget.value)}
           />

@@ -30,7 +30,7 @@ export function ServiceSummary({ view }: { readonly view: ServiceView }) {
         facts={[
           [mode === 'global' ? 'Tasks (one per node)' : 'Tasks', taskCount],
           ['Image', <CodeName key="image" name={imageOf(view)} />],
-          ['Domains and ports', mode !== 'job' && <Addresses key="addresses" view={view} />],
+          ['Routes and ports', mode !== 'job' && <Addresses key="addresses" view={view} />],
           ['Last change', <Ago key="changed" atMs={service.meta?.updatedAtMs ?? 0} />],
         ]}
       />
@@ -46,7 +46,7 @@ function Addresses({ view }: { readonly view: ServiceView }) {
       {isPublished ? <ServiceLinks view={view} /> : <span class="soft">Not published</span>}
       <Allowed right="deploy" stacks={[stackOf(service)]}>
         <LinkButton href={`#/services/${id}/edit?section=routes`} icon={Plus}>
-          Add domain
+          Add route
         </LinkButton>
       </Allowed>
     </>

@@ -18,6 +18,7 @@ import { confirmDiscard, useUnsavedGuard } from '../../parts/unsaved.tsx'
 import { DeployFromGit } from '../git/link-dialog.tsx'
 import { Deploy } from './deploy.tsx'
 import { type StackEdit, type UploadedPart, draftOf, readUploads, withDraft } from './edit.ts'
+import { maskedFile } from './masked-file.ts'
 import { Origin } from './origin.tsx'
 import { UploadButton, useDroppedFiles } from './upload.tsx'
 import { Variables } from './variables.tsx'
@@ -128,12 +129,15 @@ function Form({ stack, files }: { readonly stack: string; readonly files?: Stack
       <div class={isOver ? 'editor dropping' : 'editor'}>
         <Section title="Compose file" actions={uploadButton('Upload file', 'text')}>
           {isCovered && (
-            <div class="notice origin">
-              <p>This file is hidden because it may contain environment values.</p>
-              <Button icon={Eye} onClick={() => setRevealed(true)}>
-                Reveal file
-              </Button>
-            </div>
+            <>
+              <div class="notice origin">
+                <p>Environment values are masked.</p>
+                <Button icon={Eye} onClick={() => setRevealed(true)}>
+                  Reveal and edit
+                </Button>
+              </div>
+              <pre>{maskedFile(edit.text)}</pre>
+            </>
           )}
           {!isCovered && <div ref={place} class="code" />}
           <p class="soft hint">You can also drop a compose file and its .env on this page.</p>

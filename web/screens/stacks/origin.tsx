@@ -5,7 +5,7 @@ import { isChange } from '../../../services/model/stack-steps.ts'
 import { deploy } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { Button } from '../../parts/button.tsx'
-import { differences } from './plan.tsx'
+import { differences } from '../../parts/plan.tsx'
 
 export function Origin({
   stack,

@@ -86,7 +86,7 @@ function StopStack({ name }: Pick<StackView, 'name'>) {
     >
       <p>
         All tasks and scheduled jobs stop, and the application is unavailable until you start or
-        deploy the stack. Its data, domains and settings are kept.
+        deploy the stack. Its data, routes and settings are kept.
       </p>
     </Action>
   )

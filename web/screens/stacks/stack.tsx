@@ -1,4 +1,4 @@
-// The home of an application: its problems, services, deploys, domains, data and history.
+// The home of an application: its problems, services, deploys, routes, data and history.
 import { Layers } from 'lucide-preact'
 import { useGitLinks } from '../../live/git-links.ts'
 import { problems, services } from '../../live/store.ts'
@@ -112,7 +112,7 @@ function Contents({ name, services: own, isLinked, checkpoints }: ContentsProps)
   const routed = own.filter(({ service }) => service.spec?.routes.length).map(({ id }) => id)
   return (
     <>
-      {routed.length > 0 && <Domains key={routed.join()} serviceIds={routed} />}
+      {routed.length > 0 && <Routes key={routed.join()} serviceIds={routed} />}
       <StackVolumes stack={name} services={own.map(each => each.name)} />
       {checkpoints && (hasData || checkpoints.list.checkpoints.length > 0) && (
         <Checkpoints {...checkpoints} />
@@ -130,11 +130,14 @@ function Contents({ name, services: own, isLinked, checkpoints }: ContentsProps)
   )
 }
 
-function Domains({ serviceIds }: { readonly serviceIds: readonly string[] }) {
+function Routes({ serviceIds }: { readonly serviceIds: readonly string[] }) {
   const state = useRoutes(serviceIds)
   return (
-    <Section title="Domains">
-      <RouteList state={state} empty="The routes take effect when the revision is promoted." />
+    <Section title="Routes">
+      <RouteList
+        state={state}
+        empty="The routes take effect when the new revision starts serving."
+      />
     </Section>
   )
 }

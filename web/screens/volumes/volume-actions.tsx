@@ -18,6 +18,7 @@ import { withoutPassword } from '../backups/status.ts'
 import { type VolumeForm, volumeDriver } from './volume-form.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import { backupsOf } from '../../../services/model/backup-destinations.ts'
+import { titleOf } from './volume-parts.tsx'
 
 export const readyNodes = (except: readonly string[] = []): readonly string[] =>
   nodes.value
@@ -122,7 +123,7 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
   return (
     <Action
       label="Move…"
-      title={`Move ${name}`}
+      title={`Move ${titleOf(volume)}`}
       command={commandLine(
         'skein volume move',
         { '--from': from, '--to': to, '--keep': keepSource },
@@ -136,7 +137,7 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
           keepSource,
         })
         reset()
-        return [`${name}: moving to ${to}`, ...warnings].join('; ')
+        return [`${titleOf(volume)}: moving to ${to}`, ...warnings].join('; ')
       }}
     >
       <p>
@@ -174,7 +175,7 @@ function CancelMove({ volume }: { readonly volume: Volume }) {
   return (
     <Action
       label={`Cancel ${what}…`}
-      title={`Cancel the ${what} of ${name}`}
+      title={`Cancel the ${what} of ${titleOf(volume)}`}
       command={commandLine(
         what === 'move' ? 'skein volume move --cancel' : 'skein volume restore --cancel',
         {},
@@ -182,7 +183,7 @@ function CancelMove({ volume }: { readonly volume: Volume }) {
       )}
       run={async () => {
         await control.cancelVolumeMove({ id: volume.id })
-        return `${name}: ${what} cancelled`
+        return `${titleOf(volume)}: ${what} cancelled`
       }}
     >
       <p>
@@ -208,7 +209,7 @@ export function RemoveVolume({
   )
   return (
     <RemoveAction
-      name={name}
+      name={titleOf(volume)}
       command={commandLine('skein volume rm', { '--force': force }, name)}
       remove={async () => {
         await apiRequest(

@@ -7,8 +7,10 @@ import { apiRequest, control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { usePoll } from '../../live/poll.ts'
 import { type QueryState, useQuery } from '../../live/query.ts'
-import { nodeNameOf, tables } from '../../live/store.ts'
+import { nodeNameOf, services, tables } from '../../live/store.ts'
 import { size } from '../../model/text.ts'
+import { volumeTitle } from '../../model/volume-title.ts'
+import { NameLink } from '../../parts/name.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { UsedBy } from '../../parts/used-by.tsx'
 import { setAsideFrom } from '../backups/status.ts'
@@ -25,7 +27,13 @@ export interface VolumeDetails {
 /** Fetches what the change stream omits. Sizes are not polled, because engines scan every file. */
 export function useVolumeDetails(hasSizes = true): VolumeDetails {
   const users = usePoll(
-    async () => new Map((await control.listVolumes({})).users.map(each => [each.volumeId, each])),
+    async () =>
+      new Map(
+        (await control.listVolumes({})).users.map(each => [
+          each.volumeId,
+          { ...each, services: [...new Set(each.services.map(serviceName))] },
+        ]),
+      ),
     () => USERS_PAUSE_MS,
   )
   const settled = [...tables.volume.value.values()].filter(
@@ -38,6 +46,11 @@ export function useVolumeDetails(hasSizes = true): VolumeDetails {
         : {},
     )
   return { users, sizes: useQuery(measure, [settled.length]) }
+}
+
+/** The user of an anonymous volume is listed as a task, such as `shop_db.1`. */
+function serviceName(user: string): string {
+  return services.value.some(({ name }) => name === user) ? user : user.replace(/\.[^.]*$/, '')
 }
 
 interface DetailProps {
@@ -61,8 +74,8 @@ export const isUnused = (volume: Volume, { users }: VolumeDetails): boolean =>
 
 export function VolumeUsedBy({ volume, details: { users } }: DetailProps) {
   if (!users.data) return <span class="soft">…</span>
-  const { services = [], containers = [] } = users.data.get(volume.id) ?? {}
-  return <UsedBy services={services} containers={containers} />
+  const own = users.data.get(volume.id)
+  return <UsedBy services={own?.services ?? []} containers={own?.containers ?? []} />
 }
 
 export function VolumeSize({ volume, details: { sizes } }: DetailProps) {
@@ -71,13 +84,20 @@ export function VolumeSize({ volume, details: { sizes } }: DetailProps) {
   return <span class="soft">{sizes.isBusy ? '…' : '–'}</span>
 }
 
+export const titleOf = (volume: Volume): string =>
+  volumeTitle(volume, tables.service.value.values())
+
 export function VolumeLink({ volume }: { readonly volume: Volume }) {
+  const title = titleOf(volume)
   const original = setAsideFrom(volume)
   // A name that is also an ID would open the volume with that ID.
   const reference = tables.volume.value.has(nameOf(volume)) ? volume.id : nameOf(volume)
   return (
     <>
-      <a href={`#/volumes/${encodeURIComponent(reference)}`}>{nameOf(volume)}</a>
+      <NameLink href={`#/volumes/${encodeURIComponent(reference)}`} name={title} />
+      {title !== nameOf(volume) && (
+        <div class="soft">Anonymous volume {nameOf(volume).slice(0, 12)}</div>
+      )}
       {original && <div class="soft">Previous data of {original}</div>}
     </>
   )

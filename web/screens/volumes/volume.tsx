@@ -26,6 +26,7 @@ import {
   DetailErrors,
   isUnused,
   MoveStatus,
+  titleOf,
   useVolumeDetails,
   VolumeNodes,
   VolumeSize,
@@ -86,7 +87,7 @@ function ExistingVolume({ volume }: VolumeProps) {
   )
   const isRestored = !move && lastMove?.restored === true && lastMove.error === ''
   return (
-    <Page title={nameOf(volume)} above={ABOVE} actions={mayChange(volume) && actions}>
+    <Page title={titleOf(volume)} above={ABOVE} actions={mayChange(volume) && actions}>
       <Warnings />
       <Section title="Details">
         <DetailErrors details={details} />
@@ -99,6 +100,7 @@ function ExistingVolume({ volume }: VolumeProps) {
                 <MoveStatus volume={volume} />
               </div>,
             ],
+            ['Name', titleOf(volume) !== nameOf(volume) && nameOf(volume)],
             ['Host path', boundDirectory(volume) ?? false],
             ['Used by', <VolumeUsedBy key="users" volume={volume} details={details} />],
             ['Size', <VolumeSize key="size" volume={volume} details={details} />],

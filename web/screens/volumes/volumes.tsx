@@ -22,6 +22,7 @@ import {
   DetailErrors,
   isUnused,
   MoveStatus,
+  titleOf,
   useVolumeDetails,
   type VolumeDetails,
   VolumeLink,
@@ -36,7 +37,7 @@ function columns(
   targets: readonly BackupTarget[],
 ): readonly Column<Volume>[] {
   return [
-    { head: 'Name', cell: volume => <VolumeLink volume={volume} />, sort: nameOf },
+    { head: 'Name', cell: volume => <VolumeLink volume={volume} />, sort: titleOf },
     {
       head: 'Node',
       cell: volume => (

@@ -1,19 +1,22 @@
 import type { PastRevision } from '../../../../proto/console.ts'
-import type { Revision, ServiceSpec } from '../../../../proto/index.ts'
+import type { ListRevisionsResponse, ServiceSpec } from '../../../../proto/index.ts'
 import { writerName } from '../../../../services/format/writer.ts'
 import { isUndecided, resultText } from '../../../../services/model/deploy-outcome.ts'
 import type { SpecChange } from '../../../../services/spec/diff.ts'
 import { changesBetween } from '../../../../services/spec/revision-changes.ts'
 import { summarizeSpecs } from '../../../../services/spec/summary.ts'
 
-interface HistoryInput {
-  readonly revisions: readonly Revision[]
+interface HistoryInput extends ListRevisionsResponse {
   /** Host names by node ID. */
   readonly hosts: ReadonlyMap<string, string>
 }
 
 /** Describes each revision and its changes, newest first. */
-export function describeRevisions({ revisions, hosts }: HistoryInput): readonly PastRevision[] {
+export function describeRevisions({
+  revisions,
+  rollbackTarget,
+  hosts,
+}: HistoryInput): readonly PastRevision[] {
   return revisions
     .map((revision, at): PastRevision => {
       const { number, atMs, author, message, commit = '', pinned } = revision
@@ -28,6 +31,9 @@ export function describeRevisions({ revisions, hosts }: HistoryInput): readonly 
         isPinned: pinned,
         changes: changesBetween(revisions[at - 1], revision, shortDiff),
         back: changesBetween(revisions.at(-1), revision, shortDiff),
+        ...(number === rollbackTarget?.number && {
+          backByDefault: changesBetween(revisions.at(-1), rollbackTarget, shortDiff),
+        }),
       }
     })
     .toReversed()

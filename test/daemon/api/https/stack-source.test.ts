@@ -75,6 +75,18 @@ t.test('a rollback restores the file of its revision, with later comments', asyn
   t.same(stored(), [])
 })
 
+t.test('the plan of a service rollback hides values without the "secrets" permission', async t => {
+  const { admin, deploy, ask, tokenOf } = await withConsole(t)
+  for (const value of ['private', 'other'])
+    await deploy(`${TEXT}    environment: [A=${value}]`, 'TAG=1')
+  const history = async (token: string): Promise<string> =>
+    (await ask('GET /api/history/service/shop_db', { token })).text
+  t.match(await history(admin), /"backByDefault":\["[^"]*A=private/)
+  const hidden = await history(await tokenOf('d', 'deployer'))
+  t.match(hidden, 'backByDefault')
+  t.notMatch(hidden, 'private')
+})
+
 t.test('a change from a client that sends no file makes the stored one outdated', async t => {
   const { admin, deploy, files, call } = await withConsole(t)
   await deploy(TEXT, 'TAG=1')

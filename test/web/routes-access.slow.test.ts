@@ -1,4 +1,4 @@
-// Goal: domains, certificates, roles and tokens can be managed without the command line.
+// Goal: routes, certificates, roles and tokens can be managed without the command line.
 // Method: use the dialogs in Chromium against an in-process cluster, and read its store.
 import { text } from 'node:stream/consumers'
 import t from 'tap'
@@ -36,10 +36,10 @@ async function submit(name: string): Promise<void> {
   if (error) throw new Error(error)
 }
 
-t.test('a domain can be added, given a certificate and removed', async t => {
+t.test('a route can be added, given a certificate and removed', async t => {
   const routes = () => store.view(tx => tx.byName('service', 'shop_web'))[0]?.spec?.routes
-  await page.goto(`http://${host}/#/domains`)
-  await open('Add domain')
+  await page.goto(`http://${host}/#/routes`)
+  await open('Add route')
   await dialog.getByLabel('Service').selectOption({ label: 'shop_web' })
   await dialog.getByLabel('Host name').fill(' https://Shop.Example.com/ ')
   await dialog.getByLabel('Container port').fill('8080')
@@ -53,7 +53,7 @@ t.test('a domain can be added, given a certificate and removed', async t => {
   })
   await page.getByRole('navigation').getByRole('link', { name: 'Overview' }).click()
   await page.getByText(/could not be renewed\s*rate limited/).waitFor()
-  await page.getByRole('navigation').getByRole('link', { name: 'Domains' }).click()
+  await page.getByRole('navigation').getByRole('link', { name: 'Routes' }).click()
   await openIn('Certificates', 'Renew…')
   await submit('Renew')
   t.equal(store.view(tx => tx.get('certificate', 'shop.example.com'))?.nextAttemptMs, 0)

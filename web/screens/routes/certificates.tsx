@@ -62,7 +62,7 @@ export function Certificates() {
           columns={COLUMNS}
           rows={data}
           keyOf={hostOf}
-          empty="Each domain gets a certificate when you add it."
+          empty="Each host name gets a certificate when you add its route."
         />
       ) : (
         error === '' && <Loading what="certificates" />
@@ -122,7 +122,7 @@ function CertificateActions({ row }: { readonly row: CertificateListing }) {
         >
           <p>
             The certificate and its key are deleted, but not revoked.
-            {isUsed && ' It is in use, so browsers reject the site until a new one is issued.'}
+            {isUsed && ' It is in use, so browsers reject the host name until a new one is issued.'}
           </p>
         </Action>
       )}

@@ -68,7 +68,7 @@ export function RequestsPage() {
   return (
     <Page
       title="Requests"
-      above={[['Domains', '#/domains']]}
+      above={[['Routes', '#/routes']]}
       lead={`The latest requests for ${route || 'all routes'}, newest first`}
     >
       <div class="tools">

@@ -1,13 +1,15 @@
-import { type DeployStackResponse, StackChange, type StackStep } from '../../../proto/index.ts'
+// The plan of a stack's deploy or rollback.
+import { type DeployStackResponse, StackChange, type StackStep } from '../../proto/index.ts'
 import {
   effectLines,
   markText,
   planWarnings,
   standingCountText,
-} from '../../../services/format/plan.ts'
-import { isChange } from '../../../services/model/stack-steps.ts'
-import { Changes } from '../../parts/changes.tsx'
-import { checkpointLines, takesCheckpoint } from '../../../services/format/checkpoint.ts'
+} from '../../services/format/plan.ts'
+import { isChange } from '../../services/model/stack-steps.ts'
+import { Changes } from './changes.tsx'
+import { checkpointLines, takesCheckpoint } from '../../services/format/checkpoint.ts'
+import './plan.css'
 
 const BADGES = new Map<number, readonly [word: string, look: string]>([
   [StackChange.KEEP, ['unchanged', '']],
@@ -104,39 +106,5 @@ function Steps({
         )
       })}
     </ul>
-  )
-}
-
-/** Lists errors, each with a link to its position in the file. */
-export function Errors({
-  text,
-  go,
-}: {
-  readonly text: string
-  readonly go: (line: number, column: number) => void
-}) {
-  return (
-    <div role="alert" class="notice bad">
-      <ul class="mistakes" aria-label="Errors">
-        {text.split('\n').map(mistake => {
-          const [, line, column, rest = mistake] =
-            /^compose\.yaml:(\d+):(\d+): (.*)$/.exec(mistake) ?? []
-          return (
-            <li key={mistake}>
-              {line !== undefined && (
-                <button
-                  type="button"
-                  class="quiet"
-                  onClick={() => go(Number(line), Number(column))}
-                >
-                  Line {line}
-                </button>
-              )}{' '}
-              {rest}
-            </li>
-          )
-        })}
-      </ul>
-    </div>
   )
 }

@@ -7,28 +7,28 @@ import { RouteList, useRoutes } from '../../parts/routes.tsx'
 import { Section } from '../../parts/section.tsx'
 import { AutomaticCertificates } from './automatic.tsx'
 import { Certificates } from './certificates.tsx'
-import { AddDomain, RouteActions } from './route-actions.tsx'
+import { AddRoute, RouteActions } from './route-actions.tsx'
 
-export function DomainsPage() {
+export function RoutesPage() {
   const state = useRoutes([])
   return (
     <Page
-      title="Domains"
+      title="Routes"
       lead="Host names that the cluster serves, and their certificates"
       actions={
         <Allowed right="deploy" stacks="any">
-          <AddDomain isPrimary />
+          <AddRoute isPrimary />
         </Allowed>
       }
     >
-      <Section title="Routes">
+      <Section title="Host names">
         <RouteList
           state={state}
           actions={route => <RouteActions route={route} />}
           empty={
             <Empty
               icon={Globe}
-              actions={<AddDomain />}
+              actions={<AddRoute />}
               command="skein service update --route-add shop.example.com SERVICE"
             >
               A route sends the HTTPS requests for a host name to a service.

@@ -17,7 +17,7 @@ import { DeployNotice } from '../../parts/deploy-notice.tsx'
 import { Select } from '../../parts/select.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 
-export function AddDomain({ isPrimary = false }: { readonly isPrimary?: boolean }) {
+export function AddRoute({ isPrimary = false }: { readonly isPrimary?: boolean }) {
   const [id, setId] = useState('')
   const [text, setText] = useState('')
   const [typedPort, setPort] = useState<string>()
@@ -31,8 +31,8 @@ export function AddDomain({ isPrimary = false }: { readonly isPrimary?: boolean 
   const name = service ? nameOf(service) : 'SERVICE'
   return (
     <Action
-      label="Add domain"
-      title="Add a domain"
+      label="Add route"
+      title="Add a route"
       verb="Add"
       icon={Plus}
       isPrimary={isPrimary}

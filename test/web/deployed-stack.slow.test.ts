@@ -1,0 +1,121 @@
+// Goal: the console describes a stack that the CLI deployed in the user's terms, and says what a
+// rollback does before it starts one.
+// Method: deploy four revisions to simulated nodes, and then drive Chromium.
+import t from 'tap'
+import { SimulatedCluster } from '../histories/cluster.ts'
+import { browserFor, watchedPage } from './browser.ts'
+import { ConsoleUser } from './console-user.ts'
+import { servedSimulation } from './served-simulation.ts'
+import { TaskState } from '../../proto/index.ts'
+
+const fileOf = (release: number): string => `# Release ${release}
+x-skein: { backup: { to: cluster, every: 6h } }
+services:
+  web:
+    image: web:${release}
+    environment: { PASSWORD: hunter2 }
+    deploy: { replicas: 4 }
+  db: { image: 'store:1', volumes: [/var/lib/store] }
+  files: { image: 'files:1', volumes: ['uploads:/uploads'] }
+volumes: { uploads: {} }
+`
+
+const cluster = await SimulatedCluster.start()
+for (const node of cluster.nodes)
+  node.onReport = (task, state) => {
+    if (state === TaskState.RUNNING && /^web:[34]/.test(task.spec?.container?.image ?? ''))
+      cluster.clock.after(500, () => node.report(task, TaskState.FAILED))
+  }
+for (const release of [1, 2, 3, 4]) {
+  await cluster.deploy({ 'compose.yml': fileOf(release) })
+  await cluster.run(90_000)
+}
+const host = await servedSimulation(t, cluster)
+const { page, faults } = await watchedPage(await browserFor(t), [host])
+const user = new ConsoleUser(page)
+const go = (path: string): Promise<unknown> => page.goto(`http://${host}/#${path}`)
+const image = (): string | undefined =>
+  cluster.store.view(tx => tx.resolve('service', 'app_web')).spec?.task?.container?.image
+
+t.test('the service page starts with the problem, and each tab has an address', async t => {
+  const tabs = page.getByRole('navigation', { name: 'Tabs' })
+  const current = (name: string) => user.sees(name, tabs.locator('[aria-current=page]'))
+  await go('/services/app_web')
+  await user.sees(/^Next: /)
+  await current('Status')
+  t.equal(await page.getByRole('heading', { name: 'Settings' }).count(), 0)
+  await tabs.getByRole('link', { name: 'Activity' }).focus()
+  for (const key of ['Tab', 'Enter']) await page.keyboard.press(key)
+  await user.sees('PASSWORD=')
+  t.match(page.url(), /app_web\?tab=settings$/)
+  t.equal(await page.evaluate('document.activeElement.textContent'), 'Settings')
+  await page.reload()
+  await current('Settings')
+  await page.goBack()
+  await current('Status')
+  await go('/services/app_web?tab=unknown')
+  await user.sees('4 of 4 running')
+})
+
+t.test('the service rollback names the last working revision, and restores it', async t => {
+  await user.press('Roll back…')
+  await user.sees('Roll back app_web to revision 2', user.dialog)
+  await user.sees('image: web:4 → web:2', user.dialog)
+  await user.confirm('Roll back')
+  t.equal(image(), 'web:2')
+})
+
+t.test('the overview counts the tasks', async t => {
+  await go('/')
+  const tiles = page.getByRole('list', { name: 'Summary' })
+  await tiles.getByRole('link', { name: /^Tasks 6 all running/ }).waitFor()
+  t.notMatch(await tiles.innerText(), /containers/i)
+})
+
+t.test('backups name the service of each volume', async t => {
+  await go('/backups')
+  await user.sees('app_files', user.row('app_uploads'))
+  await user.press('Back up…', user.row('app_db.1:/var/lib/store'))
+  await user.sees('Back up app_db.1:/var/lib/store', user.dialog)
+  t.match(await user.dialog.innerText(), /skein volume backup .*[\da-f]{64}/)
+  await user.press('Cancel', user.dialog)
+  t.notMatch(await page.getByRole('main').innerText(), /[\da-f]{64}/)
+  await user.follow('app_db')
+  await user.heading('app_db')
+  // The simulated nodes cannot store backups, so the stack has a problem that lists both volumes.
+  await go('/stacks/app')
+  for (const name of ['Problems', 'Volumes and backups'])
+    await user.sees('app_db.1:/var/lib/store', page.getByLabel(name, { exact: true }))
+})
+
+t.test('the editor shows the file that was deployed, without its environment values', async t => {
+  await go('/stacks/app/edit')
+  await user.sees('# Release 4')
+  t.notMatch(await page.content(), 'hunter2')
+})
+
+t.test('the stack rollback shows its plan, and brings back the file of its revision', async t => {
+  await go('/stacks/app')
+  await user.press(
+    'Roll back…',
+    page.getByRole('table', { name: 'Revisions' }).getByRole('row').last(),
+  )
+  await user.sees('Roll back app to revision 1', user.dialog)
+  // The plan starts from what runs now, which is not the stack's newest revision.
+  await user.sees('image: web:2 → web:1', user.dialog)
+  await user.sees('tasks will be replaced', user.dialog)
+  t.equal(image(), 'web:2')
+  await user.confirm('Roll back')
+  t.equal(image(), 'web:1')
+  await user.follow('Edit')
+  await user.sees('# Release 1')
+})
+
+t.test('the addresses that 0.5 had for routes still work', async t => {
+  await go('/domains')
+  await user.heading('Routes')
+  await page.locator('#places [aria-current=page]').getByText('Routes').waitFor()
+  await go('/domains/requests?route=a')
+  await user.heading(/requests/i)
+  t.same(faults, [])
+})
