@@ -46,7 +46,8 @@ t.test('the comparison fails if restic ignores inode and ctime', async t => {
   const path = process.env['PATH']
   process.env['PATH'] = `${directory}${delimiter}${path}`
   t.teardown(() => Object.assign(process.env, { PATH: path }))
-  const trial = new Trial(t, 1)
+  // With seed 1, a stale file gets a hard link, so restic's own verification fails first.
+  const trial = new Trial(t, 2)
   await trial.start()
   await t.rejects(trial.round('pause', 'nothing'), { message: /the restore differs/ })
 })
