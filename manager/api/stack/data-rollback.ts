@@ -21,7 +21,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { cancelWaitingRestore } from '../../workloads/checkpoints/automatic/endings.ts'
 import { checkpointOrders, onNodeError } from '../../workloads/checkpoints/orders.ts'
-import { beginRevert, recordAbandoned } from '../../workloads/checkpoints/restore.ts'
+import { beginRevert, recordAbandoned, withSourcesOf } from '../../workloads/checkpoints/restore.ts'
 import { restoreTargets } from '../../workloads/checkpoints/targets.ts'
 import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
 import { recordOutcomes } from '../../workloads/stack/outcome/loop.ts'
@@ -135,10 +135,7 @@ async function verifyCopies(
   const { store, clock, openStream } = deps
   if (!openStream) return
   const orders = store.view(tx => {
-    const data = restoreTargets(tx, checkpoint, '').map((target, index) => ({
-      ...target,
-      copy: checkpoint.data[index]?.copy ?? '',
-    }))
+    const data = withSourcesOf(checkpoint, restoreTargets(tx, checkpoint, ''))
     return checkpointOrders(tx, v1.CheckpointOrder.Step.VERIFY, data)
   })
   await abortAfter(clock, VERIFY_MS, limit =>

@@ -3,6 +3,7 @@
 import { make } from '../../../proto/codec.ts'
 import {
   type Checkpoint,
+  type CheckpointData,
   type CheckpointRestore,
   type Stack,
   type Task,
@@ -84,7 +85,15 @@ function stopProblem(tx: ReadTx, task: Task): string {
 }
 
 export function exchangedData({ checkpoint, restore }: Restoring): readonly DataCopies[] {
-  return restore.targets.map((target, index) => {
+  return withSourcesOf(checkpoint, restore.targets)
+}
+
+/** Pairs each target of a restore with the checkpoint's data that replaces it. */
+export function withSourcesOf(
+  checkpoint: Checkpoint,
+  targets: readonly CheckpointData[],
+): readonly DataCopies[] {
+  return targets.map((target, index) => {
     const { copy = '', leftAt } = checkpoint.data[index] ?? {}
     return { ...target, copy, aside: target.copy, ...(leftAt && { leftAt }) }
   })

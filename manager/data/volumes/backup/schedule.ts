@@ -50,7 +50,7 @@ export function isLate(volume: Volume, nowMs: number): boolean {
 /**
  * Returns the time at which to check the backup schedules again, in Unix milliseconds, or undefined
  * if there are no schedules.
- * @param isStackWaiting whether a volume with its own schedule must not start its stack's backup yet
+ * @param isStackWaiting whether a volume that has its own schedule must delay its stack's backup
  */
 export function nextCheckMs(
   backups: readonly VolumeBackup[],

@@ -3,11 +3,13 @@
 import {
   type Mount,
   MountType,
+  type PathCopy,
   type Service,
   type ServiceSpec,
   type Stack,
   type Task,
   TaskState,
+  v1,
   type Volume,
   type VolumeBackup,
 } from '../../../../proto/index.ts'
@@ -28,6 +30,7 @@ import type { BackupGap } from '../../../../services/status/backups.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { partsOf, revisionsOf } from '../../revisions/stacks.ts'
 import { adoptablePaths } from '../paths/adopt.ts'
+import { recordedLocations } from '../paths/known-locations.ts'
 import { backedUpData } from './data.ts'
 
 /** The longest wait, unless the backup interval is shorter. */
@@ -41,8 +44,7 @@ export function awaitsStackData(tx: ReadTx, backup: VolumeBackup, nowMs: number)
   const [stack] = backup.stackSet ? tx.byName('stack', backup.stackSet.stack) : []
   if (!stack || nowMs >= waitEndMs(tx, stack, backup)) return false
   if (unstartedServices(tx, stack).length > 0) return true
-  // A relative path gets its volume only after its node has been queried.
-  if (adoptablePaths(tx, nameOf(stack)).length > 0) return true
+  if (hasPathWithoutVolume(tx, nameOf(stack))) return true
   return backedUpData(tx, stack).volumes.some(({ volume }) => !membershipOf(volume))
 }
 
@@ -74,6 +76,16 @@ export function unstartedGaps(tx: ReadTx, volume: Volume, nowMs: number): readon
       isUnprotected: true,
     }
   })
+}
+
+/** A new relative path gets its volume only after its node has reported that the path exists. */
+function hasPathWithoutVolume(tx: ReadTx, stack: string): boolean {
+  const isBeingCreated = ({ state, existed, users }: PathCopy): boolean =>
+    state === v1.PathCopy.State.MISSING && !existed && users.length > 0
+  return (
+    adoptablePaths(tx, stack).length > 0 ||
+    recordedLocations(tx, stack).some(({ copy }) => isBeingCreated(copy))
+  )
 }
 
 const membershipOf = (volume: Volume): VolumeBackup | undefined =>
