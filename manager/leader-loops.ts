@@ -1,5 +1,5 @@
 import { Addresses } from './allocator/addresses.ts'
-import { allocator } from './allocator/allocator.ts'
+import { Allocator } from './allocator/allocator.ts'
 import { rootRotation } from './nodes/ca/rotation-loop.ts'
 import { certificateKeeper } from './certificates/loop.ts'
 import { containerReconciler } from './workloads/containers/loop.ts'
@@ -12,7 +12,7 @@ import { volumeFailovers } from './workloads/failover/loop.ts'
 import { failoverEvaluator } from './workloads/failover/readiness-loop.ts'
 import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
 import { nodeEnforcer } from './workloads/orchestrator/enforcer.ts'
-import { orchestrator } from './workloads/orchestrator/orchestrator.ts'
+import { Orchestrator } from './workloads/orchestrator/orchestrator.ts'
 import { reaper } from './workloads/orchestrator/reaper.ts'
 import { withdrawal } from './workloads/orchestrator/withdrawal.ts'
 import { directoryVolumes } from './workloads/stack/paths/loop.ts'
@@ -27,13 +27,13 @@ import { declaredSettings } from './api/volume/backup/declared-settings.ts'
 import { rollouts } from './workloads/rollout/loop.ts'
 import { revisionWatch } from './workloads/rollout/watch/loop.ts'
 import { scheduleReconciler } from './workloads/schedules/loop.ts'
-import { scheduler } from './workloads/scheduler/scheduler.ts'
+import { Scheduler } from './workloads/scheduler/scheduler.ts'
 import { timekeeper } from './loops/timekeeper.ts'
 import { backupHolders } from './data/volumes/holders/loop.ts'
 import { type BackupQueue, volumeBackups } from './data/volumes/backup/loop.ts'
 import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
 import { seedReverts } from './data/volumes/seed/revert-loop.ts'
-import { volumeMover } from './data/volumes/move/mover.ts'
+import { VolumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
@@ -63,7 +63,7 @@ export function leaderLoops(given: LeaderDeps): {
   const dispatcher = new Dispatcher(deps, given.store)
   const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
   const nodeDeps = { ...deps, openStream }
-  const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
+  const { loop: schedulerLoop, placer } = new Scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
   const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps, awaitsStackData)
   const checkpoints = checkpointLoop(nodeDeps, rollbackEndings(deps, declaredSettings))
@@ -75,9 +75,9 @@ export function leaderLoops(given: LeaderDeps): {
       dispatcher,
       staleHostWatcher(deps),
       ...unlessDrill(scheduleReconciler(deps)),
-      orchestrator(deps, dispatcher, addresses, placer),
+      new Orchestrator(deps, dispatcher, addresses, placer),
       containerReconciler(deps),
-      allocator(deps, addresses),
+      new Allocator(deps, addresses).loop,
       schedulerLoop,
       nodeEnforcer(deps),
       withdrawal(deps, dispatcher),
@@ -99,7 +99,7 @@ export function leaderLoops(given: LeaderDeps): {
       rootRotation(deps),
       ...unlessDrill(floatingAssigner(deps)),
       certificateKeeper(deps),
-      volumeMover(nodeDeps, recreateContainer, recordReplacedData),
+      new VolumeMover(nodeDeps, recreateContainer, recordReplacedData).loop,
       drainFinisher(deps),
       slotDataMover(nodeDeps, addresses),
       keptVolumeRecorder(nodeDeps),

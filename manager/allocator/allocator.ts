@@ -1,5 +1,4 @@
-import { addTo } from '../../runtime/collections.ts'
-import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Task, TaskState } from '../../proto/index.ts'
 import { isDesired, observedState } from '../../services/model/task.ts'
 import { newId } from '../../runtime/random.ts'
 import type { LoopDeps, LeaderLoop } from '../loops/loop.ts'
@@ -9,7 +8,6 @@ import { Reconciler } from '../loops/reconciler.ts'
 import type { WriteSubject } from '../loops/rejection.ts'
 import type { StoreChange } from '../state/store/types.ts'
 import type { Addresses } from './addresses.ts'
-import { GATEWAY_IDLE_MS, idleGateways, releaseGateways } from './gateways.ts'
 import { allocateService, blockForTasks, servicesToAllocate } from './endpoints.ts'
 import {
   ensureIngressGateways,
@@ -17,51 +15,58 @@ import {
   needsIngressNetwork,
   removeRetiredNetwork,
 } from './ingress.ts'
-import { mayHaveIdentities, newMembers, recordIdentities, recordSlotOf } from './identities.ts'
+import { recordSlotOf } from './identities.ts'
 import { allocateNetwork, unallocated } from './networks.ts'
 import { allocateTask } from './tasks.ts'
-
-/** Minimum interval between scans for unused gateways. Each scan reads the tasks of every node. */
-const GATEWAY_SCAN_MIN_MS = 1_000
-/**
- * Maximum interval between scans for unused gateways. Periodic scans are needed because stopping a
- * task does not trigger one.
- */
-const GATEWAY_SCAN_MAX_MS = GATEWAY_IDLE_MS / 2
+import { GatewayCollector } from './gateway-collector.ts'
+import { IdentityRecorder } from './identity-recorder.ts'
 
 /**
  * Allocates subnets and VXLAN IDs for networks, ports and virtual IPs for services, and addresses
  * for tasks. Also releases unused gateways. A failed allocation is recorded on the object and
  * retried after any change that might let it succeed.
  */
-export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
-  const { store, clock, random, registry } = deps
-  const waiting = new Set<string>()
-  /**
-   * The time at which each gateway became unused, keyed by "network/address". This uses the
-   * monotonic clock so that a clock jump cannot release a gateway early. An early release would be
-   * unsafe because, when a task's endpoints are withdrawn, the leader does not wait for nodes that
-   * have no gateway.
-   */
-  const idle = new Map<string, number>()
-  /** Time of the last gateway scan, in monotonic milliseconds. */
-  let examinedMs = -Infinity
-  let retiringId: string | undefined
-  /** IDs of the services whose slots may have identities, and of those with unrecorded changes. */
-  const identified = new Set<string>()
-  const unrecorded = new Set<string>()
+export class Allocator {
+  readonly loop: LeaderLoop
+  readonly #deps: LoopDeps
+  readonly #addresses: Addresses
+  readonly #identities: IdentityRecorder
+  readonly #gateways: GatewayCollector
+  /** IDs of the tasks that have no addresses yet. */
+  readonly #waiting = new Set<string>()
+  /** The ingress network that is being replaced, and can be removed once no task uses it. */
+  #retiringId: string | undefined
 
-  const noticeService = (id: string, service: Service | undefined): void => {
-    if (!service || !mayHaveIdentities(service)) identified.delete(id)
-    else for (const ids of [identified, unrecorded]) ids.add(id)
+  constructor(deps: LoopDeps, addresses: Addresses) {
+    this.#deps = deps
+    this.#addresses = addresses
+    this.#identities = new IdentityRecorder(deps, addresses)
+    this.#gateways = new GatewayCollector(deps, addresses)
+    this.loop = new Reconciler(deps, {
+      name: 'allocator',
+      gauges: {
+        skein_allocator_pending: () => [
+          [{ kind: 'task' }, this.#waiting.size],
+          [{ kind: 'network' }, deps.store.view(unallocated).length],
+        ],
+      },
+      notice: change => this.#notice(change),
+      reset: () => this.#gateways.requestScan(),
+      scan: tx => {
+        for (const service of tx.list('service'))
+          this.#identities.noticeService(service.id, service)
+        for (const task of tx.list('task')) if (isNew(task)) this.#waiting.add(task.id)
+      },
+      pass: writer => this.#pass(writer),
+    })
   }
 
-  const notice = (change: StoreChange): boolean => {
-    if (change.kind === 'node' && !change.after) examinedMs = -Infinity
+  #notice(change: StoreChange): boolean {
+    if (change.kind === 'node' && !change.after) this.#gateways.requestScan()
     if (change.kind === 'service')
-      noticeService((change.after ?? change.before)?.id ?? '', change.after)
+      this.#identities.noticeService((change.after ?? change.before)?.id ?? '', change.after)
     if (change.kind === 'cluster' && change.before?.logFormat !== change.after?.logFormat)
-      for (const id of identified) unrecorded.add(id)
+      this.#identities.noticeLogFormat()
     if (change.kind === 'network' || change.kind === 'service' || change.kind === 'cluster')
       return true
     if (change.kind === 'container')
@@ -72,32 +77,33 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       return (
         !change.after ||
         !change.before ||
-        (waiting.size > 0 && change.before?.description !== change.after.description)
+        (this.#waiting.size > 0 && change.before?.description !== change.after.description)
       )
     if (change.kind !== 'task') return false
     const { before, after } = change
     if (after && isNew(after)) {
-      waiting.add(after.id)
+      this.#waiting.add(after.id)
       return true
     }
-    if (after && identified.has(after.serviceId) && affectsIdentity(before, after)) {
-      unrecorded.add(after.serviceId)
-      return true
-    }
+    if (after && this.#identities.noticeTask(before, after)) return true
     // A stopped or deleted task has released its addresses.
     if (!before || (after && observedState(after) < TaskState.COMPLETE)) return false
-    return waiting.size > 0 || before.networks.some(({ networkId }) => networkId === retiringId)
+    return (
+      this.#waiting.size > 0 ||
+      before.networks.some(({ networkId }) => networkId === this.#retiringId)
+    )
   }
 
-  const pass = async (writer: LoopWriter): Promise<number | undefined> => {
-    await allocateNetworks(writer)
-    await allocateEndpoints(writer)
-    await allocateIdentities(writer)
-    await allocateTasks(writer)
-    return releaseIdleGateways(writer)
+  async #pass(writer: LoopWriter): Promise<number | undefined> {
+    await this.#allocateNetworks(writer)
+    await this.#allocateEndpoints(writer)
+    await this.#identities.record(writer)
+    await this.#allocateTasks(writer)
+    return this.#gateways.release(writer)
   }
 
-  const allocateNetworks = async (writer: LoopWriter): Promise<void> => {
+  async #allocateNetworks(writer: LoopWriter): Promise<void> {
+    const { store, random } = this.#deps
     const clusterId = store.view(tx => tx.list('cluster')[0]?.id)
     if (clusterId !== undefined && store.view(needsIngressNetwork))
       await writer.one({ kind: 'cluster', id: clusterId }, tx =>
@@ -111,8 +117,9 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
     await writer.all(ids, work)
   }
 
-  const allocateEndpoints = async (writer: LoopWriter): Promise<void> => {
-    const work = addresses.locked<WriteSubject, void>({
+  async #allocateEndpoints(writer: LoopWriter): Promise<void> {
+    const { store } = this.#deps
+    const work = this.#addresses.locked<WriteSubject, void>({
       subject: subject => subject,
       change: (tx, { kind, id }, held) => {
         const service = kind === 'service' ? tx.get(kind, id) : undefined
@@ -123,7 +130,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       },
     })
     const ingress = store.view(tx => tx.list('network').filter(({ spec }) => spec?.ingress))
-    retiringId = ingress.find(({ retiring }) => retiring)?.id
+    this.#retiringId = ingress.find(({ retiring }) => retiring)?.id
     const subjects = store
       .view(servicesToAllocate)
       .map((id): WriteSubject => ({ kind: 'service', id }))
@@ -131,28 +138,14 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
     await writer.all(subjects, work)
   }
 
-  const allocateIdentities = async (writer: LoopWriter): Promise<void> => {
-    const ids = [...new Set([...unrecorded, ...store.view(newMembers)])]
-    unrecorded.clear()
-    const work = addresses.locked<string, void>({
-      subject: id => ({ kind: 'service', id }),
-      change: (tx, id, held) => recordIdentities(tx, held, id),
-    })
-    try {
-      await writer.all(ids, work)
-    } catch (error) {
-      for (const id of ids) unrecorded.add(id)
-      throw error
-    }
-  }
-
-  const allocateTasks = async (writer: LoopWriter): Promise<void> => {
+  async #allocateTasks(writer: LoopWriter): Promise<void> {
+    const { clock, registry } = this.#deps
     /**
      * Maps each service ID to the reason why address allocation failed for that service's tasks in
      * the current transaction.
      */
     const reasons = new Map<string, string>()
-    const work = addresses.locked<string, string>({
+    const work = this.#addresses.locked<string, string>({
       subject: id => ({ kind: 'task', id }),
       begin: () => reasons.clear(),
       change: (tx, id, held) => {
@@ -167,9 +160,9 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
         return reason
       },
     })
-    for await (const done of writer.write([...waiting], work))
+    for await (const done of writer.write([...this.#waiting], work))
       for (const { item: id, value: reason } of done) {
-        if (reason === '') waiting.delete(id)
+        if (reason === '') this.#waiting.delete(id)
         else
           incrementCounter(registry, 'skein_allocator_failures_total', {
             kind: 'task',
@@ -177,62 +170,6 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
           })
       }
   }
-
-  const releaseIdleGateways = async (writer: LoopWriter): Promise<number> => {
-    const nowMs = clock.monotonic()
-    const wallTimeOf = (dueMs: number): number => clock.now() + Math.ceil(dueMs - nowMs)
-    if (nowMs < examinedMs + GATEWAY_SCAN_MIN_MS)
-      return wallTimeOf(examinedMs + GATEWAY_SCAN_MIN_MS)
-    examinedMs = nowMs
-    const due = new Map<string, string[]>()
-    const seen = new Set<string>()
-    store.view(tx => {
-      for (const network of tx.list('network'))
-        for (const { nodeId, address } of idleGateways(tx, network)) {
-          const key = `${network.id}/${address}`
-          seen.add(key)
-          const sinceMs = idle.get(key) ?? nowMs
-          idle.set(key, sinceMs)
-          if (nowMs - sinceMs < GATEWAY_IDLE_MS && tx.get('node', nodeId)) continue
-          addTo(due, network.id, address)
-        }
-    })
-    for (const key of idle.keys()) if (!seen.has(key)) idle.delete(key)
-    const work = addresses.locked<[string, readonly string[]], void>({
-      subject: ([id]) => ({ kind: 'network', id }),
-      change: (tx, [id, idleAddresses]) => releaseGateways(tx, id, idleAddresses),
-    })
-    await writer.all([...due], work)
-    const releaseMs = Math.min(...idle.values()) + GATEWAY_IDLE_MS + 1
-    return wallTimeOf(Math.min(releaseMs, nowMs + GATEWAY_SCAN_MAX_MS))
-  }
-
-  return new Reconciler(deps, {
-    name: 'allocator',
-    gauges: {
-      skein_allocator_pending: () => [
-        [{ kind: 'task' }, waiting.size],
-        [{ kind: 'network' }, store.view(unallocated).length],
-      ],
-    },
-    notice,
-    reset: () => {
-      examinedMs = -Infinity
-    },
-    scan: tx => {
-      for (const service of tx.list('service')) noticeService(service.id, service)
-      for (const task of tx.list('task')) if (isNew(task)) waiting.add(task.id)
-    },
-    pass,
-  })
-}
-
-function affectsIdentity(before: Task | undefined, after: Task): boolean {
-  return (
-    before?.desiredState !== after.desiredState ||
-    observedState(before) !== observedState(after) ||
-    before.status?.container?.hostname !== after.status?.container?.hostname
-  )
 }
 
 function isNew(task: Task): boolean {

@@ -1,10 +1,9 @@
-import pLimit from 'p-limit'
 import type { Registry } from 'prom-client'
 import { ResourcePool } from '../../runtime/resources.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
-import type { Caller, HandlersOf } from '../../proto/service.ts'
-import { authoredBy, storeFor, transactionFor } from '../access/caller-store.ts'
-import { principalOf, userOf } from '../access/principal.ts'
+import type { HandlersOf } from '../../proto/service.ts'
+import { transactionFor } from '../access/caller-store.ts'
+import { userOf } from '../access/principal.ts'
 import {
   createAlertChannel,
   listAlertChannels,
@@ -30,7 +29,6 @@ import { BundleUploads } from '../nodes/content/uploads.ts'
 import { putBundle } from './stack/bundle.ts'
 import { checkpointStack, listCheckpoints, removeCheckpoint } from './stack/checkpoints.ts'
 import { cancelRollback, rollBackWithData } from './stack/data-rollback.ts'
-import { dryRunStore } from './stack/dry-run.ts'
 import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
 import { finishUpgrade } from '../nodes/role/finish-upgrade.ts'
@@ -88,39 +86,28 @@ import { createOneOff, startOneOff, waitOneOff } from './service/one-off.ts'
 import { backupStack } from './volume/backup/stack/backup.ts'
 import { listStackBackups } from './volume/backup/stack/list.ts'
 import { restoreStack } from './volume/backup/stack/restore.ts'
+import { type Bindings, bindings } from './bindings.ts'
 
-/** Wraps a handler as a service method that passes it the caller-specific dependencies. */
-type Binding = <Request, Response>(
-  handler: (deps: ControlDeps, request: Request, caller: Caller) => Promise<Response>,
-) => (request: Request, caller: Caller) => Promise<Response>
+type SharedDeps = ControlDeps & { readonly registry: Registry }
+type SomeHandlers = Partial<HandlersOf<'Control'>>
 
 /**
  * The handlers of the Control service. They run on the leader: on a follower, LeaderProxy.wrap()
  * forwards all calls except those in LOCAL_METHODS.
  */
-export function controlHandlers(
-  shared: ControlDeps & { readonly registry: Registry },
-): HandlersOf<'Control'> {
-  const watches = new ResourcePool(shared.registry, 'watches')
-  const logReaders = new ResourcePool(shared.registry, 'log_subscriptions')
-  const uploads = new BundleUploads()
-  // Serializes calls that depend on objects they read but do not write (such as the service that
-  // owns a port, or the services attached to a network), because the store detects only conflicting
-  // writes to the same object.
-  const serialize = pLimit(1)
-  // All pending requests to create a service are batched into one serialized call and one commit.
-  const creations = new SharedWrites(shared.store, { within: serialize })
-  const call: Binding = handler => (request, caller) =>
-    handler(depsFor(shared, caller), request, caller)
-  const serialized: Binding = handler => (request, caller) =>
-    serialize(call(handler), request, caller)
-  // Prevents a deposed leader from serving stale reads.
-  const read: Binding = handler => async (request, caller) => {
-    await shared.current?.()
-    return call(handler)(request, caller)
+export function controlHandlers(shared: SharedDeps): HandlersOf<'Control'> {
+  const bound = bindings(shared)
+  return {
+    ...clusterHandlers(bound),
+    ...workloadHandlers(bound, shared),
+    ...resourceHandlers(bound),
+    ...stackHandlers(bound),
+    ...volumeHandlers(bound, shared),
+    ...monitoringHandlers(bound, shared),
   }
-  const dryRun: Binding = handler => (request, caller) =>
-    handler(depsFor({ ...shared, store: dryRunStore(shared.store) }, caller), request, caller)
+}
+
+function clusterHandlers({ call, serialized, read }: Bindings) {
   return {
     getCluster: read(getCluster),
     // The proxy's ports depend on published ports. A root rotation may wait for an external CA.
@@ -142,7 +129,13 @@ export function controlHandlers(
     drainNode: call(drainNode),
     removeNode: call(removeNode),
     leaveCluster: call(leaveCluster),
+  } satisfies SomeHandlers
+}
 
+function workloadHandlers({ call, serialized, read, serialize }: Bindings, shared: SharedDeps) {
+  // All pending requests to create a service are batched into one serialized call and one commit.
+  const creations = new SharedWrites(shared.store, { within: serialize })
+  return {
     createService: call((deps, request, caller) =>
       createService(deps, request, caller, write =>
         creations.add(authorOf(caller), tx => write(transactionFor(tx, deps.clock, caller))),
@@ -171,6 +164,19 @@ export function controlHandlers(
     rebalance: (request, caller) =>
       (request.dryRun ? read : serialized)(rebalance)(request, caller),
 
+    createContainer: serialized(createContainer),
+    getContainer: read(getContainer),
+    listContainers: read(listObjects('container')),
+    updateContainer: serialized(updateContainer),
+    removeContainer: call(removeContainer),
+    takePorts: serialized(takePorts),
+    connectContainer: serialized(connectContainer),
+    disconnectContainer: call(disconnectContainer),
+  } satisfies SomeHandlers
+}
+
+function resourceHandlers({ call, serialized, read }: Bindings) {
+  return {
     createNetwork: call(createNetwork),
     getNetwork: read(getObject('network')),
     listNetworks: read(listObjects('network')),
@@ -194,6 +200,15 @@ export function controlHandlers(
     updateConfig: call((deps, request) => updatePayload(deps, 'config', request)),
     removeConfig: serialized((deps, request) => removePayload(deps, 'config', request)),
 
+    listCertificates: read(listCertificates),
+    renewCertificate: call(renewCertificate),
+    removeCertificate: call(removeCertificate),
+  } satisfies SomeHandlers
+}
+
+function stackHandlers({ call, serialized, read, dryRun, serialize }: Bindings) {
+  const uploads = new BundleUploads()
+  return {
     locatePaths: dryRun(locatePaths),
     putBundle: call((deps, request) => putBundle(deps, request, uploads)),
     deployStack: (request, caller) =>
@@ -230,7 +245,11 @@ export function controlHandlers(
     pauseGit: call(pauseGit),
     resumeGit: call(resumeGit),
     unlinkGit: call(unlinkGit),
+  } satisfies SomeHandlers
+}
 
+function volumeHandlers({ call, serialized, read, dryRun }: Bindings, shared: SharedDeps) {
+  return {
     createVolume: call(createVolume),
     listVolumes: read(listVolumes),
     moveVolume: call(moveVolume),
@@ -254,20 +273,13 @@ export function controlHandlers(
     acceptData: call(acceptData),
     settleVolume: call(settleVolume),
     removeVolume: serialized(removeVolume),
+  } satisfies SomeHandlers
+}
 
-    createContainer: serialized(createContainer),
-    getContainer: read(getContainer),
-    listContainers: read(listObjects('container')),
-    updateContainer: serialized(updateContainer),
-    removeContainer: call(removeContainer),
-    takePorts: serialized(takePorts),
-    connectContainer: serialized(connectContainer),
-    disconnectContainer: call(disconnectContainer),
-
-    listCertificates: read(listCertificates),
-    renewCertificate: call(renewCertificate),
-    removeCertificate: call(removeCertificate),
-
+function monitoringHandlers({ call, serialized, read }: Bindings, shared: SharedDeps) {
+  const watches = new ResourcePool(shared.registry, 'watches')
+  const logReaders = new ResourcePool(shared.registry, 'log_subscriptions')
+  return {
     listAlerts: read(listAlerts),
     createAlertChannel: serialized(createAlertChannel),
     listAlertChannels: read(listAlertChannels),
@@ -293,22 +305,7 @@ export function controlHandlers(
     },
     getManagerStatus: call(getManagerStatus),
     listProblems: call(listProblems),
-  }
-}
-
-/** Returns the dependencies for one call. `permits` is only set if the caller is a user. */
-function depsFor(deps: ControlDeps, caller: Caller): ControlDeps {
-  const { clock } = deps
-  const store = authoredBy(storeFor(deps.store, clock, caller), authorOf(caller))
-  const { person: principal } = caller
-  if (!principal) return { ...deps, store }
-  const permits: ControlDeps['permits'] = (permission, owner) => {
-    const { rights } = deps.store.view(tx => principalOf(tx, principal.credentialId, clock.now()))
-    return owner === undefined
-      ? rights.allowsAnyStack(permission)
-      : rights.allows(permission, owner)
-  }
-  return { ...deps, store, permits }
+  } satisfies SomeHandlers
 }
 
 /** Methods that every manager serves locally from its replica. */

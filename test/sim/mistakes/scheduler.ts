@@ -92,7 +92,7 @@ export const SCHEDULER: readonly Mistake[] = [
         'this.node.status?.state === NodeState.NODE_READY && availability !== undefined',
       ),
       edit(
-        'manager/workloads/scheduler/scheduler.ts',
+        'manager/workloads/scheduler/write-placement.ts',
         "isPending(current) && acceptsTasks(tx.get('node', nodeId))",
         'isPending(current)',
       ),
@@ -160,7 +160,7 @@ export const SCHEDULER: readonly Mistake[] = [
       ),
       // Without this edit, the transaction would reject the placement.
       edit(
-        'manager/workloads/scheduler/scheduler.ts',
+        'manager/workloads/scheduler/write-placement.ts',
         '!volumesAllow(tx, current, nodeId, volumes)',
         'false',
       ),

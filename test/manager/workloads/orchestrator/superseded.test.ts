@@ -6,7 +6,7 @@
 import t, { type Test } from 'tap'
 import { Addresses } from '../../../../manager/allocator/addresses.ts'
 import { loopDeps } from '../../../../manager/loops/loop.ts'
-import { orchestrator } from '../../../../manager/workloads/orchestrator/orchestrator.ts'
+import { Orchestrator } from '../../../../manager/workloads/orchestrator/orchestrator.ts'
 import type { Placer } from '../../../../manager/workloads/scheduler/inline-placer.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { rollouts } from '../../../../manager/workloads/rollout/loop.ts'
@@ -60,7 +60,7 @@ t.test('a task stays when its successor is rejected just before it is told to st
     end(successor.id, TaskState.REJECTED),
   )
   const deps = loopDeps({ ...w.deps, store })
-  const loop = orchestrator(deps, TABLES, new Addresses(deps.store), NO_PLACER)
+  const loop = new Orchestrator(deps, TABLES, new Addresses(deps.store), NO_PLACER)
   loop.start()
   t.teardown(() => loop.stop())
   await w.run(500)
@@ -94,7 +94,7 @@ t.test('a successor that nodes acknowledge during a commit replaces its predeces
     onApplied: (listener: () => void) => void (applied = listener),
   }
   const deps = loopDeps({ ...w.deps, store })
-  const loop = orchestrator(deps, tables, new Addresses(deps.store), NO_PLACER)
+  const loop = new Orchestrator(deps, tables, new Addresses(deps.store), NO_PLACER)
   loop.start()
   t.teardown(() => loop.stop())
   await w.run(500)

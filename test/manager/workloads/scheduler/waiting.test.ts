@@ -9,7 +9,7 @@ import { loopDeps } from '../../../../manager/loops/loop.ts'
 import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
 import { filtersFor } from '../../../../manager/workloads/scheduler/filters.ts'
 import { toAssignedTask, placeGroup } from '../../../../manager/workloads/scheduler/place.ts'
-import { scheduler } from '../../../../manager/workloads/scheduler/scheduler.ts'
+import { Scheduler } from '../../../../manager/workloads/scheduler/scheduler.ts'
 import { grouped, shapeKey } from '../../../../manager/workloads/scheduler/shape.ts'
 import { PendingQueue } from '../../../../manager/workloads/scheduler/waiting.ts'
 import type { StoreChange } from '../../../../manager/state/store/types.ts'
@@ -181,7 +181,7 @@ t.test(
       each => each.update(tx => tx.delete('task', first.id)),
     )
     const deps = loopDeps({ ...w.deps, store })
-    const { loop } = scheduler(deps, new Addresses(deps.store))
+    const { loop } = new Scheduler(deps, new Addresses(deps.store))
     loop.start()
     t.teardown(() => loop.stop())
     await w.run(500)
