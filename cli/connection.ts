@@ -50,7 +50,6 @@ export interface Api {
   readonly local: CallsOf<'Local'>
   readonly control: CallsOf<'Control'>
   readonly access: CallsOf<'Access'>
-  readonly health: CallsOf<'Health'>
   /**
    * Streams changes until the server closes the stream or the signal is aborted. Throws StatusError
    * if the connection breaks.
@@ -119,13 +118,11 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
   const control = clientFor(v1.Control, v1, target, credentials, options)
   const access = clientFor(v1.Access, v1, target, credentials, options)
   const logs = clientFor(v1.Logs, v1, target, credentials, options)
-  const health = clientFor(v1.Health, v1, target, credentials, options)
   const scope = new Scope(deps.clock, deps.interrupt)
   return {
     local: unaryCalls('Local', local, scope, deps),
     control: unaryCalls('Control', control, scope, deps),
     access: unaryCalls('Access', access, scope, deps),
-    health: unaryCalls('Health', health, scope, deps),
     watch: (request, signal) => streamed(() => control.watch(request), scope, signal),
     logs: (request, signal) => streamed(() => logs.subscribe(request), scope, signal),
     accessLog: (request, signal) => streamed(() => control.readAccessLog(request), scope, signal),
@@ -148,7 +145,7 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
     withDockerHost,
     close() {
       scope.close()
-      for (const client of [local, control, access, logs, health]) client.close()
+      for (const client of [local, control, access, logs]) client.close()
       daemon.close?.()
     },
   }
@@ -181,7 +178,7 @@ async function localDaemon(host: string): Promise<DaemonEndpoint> {
  * Wraps the unary calls of a gRPC service. Reads are retried while there is no leader. Writes are
  * never retried.
  */
-function unaryCalls<K extends 'Access' | 'Control' | 'Health' | 'Local'>(
+function unaryCalls<K extends 'Access' | 'Control' | 'Local'>(
   service: K,
   client: grpc.Client,
   scope: Scope,

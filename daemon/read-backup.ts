@@ -2,8 +2,7 @@
 // as JSON. The CLI runs this program because it does not include the store.
 import { buffer } from 'node:stream/consumers'
 import { readBackup } from '../proto/backup-file.ts'
-import { MemoryProposer } from '../manager/state/store/memory-proposer.ts'
-import { MemoryStore } from '../manager/state/store/memory-store.ts'
+import { createMemoryStore } from '../manager/state/store/memory-proposer.ts'
 import { readRestorable } from '../manager/data/cluster-restore/state.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { messageOf } from '../runtime/errors.ts'
@@ -13,10 +12,7 @@ import { systemRandom } from '../runtime/random.ts'
 async function main(): Promise<void> {
   const { header, body } = readBackup(await buffer(process.stdin))
   const state = readRestorable(body)
-  const proposer = new MemoryProposer()
-  const deps = { clock: systemClock, random: systemRandom, log: silentLog }
-  const store = new MemoryStore({ ...deps, proposer })
-  proposer.attach(store)
+  const store = createMemoryStore({ clock: systemClock, random: systemRandom, log: silentLog })
   store.restore(state, state.version)
   process.stdout.write(JSON.stringify({ header, objects: store.counts() }))
 }

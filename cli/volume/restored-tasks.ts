@@ -5,7 +5,13 @@ import { hasCrashed } from '../../services/model/crash.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isJob } from '../../services/model/service.ts'
-import { isDesired, isStandalone, observedState, taskName } from '../../services/model/task.ts'
+import {
+  isRunningAsDesired,
+  isDesired,
+  isStandalone,
+  observedState,
+  taskName,
+} from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { SAME_FAILURES } from '../wait/memory.ts'
@@ -34,7 +40,9 @@ export function restoredTasks(api: Api, initial: Volume): WatchedOperation<reado
     if (!service?.spec || isJob(service.spec)) return true
     const { tasks } = await api.control.listTasks({ serviceId: service.id })
     const waiting = slotsOf({ service, tasks, nodes }).filter(
-      ({ isDone, isSurplus, newest }) => !isDone && !isSurplus && !(newest && isUp(newest)),
+      // During a paused update, a slot can run a task that has the previous spec.
+      ({ isDone, isSurplus, newest }) =>
+        !isDone && !isSurplus && !(newest && isRunningAsDesired(newest)),
     )
     for (const slot of waiting) {
       if (slot.abandoned) throw failure(slot.name, slot.abandoned)
@@ -89,11 +97,6 @@ export function restoredTasks(api: Api, initial: Volume): WatchedOperation<reado
       return (await areContainersUp()) && isDone ? { result: notes } : { note: 'starting tasks' }
     },
   }
-}
-
-/** During a paused update, a slot can run a task that has the previous spec. */
-function isUp(task: Task): boolean {
-  return isDesired(task) && observedState(task) === TaskState.RUNNING
 }
 
 function isLost({ copies, marks }: Volume, nodes: readonly Node[]): boolean {

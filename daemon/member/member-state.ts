@@ -168,12 +168,6 @@ export class MemberKeys {
     await writeMember(this.#memberFile, this.#state)
   }
 
-  /** Rotates the data key. The new key is written to disk before it encrypts anything. */
-  async rotate(): Promise<void> {
-    const { dataKey: current, formerKeys: former } = this.#state
-    await this.#change(rotated({ current, former }, this.#memberFile.random))
-  }
-
   /**
    * Removes old data keys that neither the Raft log nor the snapshot still needs.
    * @param inUse the result of RaftMember.keysInUse()

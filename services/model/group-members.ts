@@ -14,7 +14,14 @@ import { isEngineUp, isLostNode } from './node.ts'
 import { nameOf, nodeName } from './object-names.ts'
 import { isFailure, mayRestart } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
-import { hasCompleted, appliedAtMs, byAge, isDesired, isSameSlot, observedState } from './task.ts'
+import {
+  isRunningAsDesired,
+  hasCompleted,
+  appliedAtMs,
+  byAge,
+  isSameSlot,
+  observedState,
+} from './task.ts'
 import { LOOP_FROM } from './crash.ts'
 import { inheritsVolumes } from './kept-volumes.ts'
 import { waitOf } from './wait.ts'
@@ -59,9 +66,9 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
     const places = groupBy(tasks.toSorted(byAge), task => (isByNode && task.nodeId) || task.slot)
     return [...places.values()].flatMap(all => {
       const slot = all[0]?.slot ?? 0
-      if (!all.some(isUp) && awaitsTurn(service, slot)) return []
+      if (!all.some(isRunningAsDesired) && awaitsTurn(service, slot)) return []
       const healthy = all.find(each => troubleOf(each, state.node(each.nodeId)) === '')
-      const task = healthy ?? all.findLast(isUp) ?? all.at(-1)
+      const task = healthy ?? all.findLast(isRunningAsDesired) ?? all.at(-1)
       if (!task || (hasCompleted(task) && !mayRestart(task, all))) return []
       if (
         !all.some(({ nodeId }) => nodeId !== '') &&
@@ -82,25 +89,24 @@ export const holdsSlot = (task: Task): boolean => task.desiredState < TaskState.
 function progressAtMs(task: Task, slot: readonly Task[], node: Node | undefined): number {
   const [previous, newest = task] = [slot.at(-2), slot.at(-1)]
   const isRetry = previous && isFailure(previous) && !previous.status?.runningAtMs
-  if (task.crashCount >= LOOP_FROM || (isRetry && !isUp(newest))) return 0
+  if (task.crashCount >= LOOP_FROM || (isRetry && !isRunningAsDesired(newest))) return 0
   const times = slot.flatMap(each => [appliedAtMs(each), each.leaving?.sinceMs ?? 0])
   return Math.max(node?.status?.sinceMs ?? 0, ...times)
 }
 
 /** Whether stopping the task could take anything away from its group. */
 export function isWorkingMember(task: Task, node: Node | undefined): boolean {
-  return isUp(task) && !isUnhealthy(task) && !isLostNode(node)
+  return isRunningAsDesired(task) && !isUnhealthy(task) && !isLostNode(node)
 }
 
 function troubleOf(task: Task, node: Node | undefined): string {
-  if (!isUp(task))
+  if (!isRunningAsDesired(task))
     return observedState(task) === TaskState.STARTING ? 'is not healthy yet' : 'is not running'
   if (!isEngineUp(node)) return `is on the unavailable node ${node ? nodeName(node) : task.nodeId}`
   if (isUnhealthy(task)) return 'is unhealthy'
   return isMonitored(task) ? 'has just started' : ''
 }
 
-const isUp = (task: Task): boolean => isDesired(task) && observedState(task) === TaskState.RUNNING
 const isUnhealthy = ({ status }: Task): boolean => status?.container?.health === 'unhealthy'
 
 /**

@@ -1,9 +1,9 @@
 // The problem of a port that cannot pass to the service that now declares it.
-import { type Service, TaskState } from '../../proto/index.ts'
+import type { Service } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { listens, silenceText } from '../model/listening.ts'
 import { displayName } from '../model/object-names.ts'
-import { isDesired, observedState } from '../model/task.ts'
+import { isRunningAsDesired } from '../model/task.ts'
 import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 
 /** A successor with a wrong target port runs without an error, and never takes over. */
@@ -16,7 +16,7 @@ export function keptPortFinding(
     const successor = state.get('service', successorId)
     const silent = state
       .tasksOfService(successorId)
-      .find(task => isDesired(task) && observedState(task) === TaskState.RUNNING && !listens(task))
+      .find(task => isRunningAsDesired(task) && !listens(task))
     const sinceMs = silent?.status?.runningAtMs ?? nowMs
     if (!port || handedOver || !successor || !silent || nowMs - sinceMs < REPORT_AFTER_MS) continue
     const name = displayName(successor)

@@ -78,8 +78,8 @@ t.test(
     const plain = Buffer.from(state.dataKey).toString('base64')
     t.ok(text().includes(plain), 'without a key-encrypting key, data keys are stored unwrapped')
 
-    const keys = new MemberKeys(place(first), state)
-    await keys.rotate()
+    const keys = new MemberKeys(place(), state)
+    await keys.lockWith(first)
     const changed = await existingMember(place(first))
     t.same(
       changed?.formerKeys.map(key => [...key]),
@@ -120,7 +120,7 @@ t.test('a key that cannot be stored is not used', async t => {
   const keys = new MemberKeys({ fs, dataDir: DIR, random }, state)
   const write = fs.write.bind(fs)
   fs.write = () => Promise.reject(new Error('the disk is full'))
-  await t.rejects(keys.rotate(), /full/)
+  await t.rejects(keys.lockWith(random.bytes(32)), /full/)
   const sealed = keys.sealer.seal(Buffer.from('x'))
   fs.write = write
   const again = new MemberKeys({ fs, dataDir: DIR, random }, await memberState(fs, DIR, random))

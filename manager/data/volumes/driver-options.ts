@@ -6,12 +6,11 @@ import {
   MountType,
   type Task,
   type TaskSpec,
-  TaskState,
   v1,
   type Volume,
 } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
+import { isRunningAsDesired } from '../../../services/model/task.ts'
 import {
   isReplaceable,
   driverName,
@@ -82,9 +81,7 @@ export function changedChecks(
   nodeId: string,
   listed: readonly FoundVolume[],
 ): readonly SettingsCheck[] {
-  const running = tx
-    .tasksOnNode(nodeId)
-    .filter(task => isDesired(task) && observedState(task) === TaskState.RUNNING)
+  const running = tx.tasksOnNode(nodeId).filter(isRunningAsDesired)
   const mounts = groupBy(
     running.flatMap(({ spec }) => declaredMounts(spec)),
     ({ source }) => source,

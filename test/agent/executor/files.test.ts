@@ -11,7 +11,7 @@ import { engineFileAccess } from '../../../agent/executor/docker/file-access.ts'
 import { TaskFiles, referencedFile } from '../../../agent/executor/files.ts'
 import { make } from '../../../proto/codec.ts'
 import { type Secret, v1 } from '../../../proto/index.ts'
-import { MemoryPrivateFiles } from '../../../runtime/private-files.ts'
+import { MemoryPrivateFiles } from '../../support/memory-private-files.ts'
 import { aTask } from '../builders.ts'
 
 const text = (data: Uint8Array | string): string =>

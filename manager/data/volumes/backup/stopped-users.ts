@@ -1,7 +1,7 @@
 // Recognizes the volumes of stopped stacks, which have no writer and no task that waits for them.
-import { TaskState, type Volume } from '../../../../proto/index.ts'
+import type { Volume } from '../../../../proto/index.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
+import { isRunningAsDesired } from '../../../../services/model/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { waitingRequests } from './requests.ts'
 import { tasksThatUsed, volumeUses } from '../users.ts'
@@ -18,6 +18,6 @@ export function awaitsStackStart(tx: ReadTx, volume: Volume): boolean {
   const { backup, copies } = volume
   if (!backup?.before || backup.runId !== '' || waitingRequests(backup).length > 0) return false
   const tasks = copies.flatMap(({ nodeId }) => tasksThatUsed(tx, [nameOf(volume)], nodeId))
-  if (tasks.some(task => isDesired(task) && observedState(task) === TaskState.RUNNING)) return false
+  if (tasks.some(isRunningAsDesired)) return false
   return tasks.some(task => task.leaving?.suspended) || hasOnlyStoppedUsers(tx, volume)
 }

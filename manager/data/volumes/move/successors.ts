@@ -7,6 +7,7 @@ import { make } from '../../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import {
+  isRunningAsDesired,
   hasProcess,
   isStandalone,
   isDesired,
@@ -145,7 +146,7 @@ function awaiting(tx: ReadTx, move: VolumeMove): readonly Task[] {
  * is about to replace the task on its own node.
  */
 function canBePrepared(tx: ReadTx, task: Task): boolean {
-  const isSteady = isDesired(task) && observedState(task) === TaskState.RUNNING
+  const isSteady = isRunningAsDesired(task)
   if (!isSteady || task.desiredState !== TaskState.RUNNING) return false
   if (isStandalone(task)) return hasProcess(task)
   const service = tx.get('service', task.serviceId)
