@@ -363,7 +363,10 @@ t.test("a volume's own backups do not wait for the stack's other services", asyn
   await cluster.run(MINUTE / 2)
   t.same(setSizes(), [0])
   await cluster.run(3 * MINUTE)
-  t.same(setSizes().toSorted(), [0, 2, 2])
+  t.same(
+    setSizes().toSorted((a, b) => a - b),
+    [0, 2, 2],
+  )
 })
 
 t.test('a service that never starts delays the backup by ten minutes, and is reported', async t => {

@@ -38,7 +38,8 @@ export function restoreTargets(
   { data }: Checkpoint,
   setAsideId: string,
 ): readonly CheckpointData[] {
-  return data.map(({ leftAt: _, ...each }) => {
+  return data.map(source => {
+    const { leftAt: _, ...each } = source
     const volume = slotOf(tx, each)?.volumes[each.target] ?? each.volume
     return { ...each, volume, copy: setAsideName(volume, setAsideId), bytes: 0 }
   })
