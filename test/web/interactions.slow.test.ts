@@ -45,6 +45,7 @@ t.test('routes show their target, certificate problems and traffic', async t => 
   await page.goBack()
   await routes.getByRole('link', { name: 'site_front:8080' }).first().click()
   await page.getByRole('heading', { name: 'site_front', exact: true }).waitFor()
+  await page.getByRole('navigation', { name: 'Tabs' }).getByRole('link', { name: 'Routes' }).click()
   await page.getByRole('heading', { name: 'Routes', exact: true }).waitFor()
   t.same(faults, [])
 })
