@@ -4,7 +4,13 @@ import { make } from '../../proto/codec.ts'
 import { type Service, v1 } from '../../proto/index.ts'
 import { holdsDatabase, setsDataDirectory, storedRecords } from '../../services/model/databases.ts'
 import { type ImageVolumeChange, imageVolumeChanges } from '../../services/model/image-volumes.ts'
-import { isRenewedSpec, keptVolumesOf } from '../../services/model/kept-volumes.ts'
+import {
+  droppedVolumeText,
+  dropsAnonymousMount,
+  isRenewedSpec,
+  keptVolumesOf,
+  mountsByName,
+} from '../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
 import { byAge } from '../../services/model/task.ts'
 import type { ResolvedImages } from '../nodes/engines/image-id.ts'
@@ -29,6 +35,36 @@ export function imageVolumeWarnings(
   images: ResolvedImages | undefined,
 ): readonly ImageVolumeChange[] {
   return changesOf(tx, before, images).filter(change => !change.emptiesDatabase)
+}
+
+/**
+ * Describes the anonymous volumes whose mount a change removes, or gives another target. Unlike
+ * those that an image drops, the user has edited these, so they are never a reason for a rejection.
+ */
+export function droppedVolumeWarnings(
+  tx: ReadTx,
+  before: Service,
+  images: ResolvedImages | undefined,
+): readonly string[] {
+  const after = tx.get('service', before.id)
+  if (!after || after.spec === before.spec) return []
+  const spec = after.spec?.task
+  const image = images?.get(nameOf(before))
+  const declared = image?.pinnedVolumeTargets ?? image?.volumeTargets ?? []
+  const described = new Set(changesOf(tx, before, images).map(({ mount }) => mount.source))
+  const texts = (after.keptVolumes?.slots ?? []).flatMap(slot =>
+    Object.entries(keptVolumesOf(after, slot)?.volumes ?? {})
+      .filter(([at]) => dropsAnonymousMount(before.spec?.task, spec, at) && !declared.includes(at))
+      .filter(([, name]) => !described.has(name) && !mountsByName(spec, name))
+      .map(([target, name]) => {
+        const text = droppedVolumeText(name, target, nodeNameOf(tx, slot.nodeId))
+        return image?.pinnedVolumeTargets
+          ? text
+          : `${text}, unless the image declares VOLUME ${target}`
+      }),
+  )
+  // After a change of mode, the records of both modes name the same volume.
+  return [...new Set(texts)]
 }
 
 function changesOf(

@@ -14,7 +14,7 @@ import {
   normalPath,
   pathsOverlap,
 } from '../../services/model/host-path.ts'
-import { hasExplicitMount, hasKeptVolumes } from '../../services/model/kept-volumes.ts'
+import { coversAnonymousVolume, hasKeptVolumes } from '../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
 import { desiredReplicas } from '../../services/model/service.ts'
 import { satisfies } from '../../services/model/task-constraints.ts'
@@ -135,10 +135,7 @@ export function holdersOf(tx: ReadTx, mount: Mount): readonly string[] {
 function coveredVolumes(tx: ReadTx, before: Service, after: Service): readonly string[] {
   return (before.keptVolumes?.slots ?? []).flatMap(({ nodeId, volumes }) =>
     Object.entries(volumes)
-      .filter(
-        ([at]) =>
-          hasExplicitMount(after.spec?.task, at) && !hasExplicitMount(before.spec?.task, at),
-      )
+      .filter(([at]) => coversAnonymousVolume(before.spec?.task, after.spec?.task, at))
       .filter(([, name]) => !dataMounts(after.spec).some(({ location }) => location === name))
       .map(([target, name]) => leftBehind(tx, `anonymous volume ${name}`, target, [nodeId])),
   )

@@ -5,7 +5,13 @@ import { type Mount, MountType, type Task, type TaskSpec } from '../../proto/ind
 import { equal } from '../../runtime/equal.ts'
 import { versionOf } from '../docker/images/version.ts'
 import { isSystemPath, isWithin, normalPath } from './host-path.ts'
-import { hasExplicitMount, isScratchTarget } from './kept-volumes.ts'
+import {
+  droppedVolumeText,
+  dropsAnonymousMount,
+  hasExplicitMount,
+  isScratchTarget,
+  mountsByName,
+} from './kept-volumes.ts'
 import { byAge, isSameSlot } from './task.ts'
 
 export interface ImageVolumeChange {
@@ -94,5 +100,15 @@ export function reportedVolumeChanges(
     .at(-1)
   if (!names || !earlier) return []
   const [targets, kept] = [Object.keys(names), task.storage?.inheritedVolumes ?? {}]
-  return imageVolumeChanges({ earlier, nodeName, spec: task.spec, targets, kept })
+  const changes = imageVolumeChanges({ earlier, nodeName, spec: task.spec, targets, kept })
+  const dropped = Object.entries(earlier.status?.anonymousVolumes?.names ?? {})
+    .filter(([at]) => !(at in names) && dropsAnonymousMount(earlier.spec, task.spec, at))
+    .filter(([, name]) => !mountsByName(task.spec, name))
+    .filter(([, name]) => !changes.some(({ mount }) => mount.source === name))
+    .map(([target, source]) => ({
+      mount: { type: MountType.VOLUME, source, target },
+      isEvident: true,
+      text: droppedVolumeText(source, target, nodeName),
+    }))
+  return [...changes, ...dropped]
 }

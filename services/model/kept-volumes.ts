@@ -47,6 +47,39 @@ export function hasExplicitMount(spec: TaskSpec | null | undefined, target: stri
   return mounts.some(mount => !isAnonymousMount(mount) && normalPath(mount.target) === target)
 }
 
+/**
+ * Whether a change removes the anonymous mount at the target, and mounts nothing else there. The
+ * next container then gets the volume only if its image declares the target too.
+ */
+export function dropsAnonymousMount(
+  before: TaskSpec | null | undefined,
+  after: TaskSpec | null | undefined,
+  target: string,
+): boolean {
+  const mountAt = (spec: TaskSpec | null | undefined): Mount | undefined =>
+    spec?.container?.mounts.find(mount => normalPath(mount.target) === target)
+  const old = mountAt(before)
+  return old !== undefined && isAnonymousMount(old) && !mountAt(after)
+}
+
+/** Whether a change mounts something else where the containers had an anonymous volume. */
+export function coversAnonymousVolume(
+  before: TaskSpec | null | undefined,
+  after: TaskSpec | null | undefined,
+  target: string,
+): boolean {
+  return hasExplicitMount(after, target) && !hasExplicitMount(before, target)
+}
+
+/** Whether the spec mounts the volume by its name, at any target. */
+export function mountsByName(spec: TaskSpec | null | undefined, name: string): boolean {
+  return spec?.container?.mounts.some(({ source }) => source === name) ?? false
+}
+
+export function droppedVolumeText(name: string, target: string, nodeName: string): string {
+  return `anonymous volume ${name} is no longer mounted at ${target}; its data is left behind on ${nodeName} and is not copied`
+}
+
 /** Returns the slot's volumes that no other mount replaces, or undefined if there are none. */
 export function keptVolumesOf(
   service: Service | undefined,

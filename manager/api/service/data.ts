@@ -1,6 +1,6 @@
 // What the creation or update of a single service means for data. A deploy has its own pipeline.
 import type { Service } from '../../../proto/index.ts'
-import { imageVolumeWarnings } from '../../data/image-volumes.ts'
+import { droppedVolumeWarnings, imageVolumeWarnings } from '../../data/image-volumes.ts'
 import { awaitDownNodes } from '../../data/paths/unchecked.ts'
 import { acceptRisks } from '../../data/risks.ts'
 import { serviceRisks } from '../../data/service-risks.ts'
@@ -34,7 +34,12 @@ export function admitServiceData(
       ? 'skein service update --rollback --force SERVICE'
       : 'skein service update --force SERVICE'
   const bypassed = before ? imageVolumeWarnings(tx, before, images) : []
-  const accepted = [...acceptRisks(risks, force, command), ...bypassed.map(({ text }) => text)]
+  const dropped = before ? droppedVolumeWarnings(tx, before, images) : []
+  const accepted = [
+    ...acceptRisks(risks, force, command),
+    ...bypassed.map(({ text }) => text),
+    ...dropped,
+  ]
   checkBackedUpVolumes(tx, changed)
   const unchecked = rollback ? [] : awaitDownNodes(tx, changed, force)
   // A task that waits is reported like any other that cannot be placed.

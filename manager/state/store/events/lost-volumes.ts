@@ -1,6 +1,11 @@
 import { MountType, type Service, type Task } from '../../../../proto/index.ts'
 import { reportedVolumeChanges } from '../../../../services/model/image-volumes.ts'
-import { hasExplicitMount, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
+import {
+  coversAnonymousVolume,
+  hasExplicitMount,
+  mountsByName,
+  unusedVolumesOf,
+} from '../../../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
 import { taskName } from '../../../../services/model/task.ts'
@@ -29,15 +34,35 @@ export function lostVolumes(
   })
 }
 
-/** Describes the named volumes and host paths that a service wrote to, and no longer mounts. */
+/** Describes the volumes and host paths that a service wrote to, and no longer mounts. */
 export function unmountedData(before: Service, after: Service): readonly string[] {
+  return [...unmountedSources(before, after), ...new Set(coveredVolumes(before, after))]
+}
+
+function unmountedText(what: string, target: string): string {
+  return `${what} is no longer mounted at ${target}, so the service continues without the data that is there`
+}
+
+function coveredVolumes(before: Service, after: Service): readonly string[] {
+  const spec = after.spec?.task
+  return (before.keptVolumes?.slots ?? [])
+    .flatMap(({ volumes }) => Object.entries(volumes))
+    .filter(
+      ([at, name]) =>
+        coversAnonymousVolume(before.spec?.task, spec, at) && !mountsByName(spec, name),
+    )
+    .map(([target, name]) => unmountedText(`anonymous volume ${name}`, target))
+    .toSorted()
+}
+
+function unmountedSources(before: Service, after: Service): readonly string[] {
   const kept = after.spec?.task?.container?.mounts.map(({ source }) => normalPath(source)) ?? []
   return (before.spec?.task?.container?.mounts ?? []).flatMap(mount => {
     const { source, target } = mount
     if (mount.readOnly || source === '' || kept.includes(normalPath(source))) return []
     const isVolume = mount.type === MountType.VOLUME
     if (!isVolume && (isSystemPath(source) || isVolatile(source))) return []
-    return `${isVolume ? 'volume' : 'path'} ${source} is no longer mounted at ${target}, so the service continues without the data that is there`
+    return unmountedText(`${isVolume ? 'volume' : 'path'} ${source}`, target)
   })
 }
 

@@ -10,7 +10,7 @@ import { changesMode, desiredReplicas, isJob } from '../../../../services/model/
 import { dataLeftBehind, interruption } from '../../../../services/model/step-marks.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
-import { imageVolumeWarnings } from '../../../data/image-volumes.ts'
+import { droppedVolumeWarnings, imageVolumeWarnings } from '../../../data/image-volumes.ts'
 import { abandonedData, dataMounts } from '../../../data/mount-changes.ts'
 import { CONFIGURED_ORDER } from '../../../gate/handover.ts'
 import { imageOf } from '../../../nodes/engines/image-id.ts'
@@ -80,8 +80,11 @@ export function addServiceEffects(
     const group = stopsWhole ? (earlierGroups.get(id) ?? groups.get(id)) : undefined
     const text = condition + interruptionText(own, group)
     const bypassed = old ? imageVolumeWarnings(tx, old, declared.images) : []
-    plan.warn(bypassed.map(change => `service ${subject.name}: ${change.text}`))
+    const dropped = old ? droppedVolumeWarnings(tx, old, declared.images) : []
+    const warnings = [...bypassed.map(change => change.text), ...dropped]
+    plan.warn(warnings.map(warning => `service ${subject.name}: ${warning}`))
     const marks = [
+      ...dropped.map(dataLeftBehind),
       ...bypassed.flatMap(change => (change.isEvident ? dataLeftBehind(change.text) : [])),
       ...(own.interrupts && !isMarked ? [interruption(text)] : []),
       ...(old && old.spec !== staged.spec

@@ -1,0 +1,64 @@
+// Goal: an edit that takes an anonymous volume from a service is marked, and has an event.
+// Method: deploy through the real CLI to a simulated node, and compare with the volumes it mounts.
+import t, { type Test } from 'tap'
+import { aCluster } from './cluster.ts'
+
+const FAIL_ON = ['--dry-run', '--fail-on', 'data-left-behind']
+
+async function deployed(t: Test, { isOnNode = true, image = 'app:1', target = '/data' } = {}) {
+  const cluster = await aCluster(t, { nodes: [{}] })
+  for (const node of cluster.nodes) {
+    node.imageVolumes.set('declares:1', ['/data'])
+    if (isOnNode) node.builtImages.add(image).add('app:2')
+  }
+  const deploy = (keys: object, ...flags: readonly string[]) => {
+    const file = { services: { db: { image, ...keys } }, volumes: { named: {} } }
+    return cluster.deploy({ 'compose.yml': JSON.stringify(file) }, ...flags)
+  }
+  const volumes = () =>
+    cluster.running(cluster.store.view(tx => tx.resolve('service', 'app_db').id))[0]?.status
+      ?.anonymousVolumes?.names ?? {}
+  const events = () =>
+    cluster.store.events.filter(({ action }) => ['volume-lost', 'data-unmounted'].includes(action))
+  await deploy({ volumes: [target] })
+  return { cluster, deploy, volumes, events, name: volumes()[target] ?? 'none' }
+}
+
+const EDITS = {
+  'another target': { volumes: ['/data2'] },
+  'no mount': {},
+  'another target and image': { image: 'app:2', volumes: ['/data2'] },
+  'a named volume in its place': { volumes: ['named:/data'] },
+}
+for (const isOnNode of [true, false])
+  for (const [edit, keys] of Object.entries(EDITS))
+    t.test(`${edit} (the node lists the image: ${isOnNode})`, async t => {
+      const { cluster, deploy, volumes, events, name } = await deployed(t, { isOnNode })
+      const plan = await deploy(keys, ...FAIL_ON)
+      t.equal(plan.exit, 10)
+      t.match(plan.output.match(/! data left behind.*/g), { length: 1, 0: name })
+      t.equal((await deploy(keys)).exit, 0)
+      t.match(
+        events().map(each => JSON.stringify(each)),
+        { length: 1, 0: name },
+      )
+      t.equal((await deploy({ ...keys, environment: ['A=1'] }, ...FAIL_ON)).exit, 0)
+      t.equal((await cluster.skein('stack', 'rollback', 'app')).exit, 0)
+      t.same(volumes(), { '/data': name })
+    })
+
+t.test('a volume that the image declares too stays, and is not marked', async t => {
+  const { deploy, volumes, events, name } = await deployed(t, { image: 'declares:1' })
+  t.equal((await deploy({}, '--fail-on', 'data-left-behind')).exit, 0)
+  t.same([volumes(), events()], [{ '/data': name }, []])
+})
+
+t.test('an added volume, or another spelling of the target, is not marked', async t => {
+  const { deploy } = await deployed(t)
+  t.equal((await deploy({ volumes: ['/data/', '/more'] }, ...FAIL_ON)).exit, 0)
+})
+
+t.test('a database is marked, and not rejected', async t => {
+  const { deploy } = await deployed(t, { image: 'postgres:17', target: '/var/lib/postgresql/data' })
+  t.match(await deploy({ volumes: ['/data2'] }), { exit: 0, output: '! data left behind' })
+})
