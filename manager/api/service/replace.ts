@@ -53,7 +53,7 @@ export function replaceSlot(
     const response = {
       name: taskName(task),
       slot: task.slot,
-      fromNode: nodeNameOf(tx, lost.nodeId),
+      fromNode: lostNodeName(deps, tx, lost.nodeId),
       toNode: volumes.length + paths.length > 0 ? nodeNameOf(tx, nodeId) : '',
       data: [
         ...volumes.map(volume => `volume ${nameOf(volume)}`),
@@ -71,6 +71,14 @@ export function replaceSlot(
         tx.update('task', stopTask(old, { cause: 'lost' }, { nowMs, isLost: true }))
     return response
   })
+}
+
+/** A removed node has no record, but its name is known for as long as its events are kept. */
+function lostNodeName({ store }: ControlDeps, tx: ReadTx, id: string): string {
+  if (tx.get('node', id)) return nodeNameOf(tx, id)
+  return (
+    store.events.findLast(({ kind, objectId }) => kind === 'node' && objectId === id)?.name ?? id
+  )
 }
 
 function lostSlot(tx: ReadTx, service: Service, slot: number): LostSlotData {
