@@ -23,13 +23,15 @@ export interface ClusterOptions {
   readonly isRemote?: boolean
   /** The nodes n1, n2 and so on. The default is three managers. */
   readonly nodes?: readonly NodeOptions[]
+  /** Where to create `root`. The default is usually /tmp, whose paths Skein treats as temporary. */
+  readonly parentDirectory?: string
 }
 
 export class SimulatedCluster extends World {
   /** A real, temporary directory of the client's machine. Output shows it as `/srv`. */
-  readonly root = realpathSync(mkdtempSync(join(tmpdir(), 'skein-cluster-')))
-  readonly project = join(this.root, STACK)
-  readonly clientDisk = new Disk(this.root)
+  readonly root: string
+  readonly project: string
+  readonly clientDisk: Disk
   readonly nodes: readonly SimulatedNode[]
   readonly api: Api
   /** The responses to the deploys that the managers have accepted, oldest first. */
@@ -41,8 +43,8 @@ export class SimulatedCluster extends World {
   readonly #time = new VirtualTime(this.clock)
 
   static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
-    const { isRemote = false, nodes = [{}, {}, {}] } = options
-    const cluster = new SimulatedCluster(isRemote, nodes)
+    const { isRemote = false, nodes = [{}, {}, {}], parentDirectory = tmpdir() } = options
+    const cluster = new SimulatedCluster(isRemote, nodes, parentDirectory)
     await cluster.start(cluster.nodes.map(({ id }) => id))
     await cluster.store.update(tx => {
       for (const [index, { isWorker, labels = {} }] of nodes.entries()) {
@@ -57,8 +59,11 @@ export class SimulatedCluster extends World {
     return cluster
   }
 
-  private constructor(isRemote: boolean, nodes: readonly NodeOptions[]) {
+  private constructor(isRemote: boolean, nodes: readonly NodeOptions[], parentDirectory: string) {
     super()
+    this.root = realpathSync(mkdtempSync(join(parentDirectory, 'skein-cluster-')))
+    this.project = join(this.root, STACK)
+    this.clientDisk = new Disk(this.root)
     this.nodes = nodes.map((options, index) => {
       const disk = index === 0 && !isRemote ? this.clientDisk : new Disk()
       return new SimulatedNode(this, `n${index + 1}`, disk, options)

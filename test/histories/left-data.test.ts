@@ -1,4 +1,4 @@
-// Goal: an edit that takes an anonymous volume from a service is marked, and has an event.
+// Goal: an edit that takes a path or an anonymous volume from a service has a mark and an event.
 // Method: deploy through the real CLI to a simulated node, and compare with the volumes it mounts.
 import t, { type Test } from 'tap'
 import { aCluster } from './cluster.ts'
@@ -62,3 +62,18 @@ t.test('a database is marked, and not rejected', async t => {
   const { deploy } = await deployed(t, { image: 'postgres:17', target: '/var/lib/postgresql/data' })
   t.match(await deploy({ volumes: ['/data2'] }), { exit: 0, output: '! data left behind' })
 })
+
+for (const isRemote of [false, true])
+  for (const source of ['./up', '/opt/up'])
+    for (const volumes of [[`${source}3:/u`], []])
+      t.test(`${source} becomes [${volumes.join()}] (remote client: ${isRemote})`, async t => {
+        const cluster = await aCluster(t, { isRemote, nodes: [{}], parentDirectory: '/var/tmp' })
+        const file = (list: readonly string[]) => ({
+          'compose.yml': JSON.stringify({ services: { web: { image: 'web:1', volumes: list } } }),
+        })
+        await cluster.deploy({ ...file([`${source}:/u`]), 'up/photo': 'data' })
+        const output = /! data left behind: .*up is no longer mounted at \/u/
+        t.match(await cluster.deploy(file(volumes), ...FAIL_ON), { exit: 10, output })
+        t.equal((await cluster.deploy(file(volumes))).exit, 0)
+        t.equal(cluster.store.events.filter(({ action }) => action === 'data-unmounted').length, 1)
+      })
