@@ -1,5 +1,5 @@
 import { type DeployStackResponse, type Service, StackChange, v1 } from '../../proto/index.ts'
-import { checkpointLines, takesCheckpoint } from '../../services/format/checkpoint.ts'
+import { checkpointLines } from '../../services/format/checkpoint.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
 import { countdown, failuresOfAll, type WaitFlags } from '../commands/wait.ts'
@@ -79,7 +79,7 @@ export function printPlan(
   context.stdout.write(
     linesText([
       flags.dryRun === true ? `Plan for ${name}` : name,
-      ...stepLines(steps, flags, takesCheckpoint(checkpoint)),
+      ...stepLines(steps, flags, checkpoint),
       ...checkpointLines(checkpoint).map((line, at) => (at === 0 ? line : `  ${line}`)),
     ]),
   )

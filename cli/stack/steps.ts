@@ -1,4 +1,11 @@
-import { type ServiceEffects, StackChange, type StackStep } from '../../proto/index.ts'
+import {
+  type CheckpointPlan,
+  type ServiceEffects,
+  StackChange,
+  type StackStep,
+  v1,
+} from '../../proto/index.ts'
+import { takesCheckpoint } from '../../services/format/checkpoint.ts'
 import {
   effectLines,
   FAILURE_NAMES,
@@ -35,14 +42,17 @@ const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'grou
 export function stepLines(
   steps: readonly StackStep[],
   flags: ValueFlags = {},
-  hasCheckpoint = false,
+  checkpoint?: CheckpointPlan | null,
 ): readonly string[] {
+  const restoresData = checkpoint?.action === v1.CheckpointPlan.Action.RESTORE
   return inOrder(steps).flatMap(step => {
     const text = stepSummary(step)
     const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
     return [
       text === '' ? head : `${head}   ${text}`,
-      ...effectLines(step, hasCheckpoint).map(line => `               ${line}`),
+      ...effectLines(step, takesCheckpoint(checkpoint), restoresData).map(
+        line => `               ${line}`,
+      ),
       ...(step.blocked ? [`             ! cannot start: ${step.blocked}`] : []),
       ...step.marks.map(mark => `             ! ${markText(mark)}`),
       ...shownChanges(step.details, flags).map(detail => `               ${detail}`),

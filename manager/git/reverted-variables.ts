@@ -20,7 +20,7 @@ export function revertWarnings(tx: ReadTx, name: string, number: number): readon
   if (names.length === 0) return []
   const commit = shortCommit(target.commit ?? '') || 'COMMIT'
   return [
-    `the rollback also restores the earlier values of these variables: ${names.join(', ')}; to deploy the earlier commit with the current variables instead, run: skein git sync ${shellQuote(name)} --commit ${commit}`,
+    `the rollback also brings back the earlier values of these variables: ${names.join(', ')}; to deploy the earlier commit with the current variables instead, run: skein git sync ${shellQuote(name)} --commit ${commit}`,
   ]
 }
 

@@ -88,8 +88,8 @@ export function takesCheckpoint(plan: CheckpointPlan | null | undefined): boolea
  */
 export function dataRollbackAdvice(stack: string, hasDefault: boolean, takenId: string): string {
   if (!hasDefault)
-    return `to restore the code and the data from before this deploy, run: skein stack rollback --checkpoint ${shortCheckpointId(takenId)} ${shellQuote(stack)}`
-  return `to restore the last working revision with its data, run: skein stack rollback --with-data ${shellQuote(stack)}`
+    return `to roll back to the code and the data from before this deploy, run: skein stack rollback --checkpoint ${shortCheckpointId(takenId)} ${shellQuote(stack)}`
+  return `to roll back to the last working revision with its data, run: skein stack rollback --with-data ${shellQuote(stack)}`
 }
 
 export function coveredText(data: readonly CheckpointData[]): string {

@@ -67,7 +67,8 @@ export function stepSummary(step: StackStep): string {
     case StackChange.LEFT_OVER:
       return 'no longer in the compose file; use --prune to remove it'
     case StackChange.KEEP:
-      return step.kind === 'service' ? 'unchanged' : ''
+      if (step.kind !== 'service') return ''
+      return step.replacesTasks ? 'same settings; tasks will be replaced' : 'unchanged'
     case StackChange.TAKE_OUT:
       return step.kind === 'service' ? '' : 'once it is no longer in use'
     case StackChange.CHANGE:
@@ -80,8 +81,13 @@ export function stepSummary(step: StackStep): string {
 /**
  * Says what happens to a service, and where its data is. A 0.5 leader reports no effects.
  * @param hasCheckpoint whether the deploy takes a checkpoint
+ * @param restoresData whether the step is part of a rollback with data
  */
-export function effectLines({ effects }: StackStep, hasCheckpoint = false): readonly string[] {
+export function effectLines(
+  { effects }: StackStep,
+  hasCheckpoint = false,
+  restoresData = false,
+): readonly string[] {
   if (!effects) return []
   const { orderReason, interrupts, onFailure, updatedTag, data } = effects
   const order = ORDER_NAMES[effects.order]
@@ -91,7 +97,9 @@ export function effectLines({ effects }: StackStep, hasCheckpoint = false): read
   const parts = [
     orderReason === '' ? ORDERS[order] : `${ORDERS[order]}, because ${orderReason}`,
     isUpdate && !interrupts ? 'no interruption' : '',
-    FAILURES[failure],
+    restoresData && failure === 'no-working-revision'
+      ? 'no automatic rollback once the data is restored'
+      : FAILURES[failure],
     hasCheckpoint && isDueToData
       ? 'to roll back with data, run: skein stack rollback --with-data STACK'
       : '',

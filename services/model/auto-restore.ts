@@ -25,6 +25,11 @@ export function isProtected({ autoRestore }: Service): boolean {
   return autoRestore !== undefined && autoRestore.stage <= Stage.RESTORING
 }
 
+/** Whether the service's data has been restored, and a checkpoint of its stack covers no other. */
+export function hasRestoredAllData({ autoRestore }: Service): boolean {
+  return autoRestore?.stage === Stage.RESTORED && autoRestore.unrestored?.covered.length === 0
+}
+
 export function hasWorkingImage({ autoRestore }: Service, spec?: TaskSpec | null): boolean {
   return autoRestore !== undefined && hasSameImage(autoRestore.workingImage, spec)
 }

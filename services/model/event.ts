@@ -53,10 +53,10 @@ const CAUSES: Readonly<Record<CauseCode, (cause: EventCause) => string>> = {
   [CauseCode.CAUSE_MOVED]: ({ detail }) => detail,
   [CauseCode.CAUSE_SLOT_TAKEN]: () => 'its slot was assigned to another task',
   [CauseCode.CAUSE_CANARY]: ({ name }) => `it is a canary of service ${name}`,
-  [CauseCode.CAUSE_SCALED]: ({ name, count }) =>
-    `service ${name} requires ${pluralize(count, 'task')}`,
+  [CauseCode.CAUSE_SCALED]: cause =>
+    dueText(cause) || `service ${cause.name} requires ${pluralize(cause.count, 'task')}`,
   // The name belongs to a global service or to a standalone container.
-  [CauseCode.CAUSE_GLOBAL]: ({ name }) => `${name} requires a task on this node`,
+  [CauseCode.CAUSE_GLOBAL]: cause => dueText(cause) || `${cause.name} requires a task on this node`,
   [CauseCode.CAUSE_SERVICE_UPDATED]: ({ name }) => `service ${name} was updated`,
   [CauseCode.CAUSE_SERVICE_REMOVED]: ({ name }) => `service ${name} was removed`,
   [CauseCode.CAUSE_CONTAINER_REMOVED]: ({ name }) => `container ${name} was removed`,
@@ -67,6 +67,10 @@ const CAUSES: Readonly<Record<CauseCode, (cause: EventCause) => string>> = {
   [CauseCode.CAUSE_STACK_STOPPED]: () => 'its stack was stopped',
   [CauseCode.CAUSE_STACK_STARTED]: () => 'its stack was started',
   [CauseCode.CAUSE_EVICTED]: ({ name }) => `a task of higher priority needed room on node ${name}`,
+}
+
+function dueText({ name, detail }: EventCause): string {
+  return detail && `job ${name} is due on its schedule "${detail}"`
 }
 
 function ending(state: TaskState): string {

@@ -40,11 +40,11 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
     return `${parts.toSorted().join(' and ')} are serving`
   }
   const working = workingName(service)
-  const isRestoring = first?.[0] !== working && tasks.some(task => isReturning(service, task))
+  const isRollingBack = first?.[0] !== working && tasks.some(task => isReturning(service, task))
   const hasOldData = first?.[0] === working && service.autoRestore?.stage === Stage.RESTORED
   if (hasOldData)
     return `${working} is serving again on its restored data${unrestoredText(service)}`
-  return `${first?.[0] ?? 'no task'} is serving${isRestoring ? `, and ${working} is being restored` : ''}`
+  return `${first?.[0] ?? 'no task'} is serving${isRollingBack ? `, and a rollback to ${working} is in progress` : ''}`
 }
 
 /** Only the application knows whether the failed release has changed the stack's other data. */
@@ -71,7 +71,7 @@ export function dataObstacle(service: Service, tasks: readonly Task[]): string {
       next => isSameSlot(next, task) && byAge(task, next) < 0 && isReturning(service, next),
     )
   return tasks.some(isStartingOnData)
-    ? `${workingName(service)} is not restored automatically, because a new task is still starting on its data`
+    ? `there is no automatic rollback to ${workingName(service)}, because a new task is still starting on its data`
     : ''
 }
 
@@ -79,7 +79,8 @@ function migratedText(service: Service): string {
   const { stage, problem = '' } = service.autoRestore ?? {}
   const working = workingName(service)
   if (stage === Stage.RESTORING) return `${working} starts once its data has been restored`
-  if (stage === Stage.COPIED) return `${working} and its data are restored if the update fails`
+  if (stage === Stage.COPIED)
+    return `if the update fails, it is rolled back to ${working} with its data`
   const noCopy = stage === Stage.ABANDONED ? `, and there is no copy to restore (${problem})` : ''
   return migrationText(service) + noCopy
 }
@@ -92,12 +93,12 @@ export function rollbackRisk(service: Service, tasks: readonly Task[]): string {
   const obstacle = dataObstacle(service, tasks)
   if (obstacle !== '' || !service.rollbackVersion || !service.watch?.hookRan) return obstacle
   if (tasks.some(task => isDesired(task) && runsWorking(service, task))) return ''
-  return `a rollback restores ${workingName(service)}, but a migration may have changed the data since`
+  return `a rollback returns to ${workingName(service)}, but a migration may have changed the data since`
 }
 
 /** @param undo the command for a rollback with data, if the failed release has a checkpoint */
 export function rollbackAdvice(service: Service, undo = ''): string {
-  if (undo) return `to restore the code and the data from before the deploy, run: ${undo}`
+  if (undo) return `to roll back to the code and the data from before the deploy, run: ${undo}`
   return `if ${workingName(service)} can use the data, run: ${rollbackCommand(service)}`
 }
 

@@ -16,7 +16,7 @@ function failureEffect(service: Service): string {
     !isRollback(service) &&
     service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK
   if (rollsBack) return 'the service is rolled back'
-  return migrationText(service) || `${workingName(service)} is restored`
+  return migrationText(service) || `the failed tasks are rolled back to ${workingName(service)}`
 }
 
 /** Returns '' unless the data of a slot may no longer fit the working revision. */
@@ -26,7 +26,7 @@ export function migrationText(service: Service): string {
   const cause = service.watch.workingRevision
     ? 'the new revision may have changed the data'
     : 'the update began on an earlier version of Skein'
-  return `${workingName(service)} is not restored automatically, because ${cause}`
+  return `there is no automatic rollback to ${workingName(service)}, because ${cause}`
 }
 
 /** A stack numbers its revisions separately, and both numbers can appear in one output. */

@@ -117,8 +117,12 @@ t.test('the previous version serves again with its last write', async t => {
   expectRestored(t, store)
   const restored = /service revision 1 is serving again on its restored data(?!, but)/i
   t.match(output, restored)
-  t.match((await cluster.skein('status')).output, restored)
-  t.match((await cluster.skein('why', SERVICE)).output, restored)
+  t.notMatch(output, '--with-data', 'a rollback with data would only discard writes')
+  for (const command of [['status'], ['why', SERVICE]]) {
+    const report = (await cluster.skein(...command)).output
+    t.match(report, restored)
+    t.notMatch(report, '--with-data')
+  }
   t.equal(store.copies().length, 1, "the stack's checkpoint is intact")
 
   const [aside, other] = store.records()
@@ -138,6 +142,7 @@ t.test("the stack's other data is reported as not restored", async t => {
   const { output } = await store.deploy('crashes')
   expectRestored(t, store)
   t.match(output, 'rolled back automatically, with its data but not ./files, app_share\n')
+  t.match(output, 'with its data, run: skein stack rollback --with-data app')
   const status = (await store.cluster.skein('status')).output.replaceAll(/\s+/g, ' ')
   for (const text of [output, status])
     t.match(text, 'on its restored data, but ./files, app_share were not restored')
@@ -146,6 +151,18 @@ t.test("the stack's other data is reported as not restored", async t => {
     'next: if the release also changed ./files, run: skein stack rollback --with-data app; otherwise',
   )
 })
+
+for (const [change, others, isAdvised] of [
+  ['is unchanged', 'web: { image: "site:1" }', false],
+  ['has changed', 'web: { image: "site:2" }', true],
+  ['was removed', '', true],
+] as const)
+  t.test(`advice to roll back with data, if another service ${change}`, async t => {
+    const store = await aStore(t, { others: 'web: { image: "site:1" }' })
+    const { output } = await store.cluster.deploy(file('crashes', { others }), '--prune')
+    expectRestored(t, store)
+    t.equal(output.includes('stack rollback --with-data app'), isAdvised)
+  })
 
 t.test('a task that opens its port too late is reported with the setting for that', async t => {
   const store = await aStore(t)
@@ -457,6 +474,7 @@ t.test('another attempt with the failed image takes a checkpoint too', async t =
   const store = await aStore(t)
   await store.deploy('crashes')
   const { output } = await store.deploy('crashes')
-  t.match(output, /Took checkpoint[^]*a failure is rolled back with data[^]*--with-data app/)
+  t.match(output, /Took checkpoint[^]*a failure is rolled back with data/)
+  t.notMatch(output, '--with-data')
   expectRestored(t, store)
 })

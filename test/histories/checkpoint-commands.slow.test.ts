@@ -7,7 +7,7 @@ import { StatusError } from '../../runtime/errors.ts'
 import { composeText } from '../../services/compose/write/compose-text.ts'
 import { readExportedStack } from '../../services/compose/write/stack-objects.ts'
 import { aShop, type Shop, shopFile, WATCHED_MS } from './checkpoint-fixture.ts'
-import { STACK } from './cluster.ts'
+import { aCluster, STACK } from './cluster.ts'
 
 const all = (value: string) => [value, value, value]
 const withKey = (version: number, value = 'true') => ({
@@ -54,7 +54,6 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   const command = advised(failed.output, 'with its data, run:')
   const unconfirmed = await cluster.skein(...command)
   t.match(unconfirmed.output, /discards everything written since .* ago\) to:\n {2}app_db on n2\n/)
-  t.match(unconfirmed.output, 'no automatic rollback (no working revision)')
   t.notMatch(unconfirmed.output, /no restart|Warning/)
   t.match(unconfirmed, { exit: Exit.FAILED, output: /no terminal/ })
   t.equal((await cluster.skein(...command, '--dry-run', '--yes')).exit, 0)
@@ -76,6 +75,31 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   t.same([shop.read(), shop.images()], [all('two'), ['site:2', 'store:1']])
   const removed = await cluster.skein('stack', 'rm', STACK)
   t.match(removed.output, /set aside is kept; to delete it, run: skein volume rm app_db\S+ /)
+})
+
+t.test('the plan of a rollback with data says that every service stops', async t => {
+  const cluster = await aCluster(t)
+  const file = (version: number) => ({
+    'compose.yml': `x-skein: { checkpoint: true }
+services:
+  db: { image: "store:1", volumes: ["db:/db"] }
+  web: { image: "site:${version}", deploy: { update_config: { order: start-first } } }
+volumes: { db: {} }`,
+  })
+  await cluster.deploy(file(1))
+  await cluster.run(WATCHED_MS)
+  t.match((await cluster.deploy(file(2))).output, /start-first; no interruption.*/)
+  const plan = async (...flags: string[]) =>
+    (await cluster.skein('stack', 'rollback', '--with-data', '--dry-run', ...flags, STACK)).output
+  const text = await plan()
+  t.notMatch(text, /start-first|no interruption|no working revision|app_db +unchanged/)
+  for (const name of ['app_db', 'app_web'])
+    t.match(
+      text,
+      new RegExp(`${name} .*replaced\\n +stop-first, because the whole stack stops; no`),
+    )
+  const json = await plan('--format', 'json')
+  t.equal(json.match(/"Order":"stop-first","Interrupts":true/g)?.length, 2)
 })
 
 t.test('a failed revision is restored only on request, and with a warning', async t => {

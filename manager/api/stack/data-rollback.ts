@@ -27,6 +27,7 @@ import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
 import { recordOutcomes } from '../../workloads/stack/outcome/loop.ts'
 import { beginRollback, chooseCheckpoint, restorePlan } from '../../workloads/stack/undo/begin.ts'
 import { resumeStack } from '../../workloads/stack/undo/finish.ts'
+import { withStackStop } from '../../workloads/stack/undo/steps.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -60,12 +61,10 @@ export async function rollBackWithData(
     ? await rollBackStack(deps, { ...request, revision, dryRun: true }, caller, chosen.id)
     : make(v1.DeployStackResponse, { marksSteps: true })
   await verifyCopies(deps, name, chosen)
-  if (dryRun) return { ...code, checkpoint: plan }
+  const steps = deps.store.view(tx => withStackStop(tx, code.steps))
+  if (dryRun) return { ...code, steps, checkpoint: plan }
   const stop = `stack ${name}: all services stop while the data is restored`
-  const marked = [
-    ...(request.failOnInterruption ? [stop] : []),
-    ...markedStepTexts(code.steps, request),
-  ]
+  const marked = [...(request.failOnInterruption ? [stop] : []), ...markedStepTexts(steps, request)]
   if (marked.length > 0) throw failedPrecondition(marked.join('\n'))
 
   const [setAsideId, author, nowMs] = [newId(deps.random), authorOf(caller), deps.clock.now()]
@@ -79,7 +78,7 @@ export async function rollBackWithData(
     beginRollback(tx, stack, checkpoint, { ...about, setAsideId, revision })
     pauseLink(tx, name, 'the stack was rolled back', nowMs)
   })
-  return { ...code, revision: 0, checkpoint: { ...plan, setAsideId } }
+  return { ...code, steps, revision: 0, checkpoint: { ...plan, setAsideId } }
 }
 
 export async function cancelRollback(

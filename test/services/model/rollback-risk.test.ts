@@ -30,7 +30,7 @@ for (const [name, hookRan, running, warns] of [
     const tasks = [aTask(running)]
     for (const text of [servingText(web, tasks), pauseFinding(web, tasks)?.message ?? ''])
       t.equal(
-        /restores service revision 1, but a migration may have changed/.test(text),
+        /returns to service revision 1, but a migration may have changed/.test(text),
         warns,
         text,
       )

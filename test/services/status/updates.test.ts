@@ -83,7 +83,7 @@ t.test('a revision that fails while it is watched is one alert', async t => {
   await release(TaskState.RUNNING, 20_000)
   t.match(
     watchText(service(), w.clock.now()),
-    /another 4\ds; if it fails, service revision 1 is restored/,
+    /another 4\ds; if it fails, the failed tasks are rolled back to service revision 1/,
   )
   await crash(10_000)
   t.same(await problemsIn(w), [])
@@ -111,7 +111,7 @@ for (const [name, outcome] of [
     const { release, crash, alerts } = await site(t, {}, DATA)
     await release(outcome, 23_000)
     await crash(22_000)
-    const message = /is serving; service revision 1 is not restored automatically/
+    const message = /is serving; there is no automatic rollback to service revision 1/
     t.match(alerts(), [{ message, remedy: /skein service rollback web$/ }])
     await crash(45_000)
     t.equal(alerts().length, 1)

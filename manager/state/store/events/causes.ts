@@ -46,13 +46,19 @@ function ofService(code: CauseCode, { serviceId, serviceName }: Task, count = 0)
  */
 export function whyCreated(task: Task, facts: EventContext): Cause {
   const service = facts.get('service', task.serviceId)
-  const before = predecessor(task, facts)
+  const previous = predecessor(task, facts)
+  // The task of an earlier run is not the reason for a scheduled job's next run.
+  const schedule = service?.spec?.schedule
+  const before = schedule && previous?.jobIteration !== task.jobIteration ? undefined : previous
   if (!before && service && isCanarySlot(service.rollout, task.slot))
     return ofService(CauseCode.CAUSE_CANARY, task)
   if (!before) {
     const wanted = service?.spec ? desiredReplicas(service.spec, service.scaling) : undefined
     const code = wanted === undefined ? CauseCode.CAUSE_GLOBAL : CauseCode.CAUSE_SCALED
-    return ofService(code, task, wanted)
+    const run = service?.runs?.current
+    const isDue = schedule && run?.iteration === task.jobIteration && run.dueAtMs > 0
+    const detail = isDue ? schedule.cron : ''
+    return because(code, task.serviceId, task.serviceName, { count: wanted ?? 0, detail })
   }
   if (before.leaving?.suspended) return ofService(CauseCode.CAUSE_STACK_STARTED, task)
   if (before.eviction) return whyEvicted(before, facts)

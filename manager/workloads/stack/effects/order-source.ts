@@ -14,7 +14,7 @@ export function orderSource(
   accepted: ServiceSpec,
   isRollback = false,
 ): string {
-  if (isRollback) return 'the restored revision has that order'
+  if (isRollback) return 'the earlier revision has that order'
   if (requested.update && !hasDefaultOrder(requested.update))
     return 'the file sets it in update_config.order'
   if (suitsStartFirst(accepted)) return `that order is kept from an earlier deploy ${REMEDY}`

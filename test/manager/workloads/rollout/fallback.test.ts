@@ -226,7 +226,7 @@ t.test('a starting task is no obstacle once its slot is returning', async t => {
   for (const agent of s.w.agents.values()) agent.outcome = () => TaskState.STARTING
   await s.release('slow')
   const tasks = s.w.tasks(s.web().id).filter(isDesired)
-  t.match(dataObstacle(s.web(), tasks), /not restored automatically/)
+  t.match(dataObstacle(s.web(), tasks), /no automatic rollback to/)
   const returning = { ...good, id: 'next', status: null, createdOrder: Number.MAX_SAFE_INTEGER }
   t.equal(dataObstacle(s.web(), [...tasks, returning]), '')
 })
