@@ -222,8 +222,9 @@ ${lines.join('')}  return o
 function completed(field: protobuf.Field): string {
   const { resolvedType, repeated, name } = field
   const given = `i.${name}`
-  if (field instanceof protobuf.MapField) return `{ ...${given} }`
   const complete = resolvedType instanceof protobuf.Type ? `complete${resolvedType.name}` : ''
+  if (field.map && complete) throw new Error(`${field.fullName}: a map's values cannot be messages`)
+  if (field.map) return `{ ...${given} }`
   if (repeated) return `p.items(${given}${complete && `, ${complete}`})`
   if (complete) return `${given} == null ? null : ${complete}(${given})`
   return `${given} ?? ${defaultOf(field)}`

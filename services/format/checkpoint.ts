@@ -66,8 +66,8 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
     `Checkpoint before the deploy: ${coveredText(covered)}`,
     'the containers that mount this data are paused briefly',
     omitted,
-    ...automaticServices.map(name => {
-      const others = namesText(unrestoredNames(unrestored[name]))
+    ...automaticServices.map((name, index) => {
+      const others = namesText(unrestoredNames(unrestored[index]))
       return `if ${name} fails before it is ready, it is rolled back automatically, with its data${others && ` but not ${others}`}`
     }),
   ]

@@ -72,9 +72,7 @@ export function stageAutoRestores(
     if (!hasCopy(service)) tx.update('service', withAutoRestore(staged, service, declared.nowMs))
   }
   const automaticServices = [...unrestored.keys()]
-  return (
-    checkpoint && { ...checkpoint, automaticServices, unrestored: Object.fromEntries(unrestored) }
-  )
+  return checkpoint && { ...checkpoint, automaticServices, unrestored: [...unrestored.values()] }
 }
 
 /** Whether an earlier attempt's copy is still current, because that image was never ready. */
