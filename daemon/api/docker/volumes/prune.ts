@@ -1,6 +1,7 @@
 // Implements `docker volume prune`. From API 1.42 on, it removes only anonymous volumes unless the
 // `all` filter is set. Older engines do not support that filter and also remove named volumes.
 import type { Node } from '../../../../proto/index.ts'
+import { sleep } from '../../../../runtime/clock.ts'
 import { atLeast } from '../../../../services/docker/api-compat.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
 import {
@@ -18,6 +19,9 @@ import { withKeptFilesPruned } from './kept-files.ts'
 import { knownVolumes } from './known.ts'
 
 const KEEPS_NAMED_API = '1.42'
+/** How long to wait for a node to report that it has removed a container. */
+const REPORT_MS = 2_000
+const POLL_MS = 100
 const FILTERS = ['all', 'label', 'label!']
 /**
  * Pattern of the names that engines give to anonymous volumes. Before API 1.42, the name is the
@@ -42,7 +46,8 @@ export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promi
   const known = (await knownVolumes(backend)).filter(({ name }) => mayPrune(call, name))
   // Protect volumes that a service mounts. The engine considers them unused while the service's
   // tasks are stopped or pending.
-  const kept = new Set(known.filter(isUsed).map(({ name }) => name))
+  const kept = new Set(known.filter(each => each.services.length > 0).map(({ name }) => name))
+  const ofContainers = new Set(known.filter(isUsed).map(({ name }) => name))
   const { services } = await backend.control.listServices({})
   const slots = services.flatMap(({ keptVolumes }) => keptVolumes?.slots ?? [])
   for (const { volumes } of slots) for (const name of Object.values(volumes)) kept.add(name)
@@ -55,7 +60,7 @@ export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promi
     !call.scope.prunableVolumes
   const onNode = async (node: Node, limitMs: number): Promise<NodeResponse> => {
     const hasSlotVolumes = slots.some(({ nodeId }) => nodeId === node.id)
-    const prune = { node, limitMs, isNamedToo, kept, anonymous, hasSlotVolumes }
+    const prune = { node, limitMs, isNamedToo, kept, ofContainers, anonymous, hasSlotVolumes }
     const response = await pruneNode(backend, call, prune)
     await removeCopyRecords(backend, node, response, known)
     return isEverything ? withKeptFilesPruned(backend, call, response, services) : response
@@ -93,6 +98,8 @@ interface NodePrune {
   readonly limitMs: number
   readonly isNamedToo: boolean
   readonly kept: ReadonlySet<string>
+  /** The volumes that the managers list as used. Unless they are `kept`, only by containers. */
+  readonly ofContainers: ReadonlySet<string>
   /** Whether the node has anonymous volumes that a service keeps for its next tasks. */
   readonly hasSlotVolumes: boolean
   /** The cluster's anonymous volumes (those created without a name). */
@@ -106,7 +113,7 @@ interface NodePrune {
 async function pruneNode(
   backend: Backend,
   call: DockerApiCall,
-  { node, limitMs, isNamedToo, kept, anonymous, hasSlotVolumes }: NodePrune,
+  { node, limitMs, isNamedToo, kept, ofContainers, anonymous, hasSlotVolumes }: NodePrune,
 ): Promise<NodeResponse> {
   const request = (method: string, path: string): Promise<NodeResponse> =>
     requestNode(backend, call, node, path, { method, limitMs })
@@ -126,6 +133,7 @@ async function pruneNode(
   const measured = await request('GET', '/system/df')
   if (measured.status !== 200) return measured
   const { Volumes: volumes } = measured.json as { readonly Volumes?: readonly Measured[] | null }
+  const deadlineMs = backend.clock.monotonic() + REPORT_MS
   const removed: Measured[] = []
   for (const volume of volumes ?? []) {
     const isMarked = isOldEngine
@@ -137,6 +145,8 @@ async function pruneNode(
     const isUnused = volume.UsageData?.RefCount === 0 && !isWorkspace(volume.Name)
     if (volume.Labels?.[SET_ASIDE_LABEL] !== undefined) continue
     if (!isSelected || !isUnused || !matchesFilters(filters, volume.Labels ?? {})) continue
+    if (ofContainers.has(volume.Name) && !(await isReleased(backend, volume.Name, deadlineMs)))
+      continue
     // If a new container has started using the volume, the engine rejects the removal and the
     // volume is retained.
     const { status } = await request('DELETE', `/volumes/${volume.Name}`)
@@ -147,6 +157,19 @@ async function pruneNode(
     SpaceReclaimed: removed.reduce((sum, { UsageData: use }) => sum + (use?.Size ?? 0), 0),
   }
   return { node, status: 200, json, headers: {} }
+}
+
+/**
+ * The managers can list a container that the engine does not have. Either it has yet to be created,
+ * or `--rm` has just removed it, in which case the node reports that in a moment.
+ */
+async function isReleased(backend: Backend, name: string, deadlineMs: number): Promise<boolean> {
+  while (backend.clock.monotonic() < deadlineMs) {
+    const volume = (await knownVolumes(backend)).find(each => each.name === name)
+    if (!volume || !isUsed(volume)) return true
+    await sleep(backend.clock, POLL_MS)
+  }
+  return false
 }
 
 /** Removes the managers' records of this node's copies of the pruned volumes. */

@@ -203,6 +203,31 @@ t.test('a prune spares the anonymous volumes that a service keeps', async t => {
   t.strictSame(json, { VolumesDeleted: [old], SpaceReclaimed: 7 })
 })
 
+t.test('a prune waits for the report that --rm has removed a container', async t => {
+  const Labels = { 'com.docker.volume.anonymous': '' }
+  const names = ['a'.repeat(64), 'b'.repeat(64)]
+  const Volumes = names.map(Name => ({ Name, Labels, UsageData: { Size: 7, RefCount: 0 } }))
+  const api = await rig(t, {
+    m1: () => ({ json: {} }),
+    w1: line => {
+      if (line === 'GET /system/df') void api.store.update(tx => tx.delete('task', 'c0'))
+      return line.startsWith('DELETE') ? { status: 204 } : { json: { Volumes } }
+    },
+  })
+  await api.store.update(tx => {
+    for (const [index, name] of names.entries()) {
+      const spec = { annotations: { name, labels: Labels } }
+      tx.create('volume', make(v1.Volume, { id: name, spec, copies: [{ nodeId: 'w1' }] }))
+      const config = Buffer.from(JSON.stringify({ HostConfig: { Binds: [`${name}:/data`] } }))
+      const id = `c${index}`
+      const task = { id, containerWorkloadId: id, serviceName: id, nodeId: 'w1' }
+      tx.create('task', make(v1.Task, { ...task, engine: { config } }))
+    }
+  })
+  const { json } = await api.ask('POST', '/volumes/prune')
+  t.strictSame(json, { VolumesDeleted: [names[0]], SpaceReclaimed: 7 }, 'the other is still used')
+})
+
 t.test("a drill does not let a plugin delete production's volume", async t => {
   const engine = (line: string) =>
     line.startsWith('GET /volumes/')
