@@ -91,10 +91,10 @@ await t.test('the volumes of a restored set agree across hosts', async t => {
 
 await t.test('the printed command brings the replaced data back', async t => {
   await skein(`${undo} --yes`)
-  const [sent = 0, inDb = 0, inWal = 0] = await numbers()
+  const [sent = 0, inDb = 0] = await numbers()
   const [restoredSent = 0, restoredInDb = 0] = restored
   t.ok(sent > restoredSent && inDb > restoredInDb, `${sent} and ${inDb} are the later writes`)
-  t.equal(inWal, 999999999)
+  t.match(await inside('shop_db', 'head -n 1 /wal/log'), '999999999')
 
   const output = await skein(`stack restore --yes shop --snapshot ${set}`)
   t.same(await numbers(), restored)
