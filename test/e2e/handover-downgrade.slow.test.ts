@@ -67,7 +67,8 @@ t.test('the previous release finishes a handover', async t => {
   await shop.inside('db', 'echo kept > /data/file')
   define({
     site: web('site', { ports: ['8080:80'], ...HELD }),
-    app: web('app', { command: ['web'] }),
+    // The default order would interrupt this service's only replica, as the plan announces.
+    app: web('app', { command: ['web'], deploy: { update_config: { order: 'start-first' } } }),
     proxy: web('proxy', { ports: ['8081:80'], ...HELD }),
     store,
   })
