@@ -84,12 +84,12 @@ async function deployFile(
 
 /** The worker prints what the steps have written to its anonymous volume. */
 function stepsFile(registry: string, version: string): string {
-  const step = (script: string) => ({ command: ['sh', '-c', `{ ${script}; } | tee -a /work/log`] })
+  const step = (script: string) => ({ command: ['sh', '-c', `{ ${script}; } | tee -a /data/log`] })
   const worker = {
     image: `${registry}/base:1`,
     stop_grace_period: '1s',
-    command: ['sh', '-c', 'xargs < /work/log; sleep 1d'],
-    volumes: ['/work'],
+    command: ['sh', '-c', 'xargs < /data/log; sleep 1d'],
+    volumes: ['/data'],
     pre_start: [step(migration(version)), step(`echo seed ${version}`)],
   }
   return stringify({ services: { worker } })
