@@ -27,6 +27,17 @@ const ON_EVERY_HOST =
 const OF_THE_SYSTEM =
   /^\/(?:etc\/(?:localtime|timezone|machine-id|os-release)|(?:dev|(?:usr\/)?lib\/modules|usr\/share\/zoneinfo)(?:\/.*)?)$/
 /**
+ * System paths that any number of tasks can use concurrently: API sockets, facts about the host,
+ * and devices without state. Other system paths can contain a lock, a listening socket, a real
+ * device or another application's data.
+ */
+const SHAREABLE: readonly RegExp[] = [
+  /^\/(?:var\/)?run\/(?:docker\.sock|skein(?:\/(?:skein|local|control)\.sock)?)$/,
+  /^\/etc\/(?:localtime|timezone|hostname|machine-id|os-release)$/,
+  /^\/usr\/share\/zoneinfo(?:\/.*)?$/,
+  /^\/dev\/(?:null|zero|u?random|log)$/,
+]
+/**
  * Paths that may not survive a reboot. /run/media is excluded because removable disks are mounted
  * there.
  */
@@ -38,6 +49,13 @@ const VOLATILE = /^\/(?:tmp|(?:var\/)?run(?!\/media\/))\//
  */
 export function isSystemPath(path: string): boolean {
   return ON_EVERY_HOST.test(path) || OF_THE_SYSTEM.test(path)
+}
+
+/** Whether the mount holds no data and needs no single writer, even if it is writable. */
+export function isShareableMount({ type, source }: Pick<Mount, 'type' | 'source'>): boolean {
+  if (type !== MountType.BIND || !source.startsWith('/')) return false
+  const path = normalPath(source)
+  return SHAREABLE.some(pattern => pattern.test(path))
 }
 
 /** Whether the path is in a temporary directory, and is therefore recreated if it disappears. */

@@ -1,5 +1,6 @@
 import { MountType, type ServiceSpec, type Task, type TaskSpec } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
+import { isShareableMount } from './host-path.ts'
 import { isJob } from './service.ts'
 import { isTerminal, observedState } from './task.ts'
 import { routePortsOf } from '../routes/servers.ts'
@@ -13,10 +14,14 @@ export const DRAIN_WAIT_MS = 2_000
 export const DRAIN_WAIT_MAX_MS = 3_600_000
 const LONG_GRACE_MS = 20_000
 
-/** The named volumes and host directories that the task can write to, as written in its spec. */
+/**
+ * The named volumes and host paths that the task can write to, as written in its spec. Shareable
+ * mounts, such as the Docker socket, are excluded because a task stores nothing in them.
+ */
 export function writtenVolumes({ spec }: Pick<Task, 'spec'>): readonly string[] {
   return (spec?.container?.mounts ?? [])
     .filter(({ type, source, readOnly }) => !readOnly && source !== '' && type !== MountType.TMPFS)
+    .filter(mount => !isShareableMount(mount))
     .map(({ source }) => source)
 }
 

@@ -1,4 +1,5 @@
 import { type Mount, MountType, PublishMode, type ServiceSpec } from '../../proto/index.ts'
+import { isShareableMount } from '../model/host-path.ts'
 import { joinedService } from '../model/joined.ts'
 import { isAnonymousMount, isScratchTarget } from '../model/kept-volumes.ts'
 import type { FailValidation } from './check.ts'
@@ -41,7 +42,8 @@ function mountObstacle(mount: Mount): string | undefined {
   const { type, source, target } = mount
   if (type !== MountType.VOLUME && type !== MountType.BIND) return undefined
   if (mount.volumeExclusive) return `the exclusive volume at ${target}, which only one task can use`
-  if (mount.readOnly || (isAnonymousMount(mount) && isScratchTarget(target))) return undefined
+  if (mount.readOnly || isShareableMount(mount)) return undefined
+  if (isAnonymousMount(mount) && isScratchTarget(target)) return undefined
   if (isAnonymousMount(mount) || source.includes('{{.Task'))
     return `the per-task data at ${target}, which scaling down would delete or take out of service; mount a tmpfs if the data is not needed`
   return `the writable mount at ${target}, because added tasks would write to the same data or start without it; mount it read-only`
