@@ -68,7 +68,7 @@ export async function whileQuiesced<T>(
     const release = await claimUsers(deps, options)
     const sinceMs = clock.monotonic()
     const attempt = await whileStopped(deps, options, () =>
-      whilePaused(deps, options, () => watched(deps, options, read)),
+      whilePaused(deps, options, hasLapsed => watched(deps, options, hasLapsed, read)),
     ).finally(release)
     pausedMs += clock.monotonic() - sinceMs
     if ('result' in attempt) {
@@ -105,7 +105,7 @@ async function whileAllQuiesced<T>(
     }
     const sinceMs = clock.monotonic()
     const attempt = await whileStopped(deps, options, () =>
-      whilePaused(deps, options, () => watched(deps, options, readInPause)),
+      whilePaused(deps, options, hasLapsed => watched(deps, options, hasLapsed, readInPause)),
     )
     if (!('result' in attempt))
       throw new StatusError('Aborted', `${attempt.disturbance} while the data was being read`)
@@ -173,10 +173,10 @@ async function whileStopped<T>(
 async function whilePaused<T>(
   deps: SuspensionDeps,
   { pause }: QuiesceOptions,
-  work: () => Promise<T>,
+  work: (hasLapsed: () => boolean) => Promise<T>,
 ): Promise<T> {
   const [name] = pause
-  if (name === undefined) return work()
+  if (name === undefined) return work(() => false)
   // If a user has paused the container, leave it paused.
   const running = (await usersOf(deps, pause)).filter(({ state }) => state === 'running')
   return whileSuspended(deps, 'paused', name, running, work)
@@ -186,12 +186,14 @@ async function whilePaused<T>(
 async function watched<T>(
   deps: SuspensionDeps,
   { pause, stop, limitMs, signal }: QuiesceOptions,
+  hasLapsed: () => boolean,
   read: () => Promise<T>,
 ): Promise<Attempt<T>> {
   const { clock, volumes } = deps
   const names = [...pause, ...stop]
   const writers = async (): Promise<readonly VolumeUser[]> =>
     (await usersOf(deps, names)).filter(({ isWriter }) => isWriter)
+  const lapse = (): string | undefined => (hasLapsed() ? 'the daemon hung' : undefined)
   const watching = new AbortController()
   try {
     // A container that starts and exits during the read can be detected only through the engine's
@@ -199,12 +201,12 @@ async function watched<T>(
     const opening = volumes.watchMounts(names, watching.signal)
     const mounted = await withTimeout(clock, ENGINE_MS, 'watching for containers', opening)
     const before = await writers()
-    const early = disturbanceOf([], before)
+    const early = disturbanceOf([], before) ?? lapse()
     if (early !== undefined) return { disturbance: early }
     if (signal.aborted) throw cancelled()
     const reading = abortable(read(), signal, cancelled)
     const result = await withTimeout(clock, limitMs, 'reading the last changes', reading)
-    const disturbance = disturbanceOf(before, await writers()) ?? mounted()
+    const disturbance = disturbanceOf(before, await writers()) ?? mounted() ?? lapse()
     return disturbance === undefined ? { result } : { disturbance }
   } finally {
     watching.abort()

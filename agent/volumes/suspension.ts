@@ -22,6 +22,17 @@ export interface SuspensionDeps {
    * is shared across the agent.
    */
   readonly claimed: Set<string>
+  /**
+   * Starts a watchdog outside the daemon's process. If the daemon dies or hangs, the watchdog
+   * unpauses the containers, and then removes the file `record`.
+   */
+  readonly watchPause?: (containerIds: readonly string[], record: string) => PauseWatch
+}
+
+export interface PauseWatch {
+  /** Whether the daemon has hung for so long that the watchdog may have ended the pause. */
+  hasLapsed(): boolean
+  end(): void
 }
 
 type SuspendMode = 'paused' | 'stopped'
@@ -50,28 +61,38 @@ export function claim(
 /**
  * Runs `work` while the containers are suspended. The caller must first use claim() to reserve the
  * containers and the file that records their suspension.
+ * @param work receives a function that tells whether the watchdog may have resumed the containers
  */
 export async function whileSuspended<T>(
   deps: SuspensionDeps,
   mode: SuspendMode,
   volume: string,
   containers: readonly { readonly id: string }[],
-  work: () => Promise<T>,
+  work: (hasLapsed: () => boolean) => Promise<T>,
 ): Promise<T> {
   const { clock, fs, volumes, stateDir } = deps
   const own = containers.map(({ id }) => id)
   // Include containers that an earlier backup failed to resume.
   const ids = [...new Set([...(await recorded(deps, mode, volume)), ...own])]
-  await fs.write(`${stateDir}/${recordKey(mode, volume)}`, ids.join('\n'))
+  const record = `${stateDir}/${recordKey(mode, volume)}`
+  await fs.write(record, ids.join('\n'))
+  const watch = mode === 'paused' && ids.length > 0 ? deps.watchPause?.(ids, record) : undefined
+  const hasLapsed = (): boolean => watch?.hasLapsed() ?? false
+  let isWatched = false
   try {
     const suspend = (id: string): Promise<void> =>
       mode === 'paused'
         ? withTimeout(clock, ENGINE_MS, 'pausing a container', volumes.pause(id))
         : withTimeout(clock, STOP_MS, 'stopping a container', volumes.stop(id))
     await allFinished(own.map(suspend))
-    return await work()
+    // If the daemon hung before this point, the watchdog may have acted before the pause began.
+    isWatched = !hasLapsed()
+    return await work(hasLapsed)
   } finally {
-    await resume(deps, mode, volume, ids)
+    // Once the watchdog has ended the pause and removed the record, any new pause is a user's.
+    const left =
+      isWatched && hasLapsed() ? await recorded(deps, mode, volume).catch(() => ids) : ids
+    await resume(deps, mode, volume, left).finally(() => watch?.end())
   }
 }
 

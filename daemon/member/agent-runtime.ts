@@ -53,6 +53,7 @@ import { deviceOf } from '../host/follow-addresses.ts'
 import { hostProblems } from '../host/problems.ts'
 import { sourceAddress } from '../host/stored-addresses.ts'
 import { nodeProxy } from '../proxy/node-proxy.ts'
+import { watchPause } from '../watchdog/pause.ts'
 import { ProcessWatchdog } from '../watchdog/process.ts'
 import { agentNetworks } from './agent-networks.ts'
 import { clearEngine } from './clear-engine.ts'
@@ -324,12 +325,14 @@ export class AgentRuntime {
     const cleanup = { name: 'clean backup caches', everyMs: 3_600_000, pass: () => caches.clean() }
     this.#cacheLoop = new Loop({ ...cleanup, clock, random, log })
     this.#cacheLoop.trigger()
+    const host = { ...config, clock, log, isInContainer: config.hostRoot !== '/' }
     const orders = new VolumeOrders({
       ...storage,
       clusterId: currentIdentity().clusterId,
       caches,
       hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),
+      watchPause: (ids, record) => watchPause(host, ids, record),
       diskSettings: config,
       registry: this.#options.registry,
       pinDirectory: systemPinDirectory,

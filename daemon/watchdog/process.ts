@@ -1,7 +1,7 @@
 // Runs the watchdog as a child process, for as long as it has an order.
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Watchdog, WatchdogOrder } from '../../agent/watchdog.ts'
 import { splitAddress } from '../../runtime/address.ts'
@@ -9,6 +9,7 @@ import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { leaveCgroups } from './cgroup.ts'
 import { WATCHDOG_SCRIPT } from './script.ts'
+import { startScript } from './shell.ts'
 
 /** The command line does not contain "skein", so that `pkill -f skein` leaves the fence intact. */
 const NAME = 'volume-watchdog'
@@ -101,12 +102,7 @@ export class ProcessWatchdog implements Watchdog {
   #startScript(): ChildProcess {
     const { engineSocket, isInContainer, runDir, volumeListen } = this.#deps
     const { host, port } = splitAddress(volumeListen)
-    // `docker rm` removes the image's tools, so the script uses those of the host.
-    const prefix = isInContainer ? ['nsenter', '-t', '1', '-m', '--'] : []
-    const [program, ...args] = [...prefix, 'sh', '-c', 'eval "$SCRIPT"', NAME]
-    const env = {
-      PATH: `${process.env['PATH'] ?? '/usr/bin'}:/bin`,
-      SCRIPT: WATCHDOG_SCRIPT,
+    const variables = {
       FILE: this.#file,
       TOKEN: this.#token,
       SOCKET: resolve(engineSocket),
@@ -114,17 +110,7 @@ export class ProcessWatchdog implements Watchdog {
       HOST: host,
       PORT: String(port),
     }
-    const node = openSync('/proc/self/exe', 'r')
-    try {
-      return spawn(program, args, {
-        detached: true,
-        cwd: '/',
-        env,
-        stdio: ['pipe', 'pipe', 'ignore', node],
-      })
-    } finally {
-      closeSync(node)
-    }
+    return startScript(NAME, WATCHDOG_SCRIPT, variables, isInContainer)
   }
 
   #ready(child: ChildProcess): void {

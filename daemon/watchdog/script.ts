@@ -1,6 +1,7 @@
 // The watchdog's program. It is a shell script, because a second Node.js process would use 40 MB.
 import { LEASE_FILE } from '../../agent/containers/lease-file.ts'
 import { FENCE_GRACE_MS, FENCE_RECEIPT } from '../../services/model/fencing.ts'
+import { NODE } from './shell.ts'
 
 const GRACE_S = FENCE_GRACE_MS / 1_000
 /**
@@ -21,9 +22,6 @@ net.createServer(socket => socket.on("error", () => {}).end("${FENCE_RECEIPT}", 
   .listen({ host, port })
 setInterval(() => fs.readFileSync(FILE, "utf8").startsWith(order) || process.exit(), 100)
 setTimeout(process.exit, 3600000)`
-
-/** An open file, because an upgrade or `docker rm` may remove the binary's path. */
-const NODE = '/proc/self/fd/3'
 
 /**
  * The environment has the order FILE, this watchdog's TOKEN, the engine's SOCKET, the directory of

@@ -2,6 +2,7 @@
 // fail its health check, and engine events reveal containers that write during the pause.
 // Method: use one lab host and a service that appends a sequence of numbers to two volumes, writing
 // each number to the first volume and then to the second.
+import { once } from 'node:events'
 import Dockerode from 'dockerode'
 import t from 'tap'
 import { dockerVolumes } from '../../agent/volumes/engine-volumes.ts'
@@ -97,6 +98,40 @@ t.test('retries the read only if a container with write access ran during the pa
   await sleep(systemClock, 3_000)
   t.equal(await container(), before)
 })
+
+for (const signal of ['SIGSTOP', 'SIGKILL'] as const)
+  t.test(`a pause ends although the daemon has received ${signal}`, async t => {
+    const id = await container()
+    const own = await docker(`run -d -v va:/a ${IMAGE} sleep 600`)
+    await docker(`pause ${own}`)
+    const state = (id: string): Promise<string> => docker(`inspect -f {{.State.Status}} ${id}`)
+    const pid = cluster.daemonPid(host)
+    const engine = new Dockerode({ socketPath: host.dockerSocket })
+    const events = await engine.getEvents({ filters: { event: ['pause'], container: [id] } })
+    const backup = cluster.skein(host, 'volume', 'backup', 'va')
+    await once(events, 'data')
+    process.kill(pid, signal)
+    const sinceMs = performance.now()
+    await until(
+      async () => (await state(id)) === 'running',
+      20_000,
+      () => 'the task is still paused',
+    )
+    t.comment(`resumed after ${Math.round(performance.now() - sinceMs)} ms`)
+    t.equal(await state(own), 'paused', "the user's pause continues")
+    if (signal === 'SIGSTOP') {
+      const pausedAgain = once(events, 'data')
+      process.kill(pid, 'SIGCONT')
+      await t.resolves(pausedAgain, 'the changes are read again')
+      t.match(await backup, { code: 0 })
+    } else {
+      await cluster.startDaemon(host)
+      await backup
+      await skein('volume backup va')
+    }
+    t.equal(await state(id), 'running')
+    await docker(`rm -f ${own}`)
+  })
 
 t.test('a task that fails its health check after a pause is replaced', async t => {
   const before = await container()

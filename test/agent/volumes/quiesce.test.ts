@@ -113,6 +113,41 @@ t.test('a container that a user has paused stays paused', async t => {
   t.equal(all(), 'paused,running')
 })
 
+t.test('a pause that the watchdog ended does not count, and a later one is left alone', async t => {
+  const { deps, states, all, order } = engine()
+  const watches: { ids: readonly string[]; record: string; lapsed: boolean; endedAt?: string }[] =
+    []
+  const watchPause: SuspensionDeps['watchPause'] = (ids, record) => {
+    const watch: (typeof watches)[number] = { ids, record, lapsed: false }
+    watches.push(watch)
+    return { hasLapsed: () => watch.lapsed, end: () => void (watch.endedAt = all()) }
+  }
+  const plan = { pause: ['db'], stop: [], limitMs: 60_000, signal: order.signal, onPhase() {} }
+  states['a'] = 'paused'
+  const { result } = await whileQuiesced({ ...deps, watchPause }, plan, async () => {
+    const [watch] = watches
+    if (!watch || watch.lapsed) return 'second read'
+    // The watchdog resumes `b`, and a user pauses it again before the daemon continues.
+    watch.lapsed = true
+    await deps.fs.remove(watch.record)
+    return 'first read'
+  })
+  t.equal(result, 'second read')
+  t.same(watches, [{ ids: ['b'], record: '/s/paused/db', lapsed: true, endedAt: 'paused,paused' }])
+  t.equal(all(), 'paused,paused')
+})
+
+t.test('containers resume if the watchdog acted before they were paused', async t => {
+  const { deps, all, order } = engine()
+  const watchPause: SuspensionDeps['watchPause'] = (_, record) => {
+    void deps.fs.remove(record)
+    return { hasLapsed: () => true, end() {} }
+  }
+  const plan = { pause: ['db'], stop: [], limitMs: 60_000, signal: order.signal, onPhase() {} }
+  await t.rejects(whileQuiesced({ ...deps, watchPause }, plan, never), /the daemon hung/)
+  t.equal(all(), 'running,running')
+})
+
 t.test('repeats the read if a container could have written during it', async t => {
   type Engine = ReturnType<typeof engine>
   const cases: Record<string, [reads: number, disturb: (engine: Engine) => unknown]> = {
