@@ -8,6 +8,7 @@ import { hostLossReport, hostLossText } from '../../output/host-loss.ts'
 import { renderObject } from '../../output/object.ts'
 import { formatOption, type ReportFlags, timeReport } from '../../output/report.ts'
 import { table } from '../../output/table.ts'
+import { anonymousVolumeTitles } from '../../volume/titles.ts'
 
 const AFFECTED_MAX = 20
 
@@ -20,7 +21,10 @@ export function command(context: CommandContext): Command {
       const api = await context.connect()
       const response = await api.control.listProblems({ hostLoss: true })
       const { problems, volumesWithoutBackup: bare, hostLoss } = response
-      const lines = problemLines(problems)
+      const names = format === undefined ? [...problems.map(({ name }) => name), ...bare] : []
+      const titles = await anonymousVolumeTitles(api, names)
+      const titleOf = (name: string): string => titles.get(name) ?? name
+      const lines = problemLines(problems.map(each => ({ ...each, name: titleOf(each.name) })))
       if (format !== undefined) {
         const report = {
           Problems: problems.map(problemReport),
@@ -33,7 +37,7 @@ export function command(context: CommandContext): Command {
         context.stdout.write(problems.length > 0 ? table(rows) : 'No problems\n')
         if (bare.length > 0)
           context.stdout.write(
-            `\nVolumes without backups: ${namesText(bare)}; see: skein volume backup --help\n`,
+            `\nVolumes without backups: ${namesText(bare.map(titleOf))}; see: skein volume backup --help\n`,
           )
         context.stdout.write(hostLossText(hostLoss))
       }

@@ -1,10 +1,10 @@
 import type { Service, Volume } from '../../proto/index.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from './object-names.ts'
 
 /**
- * Returns what the console calls a volume. An anonymous volume's name is a hash, so it is called
- * after the task that mounts it: `shop_db.1:/data`. Once no task does, its backups still have a
- * name that starts with the task's.
+ * Returns what status and the console call a volume. An anonymous volume's name is a hash, so it is
+ * called after the task that mounts it: `shop_db.1:/data`. Once no task does, its backups still
+ * have a name that starts with the task's.
  */
 export function volumeTitle(
   volume: Volume,
