@@ -1,4 +1,4 @@
-// Goal: `service replace` names a removed node as the user knows it.
+// Goal: `service replace` and its event name a removed node as the user knows it.
 // Method: lose and remove the node that has a volume, through the real CLI.
 import t from 'tap'
 import { aCluster } from './cluster.ts'
@@ -16,4 +16,9 @@ t.test('service replace names a removed node by its host name', async t => {
   await cluster.run(60_000)
   const { output } = await cluster.skein('service', 'replace', '--dry-run', 'app_db')
   t.match(output, 'app_db.1 gives up its data on attic:')
+  t.match(await cluster.skein('service', 'replace', '--yes', 'app_db'), { exit: 0 })
+  t.match(
+    cluster.store.events.filter(({ action }) => action === 'data-abandoned'),
+    [{ nodeId: 'n2', nodeName: 'attic', message: /the copy on attic is no longer used/ }],
+  )
 })

@@ -15,7 +15,9 @@ export function emitAbandonEvent(
   const nodeId = kind === 'path' ? leftPath(before, after) : leftVolume(before, after)
   if (nodeId === undefined || !isLostNode(facts.get('node', nodeId))) return
   const subject = subjectOf(kind, after.id, kind === 'path' ? after.id : nameOf(after))
-  const nodeName = nodeNameOf(facts, nodeId)
+  const nodeName = facts.get('node', nodeId)
+    ? nodeNameOf(facts, nodeId)
+    : to.removedNodeName(nodeId)
   const detail = `the copy on ${nodeName} is no longer used`
   to.tell({ ...subject, nodeId, nodeName }, 'data-abandoned', { detail })
 }

@@ -94,6 +94,12 @@ export class EventRing implements EventSink {
     this.#newest.set(subject.id, version)
   }
 
+  removedNodeName(id: string): string {
+    // Only the events that a snapshot includes are the same on all members.
+    const isAbout = ({ kind, objectId }: Event): boolean => kind === 'node' && objectId === id
+    return this.newest().findLast(isAbout)?.name ?? id
+  }
+
   /**
    * Returns the version of the object's most recent event, or 0 if that event is too old to be
    * included in a snapshot.

@@ -4,6 +4,8 @@ import type { Cause } from './causes.ts'
 /** Receives the events. The ring buffer assigns each event its position in the log. */
 export interface EventSink {
   tell(subject: EventSubject, action: string, fields?: Partial<EventFields>, cause?: Cause): void
+  /** Returns the name of a removed node, or its ID if no event about the node is retained. */
+  removedNodeName(id: string): string
 }
 
 /** The object that an event refers to. */
