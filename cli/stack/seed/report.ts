@@ -75,7 +75,7 @@ export function directoryWarnings(
   )
 }
 
-/** Adds the changed files to a deploy's failure, because a service's rollback leaves them. */
+/** Adds the changed files to a deploy's failure, because a service's rollback may leave them. */
 export function withChangedFiles(error: unknown, stack: string, files: readonly string[]): unknown {
   if (!(error instanceof Failure) || error.exit === Exit.INTERRUPTED || files.length === 0)
     return error
@@ -84,7 +84,7 @@ export function withChangedFiles(error: unknown, stack: string, files: readonly 
     cause: error.cause,
     why: [
       ...error.why,
-      `this deploy also changed ${describeFiles(files)}, which only a rollback of the stack restores`,
+      `this deploy also changed ${describeFiles(files)}, which a rollback of the stack restores; a rollback of one service leaves the files that another service may need`,
     ],
     next: [...new Set([`skein stack rollback ${stack}`, ...error.next])],
   })

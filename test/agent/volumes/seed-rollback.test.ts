@@ -223,7 +223,7 @@ t.test('a failed deploy names the files that it changed, and how to restore them
   await deploy({ 'app.ini': 'broken' })
   const { exit, why, next } = withChangedFiles(failure, 'shop', changed) as Failure
   t.same([exit, next], [Exit.ROLLBACK_FAILED, ['skein stack rollback shop']])
-  t.match(why[0], '1 file (./data/app.ini)')
+  t.match(why[0], '1 file (./data/app.ini), which a rollback of the stack restores')
 })
 
 t.test('the history names the volume whose files a revision changed', async t => {
