@@ -176,7 +176,7 @@ export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number
     ...discardedWrites(plan, nowMs),
     notes: [
       `Not restored: ${uncoveredText(uncovered)}.`,
-      `All services of ${name} stop while the data is restored.`,
+      `Any running services of ${name} stop while the data is restored, and all services start afterwards.`,
       'The replaced data is set aside until you remove it, and the checkpoint is used up.',
       ...(newer
         ? [

@@ -100,6 +100,11 @@ volumes: { db: {} }`,
     )
   const json = await plan('--format', 'json')
   t.equal(json.match(/"Order":"stop-first","Interrupts":true/g)?.length, 2)
+
+  await cluster.skein('stack', 'stop', STACK)
+  const stopped = await plan()
+  t.match(stopped, /stopped → running.*site:2 → site:1/s)
+  t.notMatch(stopped, /stop-first|stack stops|interruption|All services/)
 })
 
 t.test('a failed revision is restored only on request, and with a warning', async t => {

@@ -14,13 +14,17 @@ export function withStackStop(tx: ReadTx, steps: readonly StackStep[]): StackSte
     const [service] = step.kind === 'service' ? tx.byName('service', step.name) : []
     if (!service?.spec || isJob(service.spec) || step.effects?.order === Order.STOP) return step
     if (runningTasks(tx, service).length === 0 && !step.effects) return step
+    const onFailure = OnFailure.NO_WORKING_REVISION
+    // A service that is already stopped only starts.
+    if (service.stopped && runningTasks(tx, service).length === 0)
+      return { ...step, effects: make(v1.ServiceEffects, { ...step.effects, onFailure }) }
     const effects = make(v1.ServiceEffects, {
       data: dataLocations(tx, service),
       ...step.effects,
       order: Order.STOP_FIRST,
       orderReason: 'the whole stack stops',
       interrupts: true,
-      onFailure: OnFailure.NO_WORKING_REVISION,
+      onFailure,
     })
     const marks = [
       interruption('it is down while the data is restored'),
