@@ -1,11 +1,14 @@
 // Connects the CLI to the real control API of a simulated leader, without a socket.
 import { Registry } from 'prom-client'
 import type { Api } from '../../cli/connection.ts'
+import { ruleOf } from '../../daemon/api/rpc/authorize.ts'
+import { withAuthorization } from '../../manager/access/authorizer.ts'
 import { controlHandlers } from '../../manager/api/control.ts'
 import { explain } from '../../manager/workloads/scheduler/explain.ts'
 import { make } from '../../proto/codec.ts'
 import { callsOf } from '../../proto/handlers.ts'
 import { type DeployStackResponse, v1 } from '../../proto/index.ts'
+import type { Caller } from '../../proto/service.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { World } from '../manager/world.ts'
@@ -19,6 +22,8 @@ type Handlers = ReturnType<typeof controlHandlers>
 
 export interface ApiOptions {
   readonly isRemote: boolean
+  /** Returns the ID of the credential that the client uses, or '' for the local socket. */
+  readonly credentialId: () => string
   /** Called with the response to each deploy or rollback that the managers accept. */
   readonly onDeployed: (response: DeployStackResponse, isDryRun: boolean) => void
 }
@@ -34,10 +39,18 @@ export function simulatedApi(world: World, time: VirtualTime, options: ApiOption
     isServed: task => world.dispatcher.isServed(task),
     onServed: listener => world.dispatcher.onApplied(listener),
   })
+  const authorized = withAuthorization('Control', handlers, { ...world.deps, ruleOf })
+  const call = (key: string, request: unknown): Promise<unknown> => {
+    const credentialId = options.credentialId()
+    if (credentialId === '') return Reflect.get(handlers, key)(request, CALLER)
+    const person = { credentialId, name: credentialId, via: 'console' } as const
+    const caller: Caller = { ...CALLER, role: 'person', person }
+    return Reflect.get(authorized, key)(request, caller)
+  }
   const control = callsOf('Control', method => async request => {
     try {
       const sent = method.requestDeserialize(method.requestSerialize(request))
-      const response = await time.waitFor(Reflect.get(handlers, method.key)(sent, CALLER))
+      const response = await time.waitFor(call(method.key, sent))
       if (/^(deploy|rollBack)Stack$/.test(method.key))
         options.onDeployed(response as DeployStackResponse, Reflect.get(sent as object, 'dryRun'))
       if (POLLED.test(method.key)) return response

@@ -40,6 +40,8 @@ export class SimulatedCluster extends World {
   readonly previewed: DeployStackResponse[] = []
   /** Aborting this signal is the user's Ctrl-C. */
   interrupt: AbortSignal = new AbortController().signal
+  /** If set, calls have only the permissions of this credential. Watches are not affected. */
+  credentialId = ''
   readonly #time = new VirtualTime(this.clock)
 
   static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
@@ -71,7 +73,8 @@ export class SimulatedCluster extends World {
     for (const node of this.nodes) this.agents.set(node.id, node)
     const onDeployed = (response: DeployStackResponse, isDryRun: boolean): void =>
       void (isDryRun ? this.previewed : this.accepted).push(response)
-    this.api = simulatedApi(this, this.#time, { isRemote, onDeployed })
+    const credentialId = (): string => this.credentialId
+    this.api = simulatedApi(this, this.#time, { isRemote, credentialId, onDeployed })
   }
 
   /** Writes files, by their names in the project directory. */
