@@ -7,15 +7,12 @@ import {
   type ServiceSpec,
   v1,
 } from '../../proto/index.ts'
+import { STACK_LABEL } from '../../services/compose/stack.ts'
 import { volumeOfMount } from '../../services/model/bound-volume.ts'
-import {
-  isSystemPath,
-  isVolatile,
-  normalPath,
-  pathsOverlap,
-} from '../../services/model/host-path.ts'
+import { isSystemPath, normalPath, pathsOverlap } from '../../services/model/host-path.ts'
 import { coversAnonymousVolume, hasKeptVolumes } from '../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
+import { isScratchMount } from '../../services/model/scratch-mount.ts'
 import { desiredReplicas } from '../../services/model/service.ts'
 import { satisfies } from '../../services/model/task-constraints.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -46,6 +43,12 @@ export function dataMounts(spec: ServiceSpec | null): readonly DataMount[] {
   })
 }
 
+/** Like dataMounts(), but without the mounts of temporary files. */
+export function nonScratchMounts(tx: ReadTx, spec: ServiceSpec | null): readonly DataMount[] {
+  const stack = spec?.annotations?.labels[STACK_LABEL]
+  return dataMounts(spec).filter(({ mount }) => !isScratchMount(tx, stack, mount))
+}
+
 /** Call this after all services of the change have been written to `tx`. */
 export function mountChangeWarnings(
   tx: ReadTx,
@@ -55,25 +58,30 @@ export function mountChangeWarnings(
   const after = tx.get('service', before.id)
   if (!after || after.spec === before.spec) return []
   return [
-    ...abandonedData(tx, before, after, passed),
+    ...abandonedData(tx, before, after, { passed }),
     ...emptyCopies(tx, before, after),
     ...emptyKeptVolumes(before, after),
   ]
 }
 
-/**
- * Describes the data that the service had before a change, and no longer finds in its place.
- * @param passed the locations that the same change gives to another service
- */
+interface AbandonedDataOptions {
+  /** The locations that the same change gives to another service. */
+  readonly passed?: readonly string[] | undefined
+  /** Selects the locations to leave out. */
+  readonly ignores?: (location: string) => boolean
+}
+
+/** Describes the data that the service had before a change, and no longer finds in its place. */
 export function abandonedData(
   tx: ReadTx,
   before: Service,
   after: Service,
-  passed: readonly string[] = [],
+  { passed = [], ignores }: AbandonedDataOptions = {},
 ): readonly string[] {
+  const had = nonScratchMounts(tx, before.spec).filter(({ location }) => !ignores?.(location))
   // After a change of mode, the records of both modes name the same anonymous volume.
   const covered = new Set(coveredVolumes(tx, before, after))
-  return [...dataLeftBehind(tx, before, passed), ...movedMounts(tx, before, after), ...covered]
+  return [...dataLeftBehind(tx, before.id, had, passed), ...movedMounts(tx, had, after), ...covered]
 }
 
 /**
@@ -82,13 +90,14 @@ export function abandonedData(
  */
 function dataLeftBehind(
   tx: ReadTx,
-  { id, spec }: Service,
+  id: string,
+  had: readonly DataMount[],
   passed: readonly string[],
 ): readonly string[] {
   const own = dataMounts(tx.get('service', id)?.spec ?? null)
-  return dataMounts(spec).flatMap(({ mount, location }) => {
+  return had.flatMap(({ mount, location }) => {
     if ((mount.readOnly && !volumeOfMount(mount)) || passed.includes(location)) return []
-    if (isVolatile(location) || own.some(each => each.location === location)) return []
+    if (own.some(each => each.location === location)) return []
     const mountsIt = (other: Service): boolean =>
       other.id !== id && dataMounts(other.spec).some(each => pathsOverlap(each.location, location))
     const nodes = holdersOf(tx, mount)
@@ -98,15 +107,15 @@ function dataLeftBehind(
 }
 
 /** Describes the data that the service used to write, and now mounts only at other targets. */
-function movedMounts(tx: ReadTx, before: Service, after: Service): readonly string[] {
+function movedMounts(tx: ReadTx, had: readonly DataMount[], after: Service): readonly string[] {
   const own = dataMounts(after.spec)
-  return dataMounts(before.spec).flatMap(data => {
+  return had.flatMap(data => {
     const { mount, location } = data
     const from = normalPath(mount.target)
     const to = own.flatMap(each =>
       each.location === location ? normalPath(each.mount.target) : [],
     )
-    if (mount.readOnly || isVolatile(location) || to.length === 0 || to.includes(from)) return []
+    if (mount.readOnly || to.length === 0 || to.includes(from)) return []
     if (holdersOf(tx, mount).length === 0) return []
     return `${dataName(data)} is mounted at ${to.join(', ')} instead of ${from}, so a program that still uses ${from} starts without its data`
   })

@@ -58,7 +58,10 @@ export function isShareableMount({ type, source }: Pick<Mount, 'type' | 'source'
   return SHAREABLE.some(pattern => pattern.test(path))
 }
 
-/** Whether the path is in a temporary directory, and is therefore recreated if it disappears. */
+/**
+ * Whether the path is in a temporary directory. A reboot may empty it, so it is recreated if it
+ * disappears, and never blocks a task or a deploy. It can still hold data: see isScratchMount().
+ */
 export function isVolatile(path: string): boolean {
   return VOLATILE.test(path)
 }

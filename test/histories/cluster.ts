@@ -23,7 +23,7 @@ export interface ClusterOptions {
   readonly isRemote?: boolean
   /** The nodes n1, n2 and so on. The default is three managers. */
   readonly nodes?: readonly NodeOptions[]
-  /** Where to create `root`. The default is usually /tmp, whose paths Skein treats as temporary. */
+  /** Where to create `root`. The default is usually /tmp, where no task waits for missing data. */
   readonly parentDirectory?: string
 }
 

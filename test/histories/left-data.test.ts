@@ -58,6 +58,19 @@ t.test('an added volume, or another spelling of the target, is not marked', asyn
   t.equal((await deploy({ volumes: ['/data/', '/more'] }, ...FAIL_ON)).exit, 0)
 })
 
+for (const [image, data] of [
+  ['app:1', []],
+  ['declares:1', ['data: anonymous volume at /data on n1']],
+] as const)
+  t.test(`the plan lists the old target only if it stays mounted (${image})`, async t => {
+    const { deploy } = await deployed(t, { image })
+    const moved = await deploy({ volumes: ['/data2'] })
+    t.same(moved.output.match(/data: .*/g) ?? [], data)
+    const next = await deploy({ volumes: ['/data2'], environment: ['A=1'] }, '--dry-run')
+    t.match(next.output, /data: .*\/data2 on n1/)
+    t.equal(/data: .*\/data on n1/.test(next.output), data.length > 0)
+  })
+
 t.test('a database is marked, and not rejected', async t => {
   const { deploy } = await deployed(t, { image: 'postgres:17', target: '/var/lib/postgresql/data' })
   t.match(await deploy({ volumes: ['/data2'] }), { exit: 0, output: '! data left behind' })
@@ -67,7 +80,7 @@ for (const isRemote of [false, true])
   for (const source of ['./up', '/opt/up'])
     for (const volumes of [[`${source}3:/u`], []])
       t.test(`${source} becomes [${volumes.join()}] (remote client: ${isRemote})`, async t => {
-        const cluster = await aCluster(t, { isRemote, nodes: [{}], parentDirectory: '/var/tmp' })
+        const cluster = await aCluster(t, { isRemote, nodes: [{}], parentDirectory: '/tmp' })
         const file = (list: readonly string[]) => ({
           'compose.yml': JSON.stringify({ services: { web: { image: 'web:1', volumes: list } } }),
         })
@@ -77,3 +90,23 @@ for (const isRemote of [false, true])
         t.equal((await cluster.deploy(file(volumes))).exit, 0)
         t.equal(cluster.store.events.filter(({ action }) => action === 'data-unmounted').length, 1)
       })
+
+for (const mode of ['replicated', 'global'])
+  for (const [source, isData] of [
+    ['./up', true],
+    ['/tmp/up', false],
+    ['/run/up', false],
+  ] as const)
+    t.test(`a ${mode} service in /tmp mounts ${source} (data: ${isData})`, async t => {
+      const cluster = await aCluster(t, { nodes: [{}], parentDirectory: '/tmp' })
+      const deploy = (volumes: readonly string[]) => {
+        const services = { web: { image: 'web:1', volumes, deploy: { mode } } }
+        return cluster.deploy({ 'compose.yml': JSON.stringify({ services }) })
+      }
+      t.equal(/data: path .*up/.test((await deploy([`${source}:/u`])).output), isData)
+      const moved = await deploy([`${source}:/v`])
+      if (mode === 'replicated') t.equal(moved.output.includes('! data left behind'), isData)
+      t.equal((await deploy([])).exit, 0)
+      const hasEvent = cluster.store.events.some(({ action }) => action === 'data-unmounted')
+      t.equal(hasEvent, isData)
+    })

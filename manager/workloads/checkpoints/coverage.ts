@@ -14,7 +14,6 @@ import { boundDirectory, PATH_LABEL, volumeOfMount } from '../../../services/mod
 import {
   boundPaths,
   isSystemPath,
-  isVolatile,
   isWithin,
   normalPath,
 } from '../../../services/model/host-path.ts'
@@ -22,6 +21,7 @@ import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { projectKey } from '../../../services/model/project-path.ts'
+import { isScratchMount } from '../../../services/model/scratch-mount.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { mountsOn, serviceVolumes } from '../../data/volumes/mounted.ts'
@@ -140,7 +140,8 @@ function outsideData(tx: ReadTx, stack: string, mount: Mount): UncoveredData | u
   if (type === MountType.VOLUME && isRemote(volumeDriver, volumeOptions))
     return { name: source || mount.target, reason: Reason.REMOTE }
   const path = normalPath(source)
-  if (type !== MountType.BIND || bindVolume || isSystemPath(path) || isVolatile(path)) return
+  if (type !== MountType.BIND || bindVolume || isSystemPath(path)) return
+  if (isScratchMount(tx, stack, mount)) return
   const prefix = projectKey(stack, '')
   const copies = tx.get('path', path)?.copies ?? []
   const key = copies.flatMap(copy => copy.projectPaths).find(each => each.startsWith(prefix))

@@ -14,14 +14,10 @@ import { fromBody, objectOf } from '../../../../services/docker/containers/run-b
 import { runMounts } from '../../../../services/docker/containers/run-volumes.ts'
 import { PATH_LABEL, volumeOfMount } from '../../../../services/model/bound-volume.ts'
 import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
-import {
-  isSystemPath,
-  isVolatile,
-  isWithin,
-  normalPath,
-} from '../../../../services/model/host-path.ts'
+import { isSystemPath, isWithin, normalPath } from '../../../../services/model/host-path.ts'
 import { isAnonymousMount, isScratchTarget } from '../../../../services/model/kept-volumes.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
+import { isScratchMount } from '../../../../services/model/scratch-mount.ts'
 import { isDesired, isJobTask, isStandalone, taskName } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { type BackupGap, backupGapText } from '../../../../services/status/backups.ts'
@@ -104,7 +100,9 @@ function gapsOf(tx: ReadTx, volume: Volume, user: MountUser): readonly BackupGap
     .filter(target => !listed.has(target))
     .map(target => make(v1.Mount, { type: MountType.VOLUME, target }))
   return [...user.mounts, ...ofImage]
-    .filter(mount => !own.includes(mount) && storesData(mount))
+    .filter(
+      mount => !own.includes(mount) && storesData(mount) && !isScratchMount(tx, user.stack, mount),
+    )
     .filter(mount => outer.some(target => isWithin(normalPath(mount.target), target)))
     .flatMap(mount => gapAt(tx, volume, user, mount) ?? [])
 }
@@ -120,8 +118,7 @@ function isMountOf(volume: Volume, mount: Mount): boolean {
 function storesData({ type, source, target, readOnly, volumeOptions }: Mount): boolean {
   if (readOnly || isScratchTarget(normalPath(target))) return false
   if (type === MountType.VOLUME) return volumeOptions['type'] !== 'tmpfs'
-  const path = normalPath(source)
-  return type === MountType.BIND && !isSystemPath(path) && !isVolatile(path)
+  return type === MountType.BIND && !isSystemPath(normalPath(source))
 }
 
 function gapAt(tx: ReadTx, volume: Volume, user: MountUser, mount: Mount): BackupGap | undefined {

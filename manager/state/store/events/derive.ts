@@ -184,7 +184,7 @@ function emitServiceEvents(
   if (before.meta?.specVersion !== after.meta?.specVersion) {
     const [old, size] = [sizeOf(before), sizeOf(after)]
     to.tell(subject, 'update', old === size ? {} : { from: old, to: size })
-    for (const detail of unmountedData(before, after))
+    for (const detail of unmountedData(before, after, facts))
       to.tell(subject, 'data-unmounted', { detail })
   }
   const scaled = after.scaling?.decisions.at(-1)

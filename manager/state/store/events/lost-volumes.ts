@@ -1,4 +1,5 @@
 import { MountType, type Service, type Task } from '../../../../proto/index.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { reportedVolumeChanges } from '../../../../services/model/image-volumes.ts'
 import {
   coversAnonymousVolume,
@@ -10,7 +11,8 @@ import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import { type EventSink, subjectOf } from './sink.ts'
-import { isSystemPath, isVolatile, normalPath } from '../../../../services/model/host-path.ts'
+import { isSystemPath, normalPath } from '../../../../services/model/host-path.ts'
+import { isScratchMount } from '../../../../services/model/scratch-mount.ts'
 
 /** Describes each anonymous volume that a slot has had to replace with a new one. */
 export function lostVolumes(
@@ -35,8 +37,12 @@ export function lostVolumes(
 }
 
 /** Describes the volumes and host paths that a service wrote to, and no longer mounts. */
-export function unmountedData(before: Service, after: Service): readonly string[] {
-  return [...unmountedSources(before, after), ...new Set(coveredVolumes(before, after))]
+export function unmountedData(
+  before: Service,
+  after: Service,
+  facts: EventContext,
+): readonly string[] {
+  return [...unmountedSources(before, after, facts), ...new Set(coveredVolumes(before, after))]
 }
 
 function unmountedText(what: string, target: string): string {
@@ -55,13 +61,14 @@ function coveredVolumes(before: Service, after: Service): readonly string[] {
     .toSorted()
 }
 
-function unmountedSources(before: Service, after: Service): readonly string[] {
+function unmountedSources(before: Service, after: Service, facts: EventContext): readonly string[] {
+  const stack = before.spec?.annotations?.labels[STACK_LABEL]
   const kept = after.spec?.task?.container?.mounts.map(({ source }) => normalPath(source)) ?? []
   return (before.spec?.task?.container?.mounts ?? []).flatMap(mount => {
     const { source, target } = mount
     if (mount.readOnly || source === '' || kept.includes(normalPath(source))) return []
     const isVolume = mount.type === MountType.VOLUME
-    if (!isVolume && (isSystemPath(source) || isVolatile(source))) return []
+    if (!isVolume && (isSystemPath(source) || isScratchMount(facts, stack, mount))) return []
     return unmountedText(`${isVolume ? 'volume' : 'path'} ${source}`, target)
   })
 }

@@ -5,16 +5,22 @@ import {
   type Mount,
   MountType,
   type Service,
+  type SlotVolumes,
   type Task,
   v1,
 } from '../../../../proto/index.ts'
-import { isVolatile } from '../../../../services/model/host-path.ts'
-import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
+import { normalPath } from '../../../../services/model/host-path.ts'
+import { dropsAnonymousMount, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import { isServing } from '../../../../services/model/task.ts'
+import { byAge, isServing } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
 import { addTo, groupBy, memoized } from '../../../../runtime/collections.ts'
-import { type DataMount, dataMounts, dataName, holdersOf } from '../../../data/mount-changes.ts'
+import {
+  type DataMount,
+  dataName,
+  holdersOf,
+  nonScratchMounts,
+} from '../../../data/mount-changes.ts'
 import { volumeOfBind } from '../../../data/volumes/directories/mounts.ts'
 import {
   boundDirectory,
@@ -23,9 +29,16 @@ import {
 } from '../../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
-/** Lists the volumes and paths that the service writes to. */
-export function dataLocations(tx: ReadTx, service: Service): readonly DataLocation[] {
-  const mounted = writtenMounts(service).map(({ mount, location }) => {
+/**
+ * Lists the volumes and paths that the service writes to.
+ * @param imageTargets the paths that the service's image declares with VOLUME, if they are known
+ */
+export function dataLocations(
+  tx: ReadTx,
+  service: Service,
+  imageTargets?: readonly string[],
+): readonly DataLocation[] {
+  const mounted = writtenMounts(tx, service).map(({ mount, location }) => {
     // The host path of a moved directory is outdated, and is not on the volume's node.
     const volume = volumeOfBind(tx, mount)
     const moved = volume && !boundDirectory(volume) ? volume.spec?.annotations?.labels : undefined
@@ -36,7 +49,7 @@ export function dataLocations(tx: ReadTx, service: Service): readonly DataLocati
     return make(v1.DataLocation, { kind, name: path ?? location, nodes })
   })
   const kept = (service.keptVolumes?.slots ?? []).flatMap(slot =>
-    Object.keys(keptVolumesOf(service, slot)?.volumes ?? {}).map(target => ({ target, slot })),
+    mountedTargets(tx, service, slot, imageTargets).map(target => ({ target, slot })),
   )
   const anonymous = [...groupBy(kept, ({ target }) => target)].map(([name, copies]) => {
     const nodeIds = copies.map(({ slot }) => slot.nodeId)
@@ -54,11 +67,35 @@ export function orphanedDataTexts(
   removed: Service,
   inUse: ReadonlySet<string>,
 ): readonly string[] {
-  return writtenMounts(removed).flatMap(data => {
+  return writtenMounts(tx, removed).flatMap(data => {
     const nodes = nodeNames(tx, holdersOf(tx, data.mount))
     if (nodes.length === 0 || withParents(data.location).some(each => inUse.has(each))) return []
     return `${dataName(data)} stays on ${nodes.join(', ')}, and no service of the stack mounts it`
   })
+}
+
+/** A slot also keeps the volumes that only earlier revisions mount, for a rollback. */
+function mountedTargets(
+  tx: ReadTx,
+  service: Service,
+  slot: SlotVolumes,
+  imageTargets: readonly string[] | undefined,
+): readonly string[] {
+  const spec = service.spec?.task
+  const isOfImage = (target: string): boolean => {
+    if (imageTargets) return imageTargets.includes(target)
+    const tasks = slot.slot ? tx.tasksOfSlot(service.id, slot.slot) : tx.tasksOnNode(slot.nodeId)
+    const last = tasks
+      .filter(task => task.serviceId === service.id && task.status?.anonymousVolumes)
+      .toSorted(byAge)
+      .at(-1)
+    if (!last) return true
+    const names = last.status?.anonymousVolumes?.names ?? {}
+    return target in names && !dropsAnonymousMount(last.spec, spec, target)
+  }
+  return Object.keys(keptVolumesOf(service, slot)?.volumes ?? {}).filter(
+    at => spec?.container?.mounts.some(({ target }) => normalPath(target) === at) || isOfImage(at),
+  )
 }
 
 /** Omits the copies that `volume settle` has set aside, unless the volume has no others. */
@@ -79,8 +116,8 @@ const globalCopies = memoized((tasks: readonly Task[]): ReadonlyMap<string, read
   return nodeIds
 })
 
-function writtenMounts({ spec }: Service): readonly DataMount[] {
-  return dataMounts(spec).filter(({ mount, location }) => !mount.readOnly && !isVolatile(location))
+function writtenMounts(tx: ReadTx, { spec }: Service): readonly DataMount[] {
+  return nonScratchMounts(tx, spec).filter(({ mount }) => !mount.readOnly)
 }
 
 function withParents(location: string): readonly string[] {

@@ -55,7 +55,8 @@ export function addServiceEffects(
     const isUnbuilt = old !== undefined && declared.pendingBuilds?.has(subject.name) === true
     if (!step || (step.change === StackChange.KEEP && !isUnbuilt)) continue
     const service = isUnbuilt ? withUnbuiltImage(tx, old, staged, declared.nowMs) : staged
-    const own = old ? updateEffects(tx, old, service, groups.get(id)) : creationEffects(tx, service)
+    const own = old ? updateEffects(tx, old, service, groups.get(id)) : creationEffects()
+    const imageTargets = declared.images?.get(subject.name)?.pinnedVolumeTargets
     // An earlier part of the deploy may have marked an interruption, with a more specific text.
     const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
     const { order, orderReason } = step.effects ?? own
@@ -64,6 +65,7 @@ export function addServiceEffects(
     const isRestored = old && declared.restoredCheckpointId !== undefined
     const effects = {
       ...own,
+      data: dataLocations(tx, service, imageTargets),
       order,
       orderReason:
         orderReason === CONFIGURED_ORDER && requested && service.spec
@@ -88,7 +90,7 @@ export function addServiceEffects(
       ...bypassed.flatMap(change => (change.isEvident ? dataLeftBehind(change.text) : [])),
       ...(own.interrupts && !isMarked ? [interruption(text)] : []),
       ...(old && old.spec !== staged.spec
-        ? abandonedData(tx, old, staged, passed.get(id))
+        ? abandonedData(tx, old, staged, { passed: passed.get(id) })
         : []
       ).map(dataLeftBehind),
     ]
@@ -121,9 +123,8 @@ function servingGroups(tx: ReadTx, stack: string): ReadonlyMap<string, MemberGro
   )
 }
 
-function creationEffects(tx: ReadTx, service: Service): ServiceEffects {
-  const data = dataLocations(tx, service)
-  return make(v1.ServiceEffects, { order: Order.START, onFailure: OnFailure.NEW_SERVICE, data })
+function creationEffects(): ServiceEffects {
+  return make(v1.ServiceEffects, { order: Order.START, onFailure: OnFailure.NEW_SERVICE })
 }
 
 function updateEffects(
@@ -133,15 +134,14 @@ function updateEffects(
   group: MemberGroup | undefined,
 ): ServiceEffects {
   const { spec } = service
-  const data = dataLocations(tx, service)
-  if (!spec || !old.spec) return make(v1.ServiceEffects, { data })
+  if (!spec || !old.spec) return make(v1.ServiceEffects, {})
   if (desiredReplicas(spec, service.scaling) === 0) {
     const interrupts = !isJob(spec) && runningTasks(tx, old).length > 0
-    return make(v1.ServiceEffects, { order: Order.STOP, interrupts, data })
+    return make(v1.ServiceEffects, { order: Order.STOP, interrupts })
   }
   // A new spec also resumes a failed update, whose slots have fallen back.
   const isReplaced = replacesTasks(old.spec, spec) || outdatedTasks(tx, service).length > 0
-  if (!isReplaced) return make(v1.ServiceEffects, { data })
+  if (!isReplaced) return make(v1.ServiceEffects, {})
   const isSameName = imageOf(old.spec) === imageOf(spec)
   const update =
     modeChangeOrder(tx, old, service, group) ??
@@ -153,7 +153,6 @@ function updateEffects(
     ...update,
     ...(!isServing && { onFailure }),
     updatedTag: isSameName && !hasSameImage(old.spec.task, spec.task) ? imageOf(spec) : '',
-    data,
   })
 }
 

@@ -3,6 +3,7 @@
 import { DependencyCondition, type Node, type Service } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { namesText } from '../../../../services/format/counted.ts'
+import { isVolatile } from '../../../../services/model/host-path.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { isRunningAsDesired, taskName } from '../../../../services/model/task.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
@@ -37,7 +38,7 @@ export function checkUnattended(
     const texts =
       current && !current.retiring
         ? [
-            ...abandonedData(tx, old, current),
+            ...abandonedData(tx, old, current, { ignores: isVolatile }),
             ...imageVolumeWarnings(tx, old, images).flatMap(it => (it.isEvident ? it.text : [])),
             ...emptyCopies(tx, old, current),
             ...placementRisks(tx, old, current),
