@@ -177,6 +177,11 @@ export interface PastRevision {
    * rollback, which may keep the current replica count.
    */
   readonly backByDefault?: readonly string[]
+  /**
+   * Set on the newest revision while its rollout holds it back, unless the service has nothing to
+   * return to. `number` is the revision that a rollback restores, or 0 if it is no longer retained.
+   */
+  readonly backFromRollout?: { readonly number: number; readonly changes: readonly string[] }
 }
 
 /**

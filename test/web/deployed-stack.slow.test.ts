@@ -1,6 +1,7 @@
 // Goal: the console describes a stack that the CLI deployed in the user's terms, and says what a
 // rollback does before it starts one.
 // Method: deploy four revisions to simulated nodes, and then drive Chromium.
+import { join } from 'node:path'
 import t from 'tap'
 import { SimulatedCluster } from '../histories/cluster.ts'
 import { browserFor, watchedPage } from './browser.ts'
@@ -117,5 +118,49 @@ t.test('the addresses that 0.5 had for routes still work', async t => {
   await page.locator('#places [aria-current=page]').getByText('Routes').waitFor()
   await go('/domains/requests?route=a')
   await user.heading(/requests/i)
+  t.same(faults, [])
+})
+
+t.test('rollouts that hold a revision back, and files that are not stored', async t => {
+  const cluster = await SimulatedCluster.start()
+  const deploy = async (stack: string, ...texts: readonly string[]): Promise<void> => {
+    const flags = texts.flatMap((text, at) => {
+      cluster.write({ [`${at}.yml`]: `services: { web: { ${text} } }` })
+      return ['-f', join(cluster.project, `${at}.yml`)]
+    })
+    t.match(await cluster.skein('deploy', '--detach', '--name', stack, ...flags), { exit: 0 })
+    await cluster.run(10_000)
+  }
+  // The second canary replaces the first, so the revision before it has never served.
+  for (const release of [1, 2, 3])
+    await deploy('till', `image: till:${release}, x-skein: { canary: { tasks: 1, bake: manual } }`)
+  cluster.write({ 'site.conf': 'listen 80' })
+  await deploy('site', "image: site:1, volumes: ['./site.conf:/etc/site.conf:ro']")
+  await deploy('both', 'image: site:1', 'image: site:2')
+  // No node can run the hook, so the rollout stays open.
+  const nowhere = 'deploy: { placement: { constraints: [node.hostname == none] } }'
+  await deploy('first', `image: first:1, x-skein: { before: migrate }, ${nowhere}`)
+  const host = await servedSimulation(t, cluster)
+  const { page, faults } = await watchedPage(await browserFor(t), [host])
+  const user = new ConsoleUser(page)
+
+  await page.goto(`http://${host}/#/services/till_web`)
+  await user.press('Roll back…')
+  await user.sees('Roll back till_web to revision 1', user.dialog)
+  await user.sees('image: till:3 → till:1', user.dialog)
+  await user.confirm('Roll back')
+  const { spec } = cluster.store.view(tx => tx.resolve('service', 'till_web'))
+  t.equal(spec?.task?.container?.image, 'till:1')
+
+  await page.goto(`http://${host}/#/stacks/site/edit`)
+  await user.sees(/generated .* did not store the original: its compose file depends on files/)
+  await page.goto(`http://${host}/#/stacks/both/edit`)
+  await user.sees(/generated .* did not store the original: it was deployed from 2 compose files/)
+
+  await page.goto(`http://${host}/#/services/first_web`)
+  await user.press('Roll back…')
+  await user.sees('left without tasks', user.dialog)
+  await user.confirm('Roll back')
+  await user.sees('The service was not started')
   t.same(faults, [])
 })

@@ -86,13 +86,10 @@ export function ServiceRollbackDialog({ service, name, revision, close }: Rollba
         </p>
       )}
       {changes && (
-        <div class="stack-plan">
-          <h3>{changes.length > 0 ? 'Planned changes' : 'No changes'}</h3>
-          <Changes changes={changes} isOpen />
-          <p class="soft">
-            Tasks that do not match this revision are replaced. Data is not restored.
-          </p>
-        </div>
+        <RollbackPlan
+          changes={changes}
+          effect="Tasks that do not match this revision are replaced."
+        />
       )}
       {service.filesChangedAtMs ? (
         <p>
@@ -102,5 +99,53 @@ export function ServiceRollbackDialog({ service, name, revision, close }: Rollba
       ) : null}
       <DeployNotice objects={[service]} />
     </ConfirmDialog>
+  )
+}
+
+/** Rolls back a revision that a rollout still holds back, for example as a canary. */
+export function RolloutRollbackDialog({ service, name, close }: RollbackDialogProps) {
+  const { id, meta } = service
+  const { data, error } = useQuery(() => get(`/api/history/service/${id}`), [meta?.version])
+  const target = data?.[0]?.backFromRollout
+  const to = target?.number ? ` to revision ${target.number}` : ''
+  return (
+    <ConfirmDialog
+      label="Roll back"
+      title={`Roll back ${name}${to}`}
+      command={`skein service revert ${shellQuote(name)}`}
+      isIncomplete={!data}
+      close={close}
+      run={async () => {
+        await control.decideRollout({ id, promote: false })
+        return `${name}: rolling back${to}`
+      }}
+    >
+      {!data && (error ? <Alert text={error} /> : <Loading what="the plan" />)}
+      {data && !target && (
+        <p class="notice wait">
+          The service has no earlier revision to return to, so it is left without tasks.
+        </p>
+      )}
+      {target && (
+        <RollbackPlan changes={target.changes} effect="The new revision’s tasks are stopped." />
+      )}
+      <DeployNotice objects={[service]} />
+    </ConfirmDialog>
+  )
+}
+
+function RollbackPlan({
+  changes,
+  effect,
+}: {
+  readonly changes: readonly string[]
+  readonly effect: string
+}) {
+  return (
+    <div class="stack-plan">
+      <h3>{changes.length > 0 ? 'Planned changes' : 'No changes'}</h3>
+      <Changes changes={changes} isOpen />
+      <p class="soft">{effect} Data is not restored.</p>
+    </div>
   )
 }

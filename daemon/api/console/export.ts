@@ -32,5 +32,6 @@ async function writtenFile(control: Control, name: string): Promise<Omit<StackFi
   if (text === HIDDEN)
     return { written: null, reason: 'reading the original requires the "secrets" permission' }
   if (text !== '') return { written: { text, variables }, reason: '' }
-  return { written: null, reason: omission || 'no file was stored with its last deploy' }
+  if (omission === '') return { written: null, reason: 'no file was stored with its last deploy' }
+  return { written: null, reason: `Skein did not store the original: ${omission}` }
 }

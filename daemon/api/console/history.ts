@@ -12,10 +12,11 @@ export async function listHistory(
 ): Promise<readonly PastRevision[]> {
   if (kind !== 'service' && kind !== 'stack')
     throw new StatusError('NotFound', `${kind} objects have no revision history`)
-  const [history, { nodes }] = await Promise.all([
+  const [history, { nodes }, { service }] = await Promise.all([
     kind === 'service' ? control.listRevisions({ id: name }) : control.listStackRevisions({ name }),
     control.listNodes({}),
+    kind === 'service' ? control.getService({ id: name }) : { service: null },
   ])
   const hosts = new Map(nodes.map(({ id, description }) => [id, description?.hostname ?? id]))
-  return run('describeRevisions', { ...history, hosts })
+  return run('describeRevisions', { ...history, hosts, service })
 }

@@ -30,7 +30,8 @@ import {
   hasUnfinishedTask,
   taskExpectedUntilMs,
 } from './hook.ts'
-import { revertTarget, type RolloutStep, transition } from './machine.ts'
+import { revertTarget } from '../../../services/model/revert-target.ts'
+import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 import { migrationJobOf } from '../../../services/model/migrations.ts'
 import { hooksOf, type PhaseHook, phaseJob } from './steps.ts'

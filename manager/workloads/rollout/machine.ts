@@ -17,10 +17,10 @@ import { isJob } from '../../../services/model/service.ts'
 import { beginRun, runsWith } from '../schedules/runs.ts'
 import { carriedScaling } from '../../../services/model/autoscale.ts'
 import { isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
+import { revertTarget } from '../../../services/model/revert-target.ts'
 import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
 import {
   hasFailedRevision,
-  mayReturn,
   NO_WATCH,
   restartedWatch,
 } from '../../../services/model/working-revision.ts'
@@ -123,23 +123,6 @@ function watchAfter(before: Service, after: Service, nowMs: number): Partial<Ser
  */
 export function isBackAtWorking(service: Service): boolean {
   return !isRolloutHeld(service) && behavesAlike(service.spec, service.workingSpec)
-}
-
-/** Returns the spec that is restored automatically if the newest one fails, if there is one. */
-export function revertTarget(service: Service): ServiceSpec | null {
-  const { spec, previousSpec, previousSpecVersion, workingSpec, watch, yieldedVersion } = service
-  // A revision that was stopped for another service would now share its volume or address.
-  const unlessYielded = (target: ServiceSpec | null, version = 0): ServiceSpec | null =>
-    version > 0 && version <= (yieldedVersion ?? 0) ? null : target
-  if (isRolloutHeld(service)) {
-    const released = releasedService(service)
-    return unlessYielded(released.spec, released.meta?.specVersion)
-  }
-  // Going back further than the user asked for could put old code on migrated data.
-  const isSafe = mayReturn(service) || behavesAlike(spec, previousSpec)
-  return isSafe && workingSpec
-    ? unlessYielded(workingSpec, watch?.workingVersion)
-    : unlessYielded(previousSpec, previousSpecVersion)
 }
 
 function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: number): Next {

@@ -9,9 +9,10 @@ import type { DisplayState } from '../../model/display-state.ts'
 import { stackOf } from '../../model/rights.ts'
 import { phasesOf } from '../../model/rollout.ts'
 import type { ServiceView } from '../../model/service.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, DialogButton } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { EnvironmentFix } from '../../parts/fixes.tsx'
+import { RolloutRollbackDialog } from '../../parts/roll-back.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Shape } from '../../parts/shape.tsx'
 import { Ago } from '../../parts/time.tsx'
@@ -56,10 +57,13 @@ export function Rollout({ service, name }: Pick<ServiceView, 'service' | 'name'>
       {isRolloutHeld(service) && isRolloutInProgress(rollout) && (
         <Allowed right="deploy" stacks={[stackOf(service)]}>
           <div class="buttons">
-            {phase !== RolloutPhase.ROLLOUT_BEFORE && (
-              <Verdict service={service} name={name} isPromoted />
-            )}
-            <Verdict service={service} name={name} isPromoted={false} />
+            {phase !== RolloutPhase.ROLLOUT_BEFORE && <Promote service={service} name={name} />}
+            <DialogButton
+              label="Roll back…"
+              dialog={close => (
+                <RolloutRollbackDialog service={service} name={name} close={close} />
+              )}
+            />
           </div>
         </Allowed>
       )}
@@ -83,26 +87,19 @@ function titleOf({ phase, verdict }: NonNullable<ConsoleServiceRow['rollout']>):
     : 'The last revision is running, but a rollout step failed'
 }
 
-function Verdict({
-  service: { id },
-  name,
-  isPromoted,
-}: Pick<ServiceView, 'service' | 'name'> & { readonly isPromoted: boolean }) {
-  const verb = isPromoted ? 'Promote' : 'Roll back'
+function Promote({ service: { id }, name }: Pick<ServiceView, 'service' | 'name'>) {
   return (
     <Action
-      label={`${verb}…`}
-      title={`${verb} the new revision of ${name}`}
-      command={`skein service ${isPromoted ? 'promote' : 'revert'} ${shellQuote(name)}`}
+      label="Promote…"
+      title={`Promote the new revision of ${name}`}
+      command={`skein service promote ${shellQuote(name)}`}
       run={async () => {
-        await control.decideRollout({ id, promote: isPromoted })
-        return `${name}: new revision ${isPromoted ? 'promoted' : 'rolled back'}`
+        await control.decideRollout({ id, promote: true })
+        return `${name}: new revision promoted`
       }}
     >
       <p>
-        {isPromoted
-          ? 'The rollout continues immediately, without waiting for the canary or for other services.'
-          : 'The new revision’s tasks will be stopped. The service keeps its current revision.'}
+        The rollout continues immediately, without waiting for the canary or for other services.
       </p>
     </Action>
   )

@@ -1,7 +1,14 @@
 import type { PastRevision } from '../../../../proto/console.ts'
-import type { ListRevisionsResponse, ServiceSpec } from '../../../../proto/index.ts'
+import type {
+  ListRevisionsResponse,
+  Revision,
+  Service,
+  ServiceSpec,
+} from '../../../../proto/index.ts'
 import { writerName } from '../../../../services/format/writer.ts'
 import { isUndecided, resultText } from '../../../../services/model/deploy-outcome.ts'
+import { revertTarget } from '../../../../services/model/revert-target.ts'
+import { isRolloutHeld, releasedService } from '../../../../services/model/rollout.ts'
 import type { SpecChange } from '../../../../services/spec/diff.ts'
 import { changesBetween } from '../../../../services/spec/revision-changes.ts'
 import { summarizeSpecs } from '../../../../services/spec/summary.ts'
@@ -9,6 +16,8 @@ import { summarizeSpecs } from '../../../../services/spec/summary.ts'
 interface HistoryInput extends ListRevisionsResponse {
   /** Host names by node ID. */
   readonly hosts: ReadonlyMap<string, string>
+  /** Null for the history of a stack. */
+  readonly service: Service | null
 }
 
 /** Describes each revision and its changes, newest first. */
@@ -16,6 +25,7 @@ export function describeRevisions({
   revisions,
   rollbackTarget,
   hosts,
+  service,
 }: HistoryInput): readonly PastRevision[] {
   return revisions
     .map((revision, at): PastRevision => {
@@ -34,9 +44,27 @@ export function describeRevisions({
         ...(number === rollbackTarget?.number && {
           backByDefault: changesBetween(revisions.at(-1), rollbackTarget, shortDiff),
         }),
+        ...(service &&
+          at === revisions.length - 1 &&
+          rolloutRollback(service, revision, revisions)),
       }
     })
     .toReversed()
+}
+
+/** Describes what `skein service revert` restores, which can differ from the default rollback. */
+function rolloutRollback(
+  service: Service,
+  newest: Revision,
+  revisions: readonly Revision[],
+): Pick<PastRevision, 'backFromRollout'> {
+  const spec = isRolloutHeld(service) && revertTarget(service)
+  if (!spec) return {}
+  // Resuming an update increments the spec version without adding a revision.
+  const version = releasedService(service).meta?.specVersion ?? 0
+  const number = revisions.findLast(({ specVersion }) => specVersion <= version)?.number ?? 0
+  const changes = changesBetween({ ...newest, spec: service.spec }, { ...newest, spec }, shortDiff)
+  return { backFromRollout: { number, changes } }
 }
 
 const PREFIX = /^(?:task\.container\.|task\.|annotations\.)/
