@@ -1,6 +1,7 @@
 import { v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
 import { parseBytes, parseNanoCpus } from '../../services/resource/parse.ts'
+import { orderFields } from '../../services/spec/default-order.ts'
 import { defaultUpdate, monitorFields, taskWithDefaults } from '../../services/spec/defaults.ts'
 import { usage } from '../failure.ts'
 import { rebalanceConfig } from '../flags/rebalance.ts'
@@ -186,6 +187,9 @@ function applyUpdate(spec: SpecDraft, flags: Flags, kind: 'update' | 'rollback')
   }
   config.failureAction = flags.choice(`${kind}FailureAction`, actions) ?? config.failureAction
   config.maxFailureRatio = flags.value(`${kind}MaxFailureRatio`, ratio) ?? config.maxFailureRatio
-  config.order = flags.choice(`${kind}Order`, UPDATE_ORDERS) ?? config.order
-  if (flags.has(`${kind}Order`)) delete config.defaultOrder
+  if (flags.has(`${kind}Order`)) {
+    delete config.defaultOrder
+    delete config.orderSet
+    Object.assign(config, orderFields(flags.choice(`${kind}Order`, UPDATE_ORDERS)))
+  }
 }

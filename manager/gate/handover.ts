@@ -24,11 +24,11 @@ import { overlapConflict } from '../../services/model/overlap.ts'
 import { portsConflict } from '../../services/model/port.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { observedState, taskLabel } from '../../services/model/task.ts'
-import { hasDefaultOrder } from '../../services/spec/default-order.ts'
+import { hasDefaultOrder, isExplicitStopFirst } from '../../services/spec/default-order.ts'
 import type { PlannedStop } from './stop.ts'
 import { waitOf } from '../../services/model/wait.ts'
 
-/** The reason for a stop-first update of tasks that could overlap. */
+/** The reason for a stop-first replacement of tasks that could overlap. */
 export const CONFIGURED_ORDER = 'the update order is stop-first'
 
 export interface Handover {
@@ -64,14 +64,13 @@ export type HandoverOrder =
   | { readonly overlaps: true }
   | { readonly overlaps: false; readonly reason: string }
 
-/** Tasks overlap, unless they must not or an update stops the old one first. */
+/** Tasks overlap, unless they must not or the service's order stops the old one first. */
 export function orderOf(handover: Handover, context: OrderContext): HandoverOrder {
-  const { cause, predecessor, successor } = handover
+  const { predecessor, successor } = handover
   const conflict = overlapConflict(context.spec, predecessor, successor)
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
-  // A deploy displaces a task to change its networks or address, which is an update to its user.
-  const isUpdate = cause === 'update' || (cause === 'move' && predecessor.displaced)
-  const reason = isUpdate ? stopFirstReason(handover, context) : undefined
+  const moveReason = isStopFirstMove(handover, context.spec) ? CONFIGURED_ORDER : undefined
+  const reason = isUpdate(handover) ? stopFirstReason(handover, context) : moveReason
   // A node cannot stop a task without its engine, so that order would only stall the update.
   const isFeasible = !isEngineDown(context.node(predecessor.nodeId))
   if (reason && isFeasible && successor.desiredState === TaskState.READY)
@@ -80,6 +79,22 @@ export function orderOf(handover: Handover, context: OrderContext): HandoverOrde
   return context.awaitsSidecar(handover)
     ? { overlaps: false, reason: 'its sidecar opens the port, and joins one task at a time' }
     : { overlaps: true }
+}
+
+/** A deploy displaces a task to change its networks or address, which is an update to its user. */
+function isUpdate({ cause, predecessor }: Handover): boolean {
+  return cause === 'update' || (cause === 'move' && Boolean(predecessor.displaced))
+}
+
+/**
+ * Whether a task that leaves its node stops first only because the user has set that order. A
+ * default order does not count, because the service would lose requests without having asked to.
+ */
+export function isStopFirstMove(handover: Handover, spec: ServiceSpec | null): boolean {
+  const { cause, predecessor, successor } = handover
+  const isMove = ['drain', 'unfit', 'move'].includes(cause) && !isUpdate(handover)
+  if (!isMove || !isExplicitStopFirst(spec?.update)) return false
+  return overlapConflict(spec, predecessor, successor)?.kind !== 'spec'
 }
 
 /** Returns why an update stops the predecessor first, even if the tasks are able to overlap. */

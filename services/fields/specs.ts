@@ -73,7 +73,7 @@ export const TASK_SPEC = message<P.TaskSpec>({
 const PORTS = list(message<P.Port>(plain('name protocol target published mode hostIp clientIp')))
 const UPDATE = message<P.UpdateConfig>({
   ...plain('parallelism delayMs delayNs failureAction maxFailureRatio order'),
-  ...plain('monitorMs monitorNs monitorSet defaultOrder'),
+  ...plain('monitorMs monitorNs monitorSet defaultOrder orderSet'),
 })
 const ROLLOUT = message<P.RolloutConfig>({
   dependsOn: operational(

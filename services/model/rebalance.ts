@@ -6,6 +6,7 @@ import {
   RestartCondition,
   type Service,
 } from '../../proto/index.ts'
+import { isExplicitStopFirst } from '../spec/default-order.ts'
 import { isPaused, isUpdating } from './update.ts'
 import { hasKeptVolumes } from './kept-volumes.ts'
 import { exclusiveReason } from './overlap.ts'
@@ -33,5 +34,8 @@ export function immovableReason(service: Service): string {
   if (service.spec?.task?.restart?.condition === RestartCondition.NONE)
     return 'the service\'s restart condition is "none"'
   if (hasKeptVolumes(service)) return 'its tasks would lose their anonymous volumes'
-  return exclusiveReason(service.spec)
+  const isInterrupted =
+    service.spec?.replicated?.replicas === 1 && isExplicitStopFirst(service.spec.update)
+  const reason = isInterrupted ? 'its only replica would stop first' : ''
+  return exclusiveReason(service.spec) || reason
 }

@@ -7,7 +7,7 @@ import { formatDuration } from '../resource/parse.ts'
 import { describeChange, type SpecChange } from './diff.ts'
 
 /** Fields that follow from others, or that Skein sets for itself. */
-const DERIVED = new Set(['configId', 'secretId', 'volumeLabels', 'defaultOrder'])
+const DERIVED = new Set(['configId', 'secretId', 'volumeLabels', 'defaultOrder', 'orderSet'])
 const NETWORK_PATH = /^task\.networks(?:\[\d+\])?\.target$/
 
 type NetworkNames = (id: string) => string

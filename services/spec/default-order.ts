@@ -12,8 +12,16 @@ import { defaultUpdate } from './defaults.ts'
 const { START_FIRST, STOP_FIRST } = UpdateOrder
 
 /** Returns the fields of an update config for the order that the user gave, if any. */
-export function orderFields(given?: UpdateOrder): Pick<UpdateConfig, 'order' | 'defaultOrder'> {
-  return given === undefined ? { order: STOP_FIRST, defaultOrder: STOP_FIRST } : { order: given }
+export function orderFields(
+  given?: UpdateOrder,
+): Pick<UpdateConfig, 'order' | 'defaultOrder' | 'orderSet'> {
+  if (given === undefined) return { order: STOP_FIRST, defaultOrder: STOP_FIRST }
+  return { order: given, ...(given === STOP_FIRST && { orderSet: true }) }
+}
+
+/** False for a spec from before 0.6, which does not show whether stop-first is a default. */
+export function isExplicitStopFirst(config: UpdateConfig | null | undefined): boolean {
+  return config?.order === STOP_FIRST && config.orderSet === true
 }
 
 export function hasDefaultOrder(config: UpdateConfig | null | undefined): boolean {
@@ -64,7 +72,11 @@ export function withChosenOrders(spec: ServiceSpec, stored: ServiceSpec | null):
   const isSafe = mayOverlap(spec)
   const update = choose('update', isSafe)
   // If updates must not overlap two versions, rollbacks must not either.
-  return { ...spec, update, rollback: choose('rollback', isSafe && update?.order === START_FIRST) }
+  const rollback = choose('rollback', isSafe && update?.order === START_FIRST)
+  if (!rollback?.orderSet) return { ...spec, update, rollback }
+  // Drains follow only the update config, so the mark would be a change without any effect.
+  const { orderSet: _orderSet, ...unmarked } = rollback
+  return { ...spec, update, rollback: unmarked }
 }
 
 /** Suggests start-first for a service that is stop-first only because it already exists. */

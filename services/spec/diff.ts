@@ -38,7 +38,10 @@ export function diffSpecs(
   const [from, to] = [withPlainBinds(before), withPlainBinds(after)]
   const [had, has] = [from, to].map(spec => withKeyedRoutes(shown(SERVICE_SPEC, spec)))
   const specs: Pair = [withKeyedRoutes(from), withKeyedRoutes(to)]
-  return changesAt('', specs, [had, has], variables === 'by-name')
+  const changes = changesAt('', specs, [had, has], variables === 'by-name')
+  // That the user has set an order is not a second change if the order itself differs.
+  const changesOrder = changes.some(({ path }) => path === 'update.order')
+  return changes.filter(({ path }) => !changesOrder || path !== 'update.orderSet')
 }
 
 /** Formats a change for display, e.g. `task.container.image: nginx:1 → nginx:2`. */

@@ -38,6 +38,7 @@ const MONITOR = { mode: 'global', cpus: 1 } as const
 export const SHAPES: Readonly<Record<string, ServiceShape>> = {
   one: {},
   'one-start-first': { startsFirst: true },
+  'one-stop-first': { setsOrder: true, onlyCause: 'drain' },
   three: { replicas: 3 },
   'three-start-first': { replicas: 3, startsFirst: true },
   'auto-rollback': { replicas: 2, rollsBack: true },

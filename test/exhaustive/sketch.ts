@@ -18,6 +18,8 @@ export interface ServiceSketch {
   /** Changes the environment, and so replaces the tasks. */
   readonly revision?: number
   readonly startsFirst?: boolean
+  /** Whether the user has set stop-first, which is otherwise a default. */
+  readonly setsOrder?: boolean
   readonly rollsBack?: boolean
   readonly mounts?: readonly InitOf<typeof v1.Mount>[]
   readonly keepsVolumes?: boolean
@@ -42,7 +44,12 @@ export function specOf(name: string, sketch: ServiceSketch): ServiceSpec {
     globalJob: {},
   }
   const order = sketch.startsFirst ? UpdateOrder.START_FIRST : UpdateOrder.STOP_FIRST
-  const rollback = { parallelism: 1, monitorMs: 5_000, order }
+  const rollback = {
+    parallelism: 1,
+    monitorMs: 5_000,
+    order,
+    ...(sketch.setsOrder && { orderSet: true }),
+  }
   const onFailure = sketch.rollsBack && { failureAction: UpdateFailureAction.FAILURE_ROLLBACK }
   const condition = maxAttempts > 0 ? RestartCondition.ON_FAILURE : RestartCondition.ANY
   return make(v1.ServiceSpec, {

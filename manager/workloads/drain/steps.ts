@@ -2,6 +2,9 @@
 import type { DrainStep, Task } from '../../../proto/index.ts'
 import { drainStep, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { nodeNameOf } from '../../../services/model/object-names.ts'
+import { isEngineDown, isLostNode } from '../../../services/model/node.ts'
+import { isExplicitStopFirst } from '../../../services/spec/default-order.ts'
+import { CONFIGURED_ORDER } from '../../gate/handover.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { explainOn } from '../scheduler/explain.ts'
 import { volumeOnAllNodes } from '../scheduler/filters/data-home.ts'
@@ -52,14 +55,18 @@ export function displacedStep(
     left === '' ? '' : ` without the data in ${left}`,
     evicted === 0 ? '' : `, evicting ${pluralize(evicted, 'task')} of lower priority`,
   ].join('')
+  // Such a task is still running in the dry run, because its replacement is not prepared yet.
+  const followsOrder =
+    isExplicitStopFirst(service?.spec?.update) && !isLostNode(drained) && !isEngineDown(drained)
   const why =
     exclusiveReason(service?.spec ?? null).replace(
       /\{\{\s*\.Task\.Slot\s*\}\}/g,
       String(task.slot),
-    ) || 'it is not serving traffic'
-  const step = stopsFirst
-    ? drainStep(task, 'stop-then-move', `stops first, then starts on ${where}: ${why}`)
-    : drainStep(task, 'move', `moves to ${where}: it stops once its replacement is running`)
+    ) || (stopsFirst ? 'it is not serving traffic' : CONFIGURED_ORDER)
+  const step =
+    stopsFirst || followsOrder
+      ? drainStep(task, 'stop-then-move', `stops first, then starts on ${where}: ${why}`)
+      : drainStep(task, 'move', `moves to ${where}: it stops once its replacement is running`)
   const note =
     anonymous && `; if there is data in ${anonymous}, it stops first and the data moves too`
   return { ...step, text: step.text + note, toNodeId }

@@ -4,6 +4,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
   type UpdateConfig,
+  UpdateOrder,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { CONDITIONS, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/enum-names.ts'
@@ -62,12 +63,12 @@ function restartPolicy(policy: TaskSpec['restart']): ComposeMapping | undefined 
 
 function updateConfig(config: UpdateConfig | null, spec: ServiceSpec): ComposeMapping | undefined {
   if (!config) return undefined
-  const isOpen = hasDefaultOrder(config)
-  const { order, defaultOrder } = config
+  const { order, defaultOrder, orderSet } = config
   // A service that would be start-first in another cluster must state that it is stop-first.
-  const isDefault = isOpen
-    ? equal(config, { ...defaultUpdate(), order, defaultOrder })
-    : equal(config, defaultUpdate()) && !suitsStartFirst(spec)
+  const isOpen =
+    hasDefaultOrder(config) ||
+    (order === UpdateOrder.STOP_FIRST && !orderSet && !suitsStartFirst(spec))
+  const isDefault = isOpen && equal(config, { ...defaultUpdate(), order, defaultOrder })
   // Jobs have no default update config, so a job's update config is always written.
   if (isDefault && !isJob(spec)) return undefined
   return {

@@ -5,7 +5,7 @@ import type { DockerRequest, Service, ServiceSpec, UpdateConfig } from '../../..
 import { equal } from '../../../runtime/equal.ts'
 import { asObject } from '../../../runtime/json.ts'
 import { hasDefaultMonitor } from '../../spec/default-monitor.ts'
-import { isExplicitStartFirst } from '../../spec/default-order.ts'
+import { isExplicitStartFirst, isExplicitStopFirst } from '../../spec/default-order.ts'
 import {
   RESTART_DELAY_MS,
   STOP_GRACE_MS,
@@ -35,7 +35,8 @@ const isDefaultMonitor = (config: UpdateConfig | null): boolean =>
   config !== null && hasDefaultMonitor(config) && !config.monitorNs
 
 function isDefaultUpdate(config: UpdateConfig | null): boolean {
-  if (!config || !isDefaultMonitor(config) || isExplicitStartFirst(config)) return false
+  if (!config || !isDefaultMonitor(config)) return false
+  if (isExplicitStartFirst(config) || isExplicitStopFirst(config)) return false
   return equal(updateObject(config), updateObject({ ...defaultUpdate(), order: config.order }))
 }
 

@@ -21,6 +21,9 @@ export function readUpdate(
   const isComplete = failureAction !== undefined && order !== undefined
   const isFilledIn =
     isComplete && monitor?.ms === MONITOR_MS && (!before || hasDefaultMonitor(before))
+  // A complete config may have been filled in, or read and sent back, so it declares no order.
+  const mayBeDefault = isComplete && (monitor !== undefined || before?.monitorMs === 0)
+  const { orderSet, ...orders } = orderFields(order)
   return {
     parallelism: fields.count('Parallelism'),
     delayMs: delay?.ms ?? 0,
@@ -30,7 +33,8 @@ export function readUpdate(
     ...monitorFields(isFilledIn ? undefined : monitor?.ms || undefined),
     monitorNs: monitor?.ns ?? 0,
     maxFailureRatio: fields.optionalNumber('MaxFailureRatio') ?? 0,
-    ...orderFields(order),
+    ...orders,
+    ...(orderSet && (!mayBeDefault || before?.orderSet) && { orderSet }),
   }
 }
 
@@ -44,10 +48,10 @@ export function preserveUpdate(
   isSameTask: boolean,
 ): UpdateConfig | null {
   if (!config || !before) return config
-  const { order, monitorSet } = config
+  const { order, monitorSet, orderSet } = config
   const wasDefault = hasDefaultOrder(before) && order === before.order
   if (wasDefault && order === UpdateOrder.STOP_FIRST && !isSameTask) return config
-  if (monitorSet === before.monitorSet && equal(updateObject(config), updateObject(before)))
-    return before
-  return wasDefault ? { ...config, defaultOrder: order } : config
+  const setsSameFields = monitorSet === before.monitorSet && orderSet === before.orderSet
+  if (setsSameFields && equal(updateObject(config), updateObject(before))) return before
+  return wasDefault && !orderSet ? { ...config, defaultOrder: order } : config
 }

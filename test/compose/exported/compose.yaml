@@ -4,6 +4,9 @@
 name: more
 x-skein: { backup: { to: /mnt/backups, every: 1h, keep: 3, exclude: [share] }, atomic: true }
 services:
+  singleton:
+    image: singleton:1
+    deploy: { update_config: { order: stop-first } }
   web:
     image: shop/web:4.2
     command: [serve, --price, "$$5"]

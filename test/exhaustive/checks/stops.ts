@@ -105,8 +105,8 @@ export class StopCheck {
   }
 
   #mayStopFirst(task: Task): boolean {
-    const { isExclusive, isTight, startsFirst } = this.#shape
-    if (isExclusive || isTight) return true
+    const { isExclusive, isTight, startsFirst, setsOrder } = this.#shape
+    if (isExclusive || isTight || setsOrder) return true
     const service = this.#cluster.service(task.serviceName)
     const node = this.#cluster.node(task.nodeId)
     const isExcluded = qualifies(node, task.spec) && !qualifies(node, service.spec?.task)

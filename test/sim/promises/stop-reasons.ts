@@ -103,6 +103,7 @@ function takeTurns(task: Task, successor: Task, { spec, previousSpec }: Service)
   if (task.nodeId === successor.nodeId && needsRoom) return true
   const configs = [spec, previousSpec].flatMap(each => (each ? [each.update, each.rollback] : []))
   const isUpdate = task.specVersion !== successor.specVersion
+  if (spec?.update?.orderSet) return true
   return isUpdate && configs.some(config => config?.order !== UpdateOrder.START_FIRST)
 }
 

@@ -1,7 +1,7 @@
 // A slot whose task has stopped first is in a gap until its successor runs. Turns limit how many
 // successors an update creates, but those may all become prepared at once, so gaps are limited too.
 import { type Task, UpdateOrder, WaitReason } from '../../../../proto/index.ts'
-import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
+import { stopFirstCause, wasStoppedFirst } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, isDesired, taskLabel } from '../../../../services/model/task.ts'
 import {
@@ -9,7 +9,7 @@ import {
   servesErrors,
   VERDICT_WAIT_MS,
 } from '../../../../services/model/working-revision.ts'
-import { type GateContext, gapLimit } from '../../../gate/handover.ts'
+import { type GateContext, gapLimit, isStopFirstMove } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
 import { isPaused } from '../../../../services/model/update.ts'
@@ -29,7 +29,8 @@ export function gapKeeper(
 ): GateContext['gapObstacle'] {
   let free: number | undefined
   let permitted: Task | undefined
-  return ({ cause, predecessor, successor }) => {
+  return handover => {
+    const { cause, predecessor, successor } = handover
     const subject = taskLabel(successor, draft.node(successor.nodeId))
     const isDataMissing = draft.situation.missingDataIds.has(successor.id)
     if (isDataMissing || draft.situation.awaitsFileRollback) {
@@ -38,6 +39,10 @@ export function gapKeeper(
         ? draft.waitFor(WaitReason.WAIT_MISSING_DATA, { subject })
         : fileRollbackWait(draft)
     }
+    if (isStopFirstMove(handover, draft.service.spec))
+      return mayMove(draft, slots, predecessor)
+        ? undefined
+        : draft.waitFor(WaitReason.WAIT_TURN, { subject })
     if (cause !== 'update') return undefined
     if (draft.isPausedAt(successor)) return draft.waitFor(WaitReason.WAIT_PAUSE)
     const copying = copyObstacle(draft, successor)
@@ -53,6 +58,22 @@ export function gapKeeper(
     permitted = free > 0 ? predecessor : undefined
     return permitted ? undefined : draft.waitFor(WaitReason.WAIT_TURN, { subject })
   }
+}
+
+/** A drain replaces all of a node's tasks at once, so the replicas that stop first take turns. */
+function mayMove(draft: PlanDraft, slots: readonly TaskSlot[], task: Task): boolean {
+  if (!draft.serves(task)) return true
+  const gaps = slots.filter(slot => {
+    const tasks = slot.tasks.map(each => draft.latest(each))
+    // A slot that no node can run would hold up the others indefinitely.
+    const placed = tasks.filter(each => isDesired(each) && each.nodeId !== '')
+    if (placed.length === 0 || placed.some(each => draft.serves(each))) return false
+    const stopped = tasks.findLast(wasStoppedFirst)
+    // A slot whose successor has run and then ended is no longer waiting for this handover.
+    const hasEnded = (each: Task): boolean => !isDesired(each) && Boolean(each.status?.runningAtMs)
+    return stopped && !tasks.some(each => byAge(stopped, each) < 0 && hasEnded(each))
+  })
+  return gaps.length < gapLimit(draft.service.spec?.update)
 }
 
 /** While the first new tasks return mostly errors, the old ones are the only ones that work. */

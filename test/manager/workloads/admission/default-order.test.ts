@@ -129,4 +129,10 @@ t.test('Docker clients', async t => {
   const read = (UpdateConfig: Json) => readServiceSpec({ ...body, UpdateConfig }, null).update
   t.has(read({ Monitor: 5e9 }), set, 'docker stack deploy')
   t.notOk(read({ Monitor: 5e9, FailureAction: 'pause', Order: 'stop-first' })?.monitorSet)
+  const filledIn = { Monitor: 5e9, FailureAction: 'pause', Order: 'stop-first' }
+  t.notOk(read(filledIn)?.orderSet, 'docker service create')
+  t.ok(read({ FailureAction: 'pause', Order: 'stop-first' })?.orderSet, 'docker stack deploy')
+  t.notOk(stored('a').spec?.update?.orderSet)
+  await update('a', '--update-order stop-first')
+  t.ok((await edit({ Parallelism: 4 }))?.update?.orderSet, 'a config that is sent back')
 })
