@@ -1,4 +1,4 @@
-// Goal: a stop-first order that the user has set applies to drains and moves, and a default does not.
+// Goal: a declared stop-first order applies to drains and moves, and a default order does not.
 // Method: run the real CLI against simulated nodes, and count the running tasks after every change.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../proto/index.ts'

@@ -1,5 +1,5 @@
-// Says where a service's stop-first order comes from. A spec from before 0.6 does not record whether
-// the user gave that order, so this reads the deploy's file.
+// Says where a service's stop-first order comes from. A spec from before 0.6 does not record
+// whether the user gave that order, so this reads the deploy's file.
 import type { ServiceSpec } from '../../../../proto/index.ts'
 import { hasDefaultOrder, suitsStartFirst } from '../../../../services/spec/default-order.ts'
 
