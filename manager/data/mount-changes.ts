@@ -53,12 +53,12 @@ export function nonScratchMounts(tx: ReadTx, spec: ServiceSpec | null): readonly
 export function mountChangeWarnings(
   tx: ReadTx,
   before: Service,
-  passed?: readonly string[],
+  options?: AbandonedDataOptions,
 ): readonly string[] {
   const after = tx.get('service', before.id)
   if (!after || after.spec === before.spec) return []
   return [
-    ...abandonedData(tx, before, after, { passed }),
+    ...abandonedData(tx, before, after, options),
     ...emptyCopies(tx, before, after),
     ...emptyKeptVolumes(before, after),
   ]
@@ -67,6 +67,8 @@ export function mountChangeWarnings(
 interface AbandonedDataOptions {
   /** The locations that the same change gives to another service. */
   readonly passed?: readonly string[] | undefined
+  /** The sources that become project files without hiding what a container wrote. */
+  readonly converted?: ReadonlySet<string> | undefined
   /** Selects the locations to leave out. */
   readonly ignores?: (location: string) => boolean
 }
@@ -76,9 +78,11 @@ export function abandonedData(
   tx: ReadTx,
   before: Service,
   after: Service,
-  { passed = [], ignores }: AbandonedDataOptions = {},
+  { passed = [], converted, ignores }: AbandonedDataOptions = {},
 ): readonly string[] {
-  const had = nonScratchMounts(tx, before.spec).filter(({ location }) => !ignores?.(location))
+  const had = nonScratchMounts(tx, before.spec).filter(
+    ({ mount, location }) => !converted?.has(mount.source) && !ignores?.(location),
+  )
   // After a change of mode, the records of both modes name the same anonymous volume.
   const covered = new Set(coveredVolumes(tx, before, after))
   return [...dataLeftBehind(tx, before.id, had, passed), ...movedMounts(tx, had, after), ...covered]

@@ -66,13 +66,20 @@ export async function planDeploy(
   const located = await locate(named, client).catch((error: unknown) => {
     throw withSourcePositions(error, read.places)
   })
-  const { stack, locations, bundles, dataReasons } = located
+  const { stack, locations, bundles, dataReasons, convertedSources } = located
   const source =
     project.variables === undefined
       ? sourceOfFiles(project.files, project.options, located)
       : sourceOfText(project.files[0]?.text ?? '', project.variables, read)
   const keepImages = resolveImage !== undefined
-  const request = deployRequest(stack, { ...options, dryRun: false, keepImages, locations, source })
+  const request = deployRequest(stack, {
+    ...options,
+    dryRun: false,
+    keepImages,
+    locations,
+    convertedSources,
+    source,
+  })
   const warnings = [
     ...(await ignoredDestinations(queries, stack)),
     ...(await pathWarnings(located, local)),

@@ -48,6 +48,8 @@ export interface ClassifiedStack extends LocatedStack {
   readonly kept: readonly string[]
   /** The reason why each read-only path that has or had content is data, by name. */
   readonly dataReasons: ReadonlyMap<string, string>
+  /** See DeployStackRequest.convertedSources. */
+  readonly convertedSources: readonly string[]
 }
 
 /**
@@ -55,8 +57,10 @@ export interface ClassifiedStack extends LocatedStack {
  * @throws StatusError returned by the managers, or if a path cannot have its declared kind
  */
 export async function locate(stack: Stack, client: DeployClient): Promise<ClassifiedStack> {
-  if (stack.hostPaths.length === 0)
-    return { stack, paths: [], locations: [], bundles: [], kept: [], dataReasons: new Map() }
+  if (stack.hostPaths.length === 0) {
+    const none = { paths: [], locations: [], bundles: [], kept: [], convertedSources: [] }
+    return { stack, ...none, dataReasons: new Map() }
+  }
   const { files, pack } = client
   const deployed = (await client.services?.()) ?? []
   const classified = classifyPaths(stack, { files, canBundle: pack !== undefined, deployed })
@@ -73,6 +77,7 @@ export async function locate(stack: Stack, client: DeployClient): Promise<Classi
     bundles: applied.bundles,
     kept: [...names].filter(name => classified.paths.get(name)?.encoding === 'kept'),
     dataReasons,
+    convertedSources: data.convertedSources,
   }
 }
 
@@ -80,12 +85,18 @@ interface LocatedData extends Omit<LocatedStack, 'stack'> {
   readonly acceptsBundles: boolean
 }
 
+interface LeavingPaths {
+  readonly paths: readonly ProjectPath[]
+  /** The volumes of those paths that hold nothing but the client's files. */
+  readonly unwrittenVolumes: readonly string[]
+}
+
 async function findData(
   stack: Stack,
   client: DeployClient,
   { paths, inline }: PathClassification,
   deployed: readonly Service[],
-): Promise<LocatedData> {
+): Promise<LocatedData & Pick<ClassifiedStack, 'convertedSources'>> {
   const open = projectPaths(stack, client.files?.findPath).flatMap(path => {
     const own = paths.get(path.name)
     const { encoding, declared } = own ?? {}
@@ -98,13 +109,18 @@ async function findData(
   const first = await query(stack, client, open)
   const leaving = first.acceptsBundles
     ? await outdatedPaths(stack, client, first, deployed)
-    : filesBeforeUpgrade(first.paths, inline)
-  if (leaving.length === 0) return first
-  return query(
-    stack,
-    client,
-    first.paths.filter(path => !leaving.includes(path)),
+    : { paths: filesBeforeUpgrade(first.paths, inline), unwrittenVolumes: [] }
+  const staying = first.paths.filter(path => !leaving.paths.includes(path))
+  const data = leaving.paths.length === 0 ? first : await query(stack, client, staying)
+  // A file on this node is uploaded with whatever containers have written to it.
+  const uploaded = open.filter(
+    path => path.isFile && !path.leavesData && !first.paths.includes(path),
   )
+  const ownFiles = uploaded.length > 0 && (await client.nodeId()) !== '' ? uploaded : []
+  return {
+    ...data,
+    convertedSources: [...leaving.unwrittenVolumes, ...ownFiles.map(({ source }) => source)],
+  }
 }
 
 async function query(
@@ -131,9 +147,10 @@ async function outdatedPaths(
   client: DeployClient,
   { paths, locations }: LocatedData,
   deployed: readonly Service[],
-): Promise<readonly ProjectPath[]> {
+): Promise<LeavingPaths> {
   const offered = paths.filter(path => isOffered(path) && isReadOnly(path))
   const outdated: ProjectPath[] = []
+  const unwrittenVolumes: string[] = []
   for (const location of locations) {
     const inside = offered.filter(({ name }) => locationOf(name, locations)?.location === location)
     if (location.volume === '' || inside.length === 0) continue
@@ -147,10 +164,12 @@ async function outdatedPaths(
       .flatMap(({ spec }) => spec?.task?.container?.mounts ?? [])
       .filter(({ source }) => source === location.volume)
     const isEdited = mounts.length === 0 || mounts.some(({ readOnly }) => !readOnly)
-    if (isMisfit || (await client.isOutdated?.(location, { stack, paths, locations }, isEdited)))
-      outdated.push(...inside)
+    const isUnwritten =
+      !isMisfit && (await client.isOutdated?.(location, { stack, paths, locations }, isEdited))
+    if (isUnwritten) unwrittenVolumes.push(location.volume)
+    if (isMisfit || isUnwritten) outdated.push(...inside)
   }
-  return outdated
+  return { paths: outdated, unwrittenVolumes }
 }
 
 function dataReasonsOf(

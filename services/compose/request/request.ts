@@ -21,6 +21,7 @@ export interface RequestOptions extends FatalMarks {
   readonly force?: boolean
   readonly message?: string
   readonly locations?: readonly PathLocation[]
+  readonly convertedSources?: readonly string[]
   readonly keepImages?: boolean
   readonly avoidEarlierImages?: boolean
   readonly renewAnonymousVolumes?: boolean

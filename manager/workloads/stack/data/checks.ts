@@ -63,6 +63,7 @@ export function dataWarnings(
   earlier: readonly Service[],
   declared: ServicesBefore,
   passed: ReadonlyMap<string, readonly string[]>,
+  converted: ReadonlySet<string> | undefined,
 ): readonly string[] {
   const added = addedServices(tx, declared)
   const missed = [...declared].flatMap(([id, before]) => {
@@ -71,7 +72,7 @@ export function dataWarnings(
   })
   const changed = earlier.flatMap(old => {
     if (declared.has(old.id))
-      return mountChangeWarnings(tx, old, passed.get(old.id)).map(
+      return mountChangeWarnings(tx, old, { passed: passed.get(old.id), converted }).map(
         text => `service ${nameOf(old)}: ${text}`,
       )
     if (remainsInStack(tx, old.id)) return []

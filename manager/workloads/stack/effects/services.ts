@@ -90,7 +90,10 @@ export function addServiceEffects(
       ...bypassed.flatMap(change => (change.isEvident ? dataLeftBehind(change.text) : [])),
       ...(own.interrupts && !isMarked ? [interruption(text)] : []),
       ...(old && old.spec !== staged.spec
-        ? abandonedData(tx, old, staged, { passed: passed.get(id) })
+        ? abandonedData(tx, old, staged, {
+            passed: passed.get(id),
+            converted: declared.convertedSources,
+          })
         : []
       ).map(dataLeftBehind),
     ]

@@ -66,6 +66,8 @@ export interface DeclaredStack {
   readonly pendingBuilds?: ReadonlySet<string>
   /** The values of Mount.bindVolume whose files a dry run has not changed. */
   readonly pendingMounts?: ReadonlySet<string>
+  /** The sources of the mounts that become project files without hiding what a container wrote. */
+  readonly convertedSources?: ReadonlySet<string>
   /** The IDs of the client's remarks about the compose files. */
   readonly remarkIds?: readonly string[]
   /** Whether the user accepts the risks to data that would otherwise reject the deploy. */
@@ -193,6 +195,7 @@ export function declaredStack(
     prune,
     pendingBuilds: new Set(request.dryRun ? request.pendingBuilds : []),
     pendingMounts: new Set(request.dryRun ? request.pendingMounts.filter(Boolean) : []),
+    convertedSources: new Set(request.convertedSources),
     remarkIds: request.remarkIds,
     renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),

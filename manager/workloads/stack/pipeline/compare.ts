@@ -64,7 +64,7 @@ export function compare(
   yieldAddresses(tx, name, plan)
   restartDependents(tx, plan, before, update)
   plan.warn(deployIgnoredErrors(tx, declared, [...before.keys()]))
-  plan.warn(dataWarnings(tx, earlier, before, passedData(handovers)))
+  plan.warn(dataWarnings(tx, earlier, before, passedData(handovers), declared.convertedSources))
 
   const specs = [...before.keys()].flatMap(id => tx.get('service', id)?.spec ?? [])
   const changes = plan.steps().filter(isChange)

@@ -16,7 +16,7 @@ import { shouldKeepRunning } from '../data/checks.ts'
 import { quorumWarnings } from '../groups/checks.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { imageVolumeWarnings } from '../../../data/image-volumes.ts'
-import type { ResolvedImages } from '../../../nodes/engines/image-id.ts'
+import type { DeclaredStack } from '../model/declared.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`.
@@ -25,9 +25,8 @@ import type { ResolvedImages } from '../../../nodes/engines/image-id.ts'
  */
 export function checkUnattended(
   tx: ReadTx,
-  stack: string,
+  { name: stack, images, convertedSources: converted }: DeclaredStack,
   earlier: readonly Service[],
-  images?: ResolvedImages,
 ): void {
   const known = new Set(earlier.map(({ id }) => id))
   const all = servicesOf(tx, stack)
@@ -38,7 +37,7 @@ export function checkUnattended(
     const texts =
       current && !current.retiring
         ? [
-            ...abandonedData(tx, old, current, { ignores: isVolatile }),
+            ...abandonedData(tx, old, current, { converted, ignores: isVolatile }),
             ...imageVolumeWarnings(tx, old, images).flatMap(it => (it.isEvident ? it.text : [])),
             ...emptyCopies(tx, old, current),
             ...placementRisks(tx, old, current),

@@ -14,7 +14,7 @@ import type { StackComparison } from '../model/comparison.ts'
 /** @throws StatusError with one line for each failed check */
 export function validate(tx: ReadTx, comparison: StackComparison): void {
   const { declared, earlier, before } = comparison
-  const { name, services, nowMs, isUnattended } = declared
+  const { services, nowMs, isUnattended } = declared
   const errors = new ErrorCollector()
   for (const { spec } of services) errors.run(() => checkJoined(tx, spec))
   errors.run(() => checkServiceRoutes(tx, before, nowMs))
@@ -26,6 +26,6 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   // The next errors advise --force, which does not help against those above. It overrides both of
   // the next checks, so the user has to see their errors together.
   errors.run(() => checkRisks(tx, comparison))
-  if (isUnattended) errors.run(() => checkUnattended(tx, name, earlier, declared.images))
+  if (isUnattended) errors.run(() => checkUnattended(tx, declared, earlier))
   errors.throwAny()
 }

@@ -65,6 +65,18 @@ for (const isRemote of [false, true]) {
       t.same((await compared(t, isRemote, ...versions)).found, [])
     })
 
+  for (const [name, next, exit] of [
+    ['becomes read-only', mounting('./app.conf:/app.conf:ro'), 0],
+    ['gives way to another', { ...mounting('./other.conf:/app.conf:ro'), 'other.conf': 'two' }, 10],
+  ] as const)
+    t.test(`from ${client}: --fail-on exits with ${exit} for a file that ${name}`, async t => {
+      const cluster = await aCluster(t, { isRemote })
+      await deployAll(cluster, { ...mounting('./app.conf:/app.conf'), 'app.conf': 'one' })
+      const result = await cluster.deploy(next, '--fail-on', 'data-left-behind')
+      t.equal(result.exit, exit, result.output)
+      t.equal(result.output.includes('left behind'), exit !== 0)
+    })
+
   t.test(`from ${client}: a written directory stays data, and the plan says so`, async t => {
     const written = { ...mounting('./certs:/certs'), ...CERTS }
     const { found, output } = await compared(t, isRemote, written, mounting('./certs:/certs:ro'))
