@@ -229,7 +229,7 @@ function drawAddresses(world: World, network: KnownNetwork, isGlobal: boolean): 
 }
 
 function drawUpdate(world: World, isRollback: boolean, isAlone: boolean): object {
-  return {
+  const config = {
     parallelism: world.below(3),
     delayMs: world.pick([0, 100]),
     monitorMs: world.pick([50, 50, 500, 500, MONITOR_MS]),
@@ -241,6 +241,9 @@ function drawUpdate(world: World, isRollback: boolean, isAlone: boolean): object
     ]),
     maxFailureRatio: world.pick([0, 0.5]),
   }
+  // Half of the stop-first orders are the user's own, which drains and moves also follow.
+  const isSet = config.order === UpdateOrder.STOP_FIRST && config.delayMs > 0
+  return isSet ? { ...config, orderSet: true } : config
 }
 
 function drawPorts(world: World): readonly object[] {
