@@ -20,10 +20,12 @@ const UNIT_DIR = '/run/skein/proxy'
 export const START_TIMEOUT_MS = 120_000
 const STOP_TIMEOUT_MS = 10_000
 const POLL_MS = 50
-/** The checker's unit is transient, because the path of Node.js depends on the installation. */
+/**
+ * The checker's unit is transient, because the path of Node.js depends on the installation. It does
+ * not restart with the proxy's unit, because an upgrade may have removed its files.
+ */
 const CHECKER_PROPERTIES = [
   'Description=Skein password checker',
-  `PartOf=${UNIT}`,
   'SyslogIdentifier=skein-passwords',
   'Restart=on-failure',
   'OOMScoreAdjust=-900',

@@ -112,7 +112,7 @@ install_unit() {
 uninstall() {
   if [ -d /run/systemd/system ] && [ -e "$UNIT" ]; then
     run systemctl disable --now --quiet skein
-    [ ! -e "$PROXY" ] || run systemctl stop skein-proxy
+    [ ! -e "$PROXY" ] || run systemctl stop skein-proxy 'skein-passwords-*'
     run rm -f "$UNIT" "$SOCKET" "$PROXY"
     run systemctl daemon-reload
   fi

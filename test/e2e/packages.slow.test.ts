@@ -25,6 +25,7 @@ const NODE_VERSIONS = ['22.24.0', '24.23.0', '26.15.1']
 const page = new ManualPage('docs/start/install.md', ['As a container', 'More hosts by ssh'])
 const UNIT_STATE = 'systemctl is-active skein && systemctl is-enabled skein'
 const PROXY_PID = 'systemctl show skein-proxy -p MainPID --value'
+const CHECKERS = "pgrep -af '[c]heck-passwords' || true"
 /** Prints the setting that needrestart would find for the daemon's unit. */
 const RESTARTED_BY_APT = `perl -e 'do "/etc/needrestart/conf.d/skein.conf";
   print $nrconf{override_rc}{$_} for grep { "skein.service" =~ $_ } keys %{$nrconf{override_rc}}'`
@@ -75,12 +76,16 @@ const ofDeb = t.test(
     t.equal(await containerOf(h1), container, 'the container kept running')
     t.equal(await host.run(PROXY_PID), proxy, 'the proxy kept running')
 
+    const checker = await upgradedChecker(host)
     await host.run('systemctl stop skein; systemctl kill --signal KILL skein-proxy')
     t.match(await host.outside(GET_ROUTE), /host=/, 'the proxy restarts without the daemon')
+    t.equal(await host.run(CHECKERS), checker, 'the password checker kept running')
     await host.run('systemctl start skein')
     await host.untilUp()
     await host.run('skein swarm leave --force')
     t.equal(await host.run(`${PROXY_PID}; ls /run/skein/proxy`), '0', 'leaving stops the proxy')
+    const checkers = (): Promise<string> => host.run(CHECKERS)
+    await until(async () => (await checkers()) === '', 30_000, checkers)
     await host.run(page.typed('apt remove skein'))
     t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
     t.equal(await host.run(`${UNIT_STATE} || true`), 'inactive')
@@ -200,6 +205,14 @@ async function servesRoute(t: Test, host: DebianHost): Promise<string> {
   t.equal(await host.run(PROXY_PID), pid, 'a reload keeps the master process')
   t.match(await host.run(`ps -o user:16=,nice= --ppid ${pid}`), /^skein-proxy +0/)
   return pid
+}
+
+/** Waits until the new daemon has replaced the password checker, and returns its process. */
+async function upgradedChecker(host: DebianHost): Promise<string> {
+  const checkers = (): Promise<string> => host.run(CHECKERS)
+  const isUpgraded = (list: string): boolean => /^\d+ \/usr\/lib\/skein\/.*$/.test(list)
+  await until(async () => isUpgraded(await checkers()), 60_000, checkers)
+  return checkers()
 }
 
 const containerOf = (host: Host): Promise<string> =>
