@@ -45,7 +45,7 @@ export async function rollBackWithData(
   if (flags.format === undefined)
     context.stdout.write(summaryText(restoreSummary(name, plan, context.clock.now())))
   const stop = `stack ${name}: interruption: all services stop while the data is restored`
-  requireUnmarked(preview.steps, flags, request.failOnInterruption ? [stop] : [])
+  requireUnmarked(preview.steps, flags, request.failOnInterruption && plan.stopsTasks ? [stop] : [])
   if (flags.dryRun && flags.exitCode)
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
   if (flags.dryRun) return

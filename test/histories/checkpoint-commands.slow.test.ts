@@ -105,6 +105,8 @@ volumes: { db: {} }`,
   const stopped = await plan()
   t.match(stopped, /stopped → running.*site:2 → site:1/s)
   t.notMatch(stopped, /stop-first|stack stops|interruption|All services/)
+  const command = ['stack', 'rollback', '--with-data', '--yes', '--fail-on', 'interruption', STACK]
+  t.match(await cluster.skein(...command), { exit: 0, output: 'app is up.' })
 })
 
 t.test('a failed revision is restored only on request, and with a warning', async t => {

@@ -64,7 +64,8 @@ export async function rollBackWithData(
   const steps = deps.store.view(tx => withStackStop(tx, code.steps))
   if (dryRun) return { ...code, steps, checkpoint: plan }
   const stop = `stack ${name}: all services stop while the data is restored`
-  const marked = [...(request.failOnInterruption ? [stop] : []), ...markedStepTexts(steps, request)]
+  const isFatal = request.failOnInterruption && plan.stopsTasks
+  const marked = [...(isFatal ? [stop] : []), ...markedStepTexts(steps, request)]
   if (marked.length > 0) throw failedPrecondition(marked.join('\n'))
 
   const [setAsideId, author, nowMs] = [newId(deps.random), authorOf(caller), deps.clock.now()]

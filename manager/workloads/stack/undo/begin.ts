@@ -31,6 +31,7 @@ import { defaultCheckpoint } from '../../checkpoints/retention.ts'
 import { failed } from '../../checkpoints/take.ts'
 import { ONE_SERVICE_ONLY, restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
+import { runningTasks } from '../effects/order.ts'
 import { runningRevision } from '../history/as-found.ts'
 import { stopServices } from '../lifecycle/stop.ts'
 import { noCheckpoint, restoreWarning } from './choices.ts'
@@ -110,6 +111,7 @@ export function restorePlan(
     takenAtMs,
     revision,
     ...(warning && { warning }),
+    stopsTasks: servicesOf(tx, nameOf(stack)).some(each => runningTasks(tx, each).length > 0),
     newerCheckpointId: isDefault && newest && newest.id !== id ? newest.id : '',
   })
 }
