@@ -44,6 +44,12 @@ export function suitsStartFirst(spec: ServiceSpec): boolean {
   return spec.routes.length > 0 && mayOverlap(spec)
 }
 
+/** Whether a service that would be start-first if it were new is stop-first without saying so. */
+export function hasKeptOrder(spec: ServiceSpec): boolean {
+  const { update } = spec
+  return update?.order === STOP_FIRST && !update.orderSet && suitsStartFirst(spec)
+}
+
 /** Unlike a drain, an update can put both tasks on one node, where they would share devices. */
 function mayOverlap(spec: ServiceSpec): boolean {
   const { devices = [], deviceRequests = [] } = spec.task?.container ?? {}

@@ -1,6 +1,6 @@
 // Exports running services as a compose file, so that users can edit and redeploy them. Deploying
 // the exported file unmodified is a no-op.
-import { Document, Scalar, visit } from 'yaml'
+import { Document, isMap, isScalar, Scalar, visit } from 'yaml'
 import {
   type CheckpointSettings,
   type Config,
@@ -14,6 +14,7 @@ import {
 } from '../../../proto/index.ts'
 import { nameOf, specName } from '../../model/object-names.ts'
 import { policyOf } from '../../model/volume-policy.ts'
+import { hasKeptOrder } from '../../spec/default-order.ts'
 import { plainValue } from '../file/plain-value.ts'
 import { writeCheckpoint, writeExclude } from '../x-skein/checkpoint.ts'
 import { writeStackBackup, writeVolumePolicy } from '../x-skein/volume-policy.ts'
@@ -46,6 +47,9 @@ export interface ComposeExportObjects {
   readonly backupSettings?: StackBackupSettings | undefined
 }
 
+const KEPT_ORDER = ` This service keeps its stop-first updates here, but would be start-first in a new cluster.
+ If two of its tasks must never overlap, set order: stop-first in deploy.update_config.`
+
 /** Generates the text of a compose file for a stack. @param services the stack's services */
 export function composeText(
   stack: string,
@@ -54,7 +58,10 @@ export function composeText(
 ): string {
   // Skip hook jobs, because they are derived from their services.
   const specs = services.flatMap(({ spec, rollout }) => (rollout?.hookOf ? [] : (spec ?? [])))
-  return yamlText(composeSections(stack, specs, objects))
+  const names = new ComposeKeyMap(stack, specs, objects.networks)
+  const kept = specs.filter(hasKeptOrder).map(spec => names.service(specName(spec)))
+  const comments = new Map(kept.map(key => [key, KEPT_ORDER]))
+  return yamlText(composeSections(stack, specs, objects), comments)
 }
 
 /** The top-level sections of an exported file, before empty values are removed. */
@@ -132,13 +139,17 @@ export function composeSections(
   }
 }
 
-export function yamlText(file: object): string {
+/** @param comments the comments to write above services, by their keys */
+export function yamlText(file: object, comments?: ReadonlyMap<string, string>): string {
   const document = new Document(escaped(pruned(file)))
   visit(document, {
     Scalar(_, node) {
       if (typeof node.value === 'string' && needsQuotes(node.value)) node.type = Scalar.QUOTE_DOUBLE
     },
   })
+  const services = document.get('services')
+  for (const { key } of isMap(services) ? services.items : [])
+    if (isScalar(key)) key.commentBefore = comments?.get(String(key.value)) ?? null
   return document.toString({ lineWidth: 0, doubleQuotedAsJSON: true })
 }
 

@@ -10,7 +10,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { CONDITIONS, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/enum-names.ts'
 import { isJob, modeName } from '../../model/service.ts'
 import { formatDuration } from '../../resource/parse.ts'
-import { hasDefaultOrder, suitsStartFirst } from '../../spec/default-order.ts'
+import { hasDefaultOrder, isExplicitStopFirst, suitsStartFirst } from '../../spec/default-order.ts'
 import { hasDefaultMonitor } from '../../spec/default-monitor.ts'
 import { defaultUpdate, taskWithDefaults } from '../../spec/defaults.ts'
 import { duration, section, type ComposeMapping } from './values.ts'
@@ -32,8 +32,10 @@ export function deploySection(
     endpoint_mode: spec.endpoint?.mode === EndpointMode.DNSRR ? 'dnsrr' : undefined,
     placement: placementSection(placement),
     restart_policy: isDefaultRestart ? undefined : restartPolicy(restart),
-    update_config: updateConfig(spec.update, spec),
-    rollback_config: updateConfig(spec.rollback, spec),
+    // Writing a stop-first that the user did not set would make drains follow it.
+    update_config: updateConfig(spec.update, spec, isExplicitStopFirst(spec.update)),
+    // A stored rollback config does not show who set its order, and another cluster might differ.
+    rollback_config: updateConfig(spec.rollback, spec, suitsStartFirst(spec)),
   }
 }
 
@@ -61,13 +63,14 @@ function restartPolicy(policy: TaskSpec['restart']): ComposeMapping | undefined 
   }
 }
 
-function updateConfig(config: UpdateConfig | null, spec: ServiceSpec): ComposeMapping | undefined {
+function updateConfig(
+  config: UpdateConfig | null,
+  spec: ServiceSpec,
+  writesStopFirst: boolean,
+): ComposeMapping | undefined {
   if (!config) return undefined
-  const { order, defaultOrder, orderSet } = config
-  // A service that would be start-first in another cluster must state that it is stop-first.
-  const isOpen =
-    hasDefaultOrder(config) ||
-    (order === UpdateOrder.STOP_FIRST && !orderSet && !suitsStartFirst(spec))
+  const { order, defaultOrder } = config
+  const isOpen = hasDefaultOrder(config) || (order === UpdateOrder.STOP_FIRST && !writesStopFirst)
   const isDefault = isOpen && equal(config, { ...defaultUpdate(), order, defaultOrder })
   // Jobs have no default update config, so a job's update config is always written.
   if (isDefault && !isJob(spec)) return undefined

@@ -78,6 +78,19 @@ t.test('a service from 0.4 keeps its order, and a plan that replaces tasks says 
   t.equal(orders(), STOP)
 })
 
+t.test('an export does not declare an order that was only kept, and says so', async t => {
+  const { deploy, stored, exported, files, errorOf } = await cluster(t)
+  await deploy({ web: {} })
+  await deploy({ web: SITE })
+  const before = stored()
+  files.set('/e.yml', exported())
+  t.equal(await errorOf('deploy -d /e.yml'), '')
+  t.strictSame(stored(), before)
+  t.match(exported(), /# .*start-first.*\n +# .*order: stop-first.*\n +web:/)
+  await deploy({ web: updating({ order: 'stop-first' }) })
+  t.notMatch(exported(), '#')
+})
+
 t.test('a default order yields to a static address, and a rollback restores it', async t => {
   const { deploy, orders, errorOf, update } = await cluster(t)
   const more = { networks: { default: { ipam: { config: [{ subnet: '10.9.0.0/24' }] } } } }
