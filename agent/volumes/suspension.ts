@@ -24,9 +24,13 @@ export interface SuspensionDeps {
   readonly claimed: Set<string>
   /**
    * Starts a watchdog outside the daemon's process. If the daemon dies or hangs, the watchdog
-   * unpauses the containers, and then removes the file `record`.
+   * resumes the containers, and then removes the file `record`.
    */
-  readonly watchPause?: (containerIds: readonly string[], record: string) => PauseWatch
+  readonly watchPause?: (
+    containerIds: readonly string[],
+    record: string,
+    mode: SuspendMode,
+  ) => PauseWatch
 }
 
 export interface PauseWatch {
@@ -35,7 +39,7 @@ export interface PauseWatch {
   end(): void
 }
 
-type SuspendMode = 'paused' | 'stopped'
+export type SuspendMode = 'paused' | 'stopped'
 
 /**
  * Returns the path of a suspension record relative to the state directory. The path also serves as
@@ -76,7 +80,7 @@ export async function whileSuspended<T>(
   const ids = [...new Set([...(await recorded(deps, mode, volume)), ...own])]
   const record = `${stateDir}/${recordKey(mode, volume)}`
   await fs.write(record, ids.join('\n'))
-  const watch = mode === 'paused' && ids.length > 0 ? deps.watchPause?.(ids, record) : undefined
+  const watch = ids.length > 0 ? deps.watchPause?.(ids, record, mode) : undefined
   const hasLapsed = (): boolean => watch?.hasLapsed() ?? false
   let isWatched = false
   try {

@@ -325,14 +325,15 @@ export class AgentRuntime {
     const cleanup = { name: 'clean backup caches', everyMs: 3_600_000, pass: () => caches.clean() }
     this.#cacheLoop = new Loop({ ...cleanup, clock, random, log })
     this.#cacheLoop.trigger()
-    const host = { ...config, clock, log, isInContainer: config.hostRoot !== '/' }
+    const isFenced = (id: string): boolean => this.#watchdog.fences(id)
+    const host = { ...config, clock, log, isInContainer: config.hostRoot !== '/', isFenced }
     const orders = new VolumeOrders({
       ...storage,
       clusterId: currentIdentity().clusterId,
       caches,
       hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),
-      watchPause: (ids, record) => watchPause(host, ids, record),
+      watchPause: (ids, record, mode) => watchPause(host, ids, record, mode),
       diskSettings: config,
       registry: this.#options.registry,
       pinDirectory: systemPinDirectory,

@@ -1,8 +1,8 @@
-// Ends the pause of a backup or checkpoint if the daemon dies or hangs. The process exists only
-// during the pause.
+// Resumes the containers that a backup or checkpoint has paused or stopped, if the daemon dies or
+// hangs. The process exists only during the pause.
 import type { ChildProcess } from 'node:child_process'
 import { resolve } from 'node:path'
-import type { PauseWatch } from '../../agent/volumes/suspension.ts'
+import type { PauseWatch, SuspendMode } from '../../agent/volumes/suspension.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -15,19 +15,32 @@ const HEARTBEAT_MS = 1_000
 const SILENCE_MS = 10_000
 
 /**
- * Checks the container's state, because the engine also responds with 500 if it is not paused.
- * Retries until the next daemon has resumed the containers and removed the record. Removing the
- * record here keeps that daemon from ending a pause that a user makes in the meantime.
+ * Each step checks the container's state, because the engine also responds with 500 if it is not
+ * paused, and because a stop may still be in progress. Steps are retried until the next daemon has
+ * resumed the containers and removed the record. Removing the record here keeps that daemon from
+ * ending a pause or stop that a user makes in the meantime.
  */
-const UNPAUSE = `const { SOCKET: socketPath, RECORD, IDS } = process.env
+const RESUME = `const { SOCKET: socketPath, RECORD, IDS, MODE } = process.env
 const call = (method, path) => new Promise((done, fail) =>
   http.request({ socketPath, method, path: "/containers/" + path }, done).on("error", fail).end())
   .then(require("stream/consumers").text)
-const unpause = id => call("POST", id + "/unpause").then(() => call("GET", id + "/json"))
-  .then(body => JSON.parse(body).State?.Paused, () => true)
-  .then(isPaused => isPaused && require("timers/promises").setTimeout(1000)
-    .then(() => fs.existsSync(RECORD) ? unpause(id) : process.exit()))
-Promise.all(IDS.split(" ").map(unpause)).then(() => fs.rmSync(RECORD, { force: true }))`
+const inspect = id => call("GET", id + "/json").then(JSON.parse)
+const unpause = id => call("POST", id + "/unpause").then(() => inspect(id))
+  .then(({ State }) => !State?.Paused)
+const start = async id => {
+  const { State, Config } = await inspect(id)
+  if (!State?.Running) return !State || (await call("POST", id + "/start")) === ""
+  const graceS = Config.StopTimeout ?? 10
+  return process.uptime() > (graceS < 0 ? 3600 : graceS) + 15
+}
+const resume = id => (MODE === "paused" ? unpause : start)(id).catch(() => false)
+  .then(isDone => isDone || require("timers/promises").setTimeout(1000)
+    .then(() => fs.existsSync(RECORD) ? resume(id) : process.exit()))
+const ids = IDS.split(" ")
+Promise.all(ids.map(resume)).then(() => {
+  const isComplete = fs.existsSync(RECORD) && fs.readFileSync(RECORD, "utf8") === ids.join("\\n")
+  if (isComplete) fs.rmSync(RECORD, { force: true })
+})`
 
 /**
  * Standard input has a line for each heartbeat, the first once the process is in its cgroup, and
@@ -38,7 +51,7 @@ read -r _
 command -v timeout >/dev/null || exit 127
 while timeout -s KILL ${SILENCE_MS / 1_000} sh -c 'read -r _'; do :; done
 sleep 1
-exec ${NODE} -e '${UNPAUSE}'`
+exec ${NODE} -e '${RESUME}'`
 
 export interface PauseWatchdogDeps {
   readonly engineSocket: string
@@ -46,6 +59,8 @@ export interface PauseWatchdogDeps {
   readonly isInContainer: boolean
   readonly clock: Clock
   readonly log: Log
+  /** Whether the fencing watchdog stops this container if the daemon dies. */
+  isFenced(containerId: string): boolean
 }
 
 /** Never throws, because a backup without a watchdog is better than no backup. */
@@ -53,9 +68,12 @@ export function watchPause(
   deps: PauseWatchdogDeps,
   containerIds: readonly string[],
   record: string,
+  mode: SuspendMode,
 ): PauseWatch {
   const { clock } = deps
-  const child = start(deps, containerIds, record)
+  // Starting a container that has been fenced could give its volume a second writer.
+  const ids = containerIds.filter(id => mode === 'paused' || !deps.isFenced(id))
+  const child = ids.length > 0 ? start(deps, ids, record, mode) : undefined
   let lastBeatMs = clock.monotonic()
   let wasSilent = false
   let cancel: () => void
@@ -81,15 +99,17 @@ function start(
   { engineSocket, hostRoot, isInContainer, log }: PauseWatchdogDeps,
   containerIds: readonly string[],
   record: string,
+  mode: SuspendMode,
 ): ChildProcess | undefined {
   const failed = (error: unknown): void =>
-    log.warn('the pause watchdog failed; containers stay paused if the daemon dies now', {
+    log.warn(`the pause watchdog failed; containers stay ${mode} if the daemon dies now`, {
       error: messageOf(error),
     })
   const variables = {
     SOCKET: resolve(engineSocket),
     RECORD: resolve(record),
     IDS: containerIds.join(' '),
+    MODE: mode,
   }
   let child: ChildProcess | undefined
   try {

@@ -32,6 +32,7 @@ export class ProcessWatchdog implements Watchdog {
   readonly #file: string
   #child: ChildProcess | undefined
   #token = ''
+  #containerIds: readonly string[] = []
   /** An earlier daemon process may have left an order. */
   #mayHaveOrder = true
   #isWorking = true
@@ -46,7 +47,13 @@ export class ProcessWatchdog implements Watchdog {
     return this.#isWorking
   }
 
+  /** Whether the watchdog stops this container if the daemon dies. */
+  fences(containerId: string): boolean {
+    return this.#containerIds.includes(containerId)
+  }
+
   arm({ containerIds, stopInMs }: WatchdogOrder): void {
+    this.#containerIds = containerIds
     this.#mayHaveOrder = true
     try {
       if (!this.#child) this.#token = randomUUID()
@@ -65,6 +72,7 @@ export class ProcessWatchdog implements Watchdog {
   }
 
   disarm(): void {
+    this.#containerIds = []
     if (!this.#mayHaveOrder) return
     this.#mayHaveOrder = false
     try {

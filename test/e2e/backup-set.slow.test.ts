@@ -133,6 +133,41 @@ for (const signal of ['SIGSTOP', 'SIGKILL'] as const)
     await docker(`rm -f ${own}`)
   })
 
+t.test('a container that --stop is stopping starts again without the daemon', async t => {
+  // `sleep` ignores SIGTERM as process 1, so the daemon dies while the stop is in progress.
+  const own = await docker(`run -d --stop-timeout 4 -v vs:/a ${IMAGE} sleep 600`)
+  const state = (): Promise<string> =>
+    docker('inspect -f', '{{.State.Status}} {{.State.StartedAt}}', own)
+  const before = await state()
+  await until(
+    async () => (await skein('volume ls')).includes('vs'),
+    20_000,
+    () => 'the volume is not listed',
+  )
+  const engine = new Dockerode({ socketPath: host.dockerSocket })
+  const events = await engine.getEvents({ filters: { event: ['kill'], container: [own] } })
+  const backup = cluster.skein(
+    host,
+    'volume',
+    'backup',
+    'vs',
+    '--stop',
+    '--to',
+    `${host.dir}/backups`,
+  )
+  await once(events, 'data')
+  process.kill(cluster.daemonPid(host), 'SIGKILL')
+  await until(
+    async () => (await state()) !== before && (await state()).startsWith('running'),
+    20_000,
+    () => 'the container is still stopped',
+  )
+  await cluster.startDaemon(host)
+  await backup
+  t.match(await state(), /^running/)
+  await docker(`rm -f ${own}`)
+})
+
 t.test('a task that fails its health check after a pause is replaced', async t => {
   const before = await container()
   await attemptsWith(() => docker(`cp /etc/passwd ${before}:/sick`))
