@@ -179,7 +179,9 @@ function authRelay(host: HaproxyHost): string {
   return `listen auth_relay from common
   ${privateBind(host, AUTH_SOCKET)}
   timeout server 10s
-  retries 0
+  # A task may close a pooled connection just as it is reused. The script handles other failures.
+  retries 3
+  retry-on empty-response
   http-reuse always
   http-request set-dst req.fhdr(${AUTH_SERVER_HEADER}),field(1,:)
   http-request set-dst-port req.fhdr(${AUTH_SERVER_HEADER}),field(2,:)

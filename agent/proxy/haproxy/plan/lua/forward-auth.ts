@@ -46,7 +46,7 @@ end
 local function query_auth_service(txn, key, request)
   local last_resort = hold(txn, function() return not auth_servers:lookup(key) and key end)
   local servers = last_resort and { last_resort } or auth_candidates(key)
-  -- A single server is tried twice, because it may just have closed a pooled connection.
+  -- A single server is tried twice, because no other can make up for a transient failure.
   if #servers == 1 then servers[2] = servers[1] end
   for attempt = 1, math.min(AUTH_ATTEMPTS, #servers) do
     for address in servers[attempt]:gmatch('[^|]+') do

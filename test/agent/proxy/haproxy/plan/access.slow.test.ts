@@ -225,3 +225,46 @@ testEachVersion(t, 'asks an authentication service', async (t, version) => {
   t.strictSame(new Set(results), new Set(['web']), 'skips a task that refuses connections')
   t.notMatch(proxy.output(), /Lua/)
 })
+
+testEachVersion(t, 'forward auth survives a closed pooled connection', async (t, version) => {
+  // The service closes each connection just as the proxy reuses it.
+  const used = new WeakSet()
+  let closed = 0
+  const service = createServer(({ socket }, response) => {
+    if (!used.has(socket)) {
+      used.add(socket)
+      return response.end()
+    }
+    closed++
+    return socket.destroy()
+  })
+  const forwardAuth = {
+    service: 'auth',
+    inStack: false,
+    cookies: [],
+    port: await listen(t, service),
+    path: '/',
+    responseHeaders: [],
+  }
+  const deadCounts = [0, 1, 2]
+  const proxy = await startProxy(t, version, {
+    routes: deadCounts.map(dead =>
+      routeEntry('web', { host: `dead${dead}.test`, forwardAuth, ...PLAIN }, `auth${dead}`),
+    ),
+    endpoints: [
+      endpointEntry('web', await echoApp(t, 'web')),
+      ...deadCounts.flatMap(dead =>
+        Array.from({ length: dead + 1 }, (_, at) =>
+          endpointEntry(`auth${dead}`, at + 1, { address: `127.0.0.${at + 1}` }),
+        ),
+      ),
+    ],
+  })
+  for (const dead of deadCounts) {
+    closed = 0
+    const results = new Set()
+    for (let sent = 0; sent < 20; sent++) results.add(await proxy.reach(`http://dead${dead}.test`))
+    t.ok(closed > 0, 'the proxy reused a connection')
+    t.strictSame(results, new Set(['web']), `with ${dead} dead tasks`)
+  }
+})
