@@ -9,7 +9,7 @@ export const VOLUMES: readonly CommandScenario[] = [
   }),
   scenario('volume ls', async c => {
     await c.skein(`service create --name db --mount type=volume,src=data,dst=/data ${SLEEPER}`)
-    await c.ok('', /data +local +h\d/)
+    await c.ok('', /^data +local +h\d/m)
     await c.misused('--filter nope=1', /nope/)
   }),
   scenario('volume inspect', async c => {
@@ -17,7 +17,7 @@ export const VOLUMES: readonly CommandScenario[] = [
     await c.fails('nope', /nope/)
   }),
   scenario('volume move', async c => {
-    const to = /data +local +h2/.test(await c.skein('volume ls')) ? 'h3' : 'h2'
+    const to = /^data +local +h2/m.test(await c.skein('volume ls')) ? 'h3' : 'h2'
     await c.ok(`data --to ${to}`, new RegExp(to))
     await c.fails('data --to nope', /nope/)
   }),
