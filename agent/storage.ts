@@ -1,7 +1,7 @@
 // Stores the tasks and endpoint tables that a restarted daemon needs in order to adopt its
 // containers and serve DNS before it reaches a manager. Secrets and configs are never written to
 // disk.
-import * as zlib from 'node:zlib'
+import { crc32 } from 'node:zlib'
 import { codec, make } from '../proto/codec.ts'
 import {
   type EndpointChange,
@@ -156,23 +156,4 @@ function unseal(file: Uint8Array): Uint8Array {
   const payload = file.subarray(HEADER_BYTES)
   if (header.getUint32(4) !== crc32(payload)) throw new Error('checksum mismatch')
   return payload
-}
-
-/** CRC lookup table: the result of eight single-bit steps for each byte value. */
-const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte
-  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (0xedb88320 & -(crc & 1))
-  return crc
-})
-
-/** Node.js has a native CRC-32 function since version 20.15. */
-const native: ((bytes: Uint8Array) => number) | undefined = zlib.crc32
-
-/** CRC-32 (IEEE 802.3). */
-function crc32(bytes: Uint8Array): number {
-  if (native !== undefined) return native(bytes)
-  let crc = 0xffffffff
-  for (let at = 0; at < bytes.length; at++)
-    crc = (crc >>> 8) ^ (CRC_TABLE[(crc ^ (bytes[at] ?? 0)) & 255] ?? 0)
-  return ~crc >>> 0
 }

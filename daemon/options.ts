@@ -175,7 +175,9 @@ const HTTPS_API = {
       'host:port',
       'HTTPS address on which a manager serves the console and remote clients, or "off" to disable',
     ),
-    check: (at: string): void => void (at === 'off' || splitAddress(at)),
+    check: (at: string): void => {
+      if (at !== 'off') splitAddress(at)
+    },
     alias: 'peopleListen',
   },
   apiNames: {

@@ -1,5 +1,6 @@
 // Builds dist/: generates the protocol code, then bundles each program with its dependencies.
 // Written in plain JavaScript because it runs before anything is built.
+import './check-node.mjs'
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -11,12 +12,12 @@ const root = resolve(import.meta.dirname, '..')
 const bin = name => join(root, 'node_modules', '.bin', name)
 const run = (name, ...args) => execFileSync(bin(name), args, { cwd: root, stdio: 'inherit' })
 
-run('tsx', 'proto/generate.ts')
+await import('../proto/generate.ts')
 rmSync(join(root, 'dist'), { recursive: true, force: true })
 
 // Packages that are excluded from the bundle. Dependencies import them only for features that Skein
 // does not use.
-const LEFT_OUT = ['ssh2', 'tar-fs', 'protobufjs', '@grpc/proto-loader', '@opentelemetry/api']
+const LEFT_OUT = ['ssh2', 'tar-fs', 'protobufjs', '@grpc/proto-loader', '@opentelemetry/api', 'kerberos']
 const alias = {
   ...Object.fromEntries(LEFT_OUT.map(name => [name, join(root, 'deploy', 'left-out.cjs')])),
   // Keep the part of protobufjs that reads and writes the wire format.
@@ -34,7 +35,7 @@ const bundle = (dir, entries, overrides = {}) =>
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     minifyWhitespace: true,
     minifySyntax: true,
     legalComments: 'linked',

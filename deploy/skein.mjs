@@ -5,6 +5,8 @@
 // The first line has the daemon's Node flags, because the daemon must run in this process to
 // receive systemd's sockets and signals. Without the final `--`, Node would interpret Skein's
 // --env-file flag itself. The systemd unit sets the daemon's malloc variables.
+import './check-node.mjs'
+
 const HOST_PROGRAMS = [
   { words: ['daemon'], file: 'daemon/main.js' },
   { words: ['manager', 'repair'], file: 'daemon/repair.js' },

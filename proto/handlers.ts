@@ -6,15 +6,7 @@ import type { Caller, HandlersOf, ResponseStream } from './service.ts'
 
 type V1 = typeof v1
 export type ServiceName =
-  | 'Access'
-  | 'CA'
-  | 'Control'
-  | 'Dispatcher'
-  | 'Engines'
-  | 'Health'
-  | 'Local'
-  | 'Logs'
-  | 'Raft'
+  'Access' | 'CA' | 'Control' | 'Dispatcher' | 'Engines' | 'Health' | 'Local' | 'Logs' | 'Raft'
 
 /**
  * Runs before the handler of each call. `next` invokes the handler, optionally with a modified

@@ -1,11 +1,4 @@
-// List and map helpers that are not built into Node.js 20.
-
-/** Like Map.groupBy(). Groups and their items keep the order of `items`. */
-export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>()
-  for (const item of items) addTo(groups, keyOf(item), item)
-  return groups
-}
+// List and map helpers that the console can use too.
 
 export function byId<T extends { readonly id: string }>(items: readonly T[]): Map<string, T> {
   return new Map(items.map(item => [item.id, item]))

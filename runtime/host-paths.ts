@@ -138,7 +138,7 @@ export function mountsAround(
 async function resolved(root: string, path: string): Promise<string> {
   const rest = path.split('/')
   let done = '/'
-  for (let links = 0; rest.length > 0; ) {
+  for (let links = 0; rest.length > 0;) {
     const next = posix.join(done, rest.shift() ?? '')
     const isLink = next !== '/' && links < LINKS_MAX
     const target = isLink ? await fs.readlink(posix.join(root, next)).catch(() => '') : ''

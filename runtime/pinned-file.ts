@@ -126,7 +126,7 @@ export class PinnedFile {
   async *read(start = 0): AsyncGenerator<Buffer> {
     const file = await fs.open(this.#self('file'), 'r')
     try {
-      for (let position = start; ; ) {
+      for (let position = start; ;) {
         const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, this.facts.size + 1_024))
         const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
         if (bytesRead === 0) return
@@ -147,7 +147,7 @@ export class PinnedFile {
     const copy = async (start: number, end: number): Promise<void> => {
       let position = start
       for await (const chunk of source.read(start)) {
-        for (let at = 0; at < chunk.length; )
+        for (let at = 0; at < chunk.length;)
           at += (await file.write(chunk, at, chunk.length - at, position + at)).bytesWritten
         position += chunk.length
         if (position >= end) return
@@ -176,14 +176,14 @@ export class PinnedFile {
     try {
       to = await fs.open(this.#self('file'), 'r+')
       await to.truncate(source.facts.size)
-      for (let position = 0; ; ) {
+      for (let position = 0; ;) {
         signal.throwIfAborted()
         const { bytesRead: length } = await from.read(wanted, 0, COMPARE_BYTES, position)
         if (length === 0) return
         const { bytesRead } = await to.read(found, 0, length, position)
         const ranges = differences(wanted.subarray(0, length), found.subarray(0, bytesRead))
         for (const { start, end } of ranges)
-          for (let at = start; at < end; )
+          for (let at = start; at < end;)
             at += (await to.write(wanted, at, end - at, position + at)).bytesWritten
         position += length
       }

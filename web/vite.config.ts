@@ -12,7 +12,7 @@ export default defineConfig({
   build: {
     outDir: '../dist/web',
     emptyOutDir: true,
-    target: 'es2023',
+    target: 'es2024',
     modulePreload: { polyfill: false },
     reportCompressedSize: false,
     // The licences of the bundled packages require their notices to be shipped with the code.

@@ -18,15 +18,11 @@ jobs:
   unit:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    strategy:
-      matrix:
-        # The oldest supported version, and the one that the packages contain.
-        node: [20, 26]
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm test
 
@@ -36,7 +32,7 @@ jobs:
     timeout-minutes: 120
     # Labs need Debian and root. Their engines need a volume, because overlays cannot be nested.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns host
       volumes:
         - lab:/var/lib/skein-lab

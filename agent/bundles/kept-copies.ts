@@ -61,7 +61,9 @@ export class KeptCopies {
 
   /** Reads the fresh copies while the previous task is still serving. */
   async prepare(inspect: ContainerInspectData | undefined): Promise<void> {
-    await this.#forUnlinked(inspect, async copy => void (await this.#freshIndex(copy)))
+    await this.#forUnlinked(inspect, async copy => {
+      await this.#freshIndex(copy)
+    })
   }
 
   /** Call this after the previous task has stopped, and before the container starts. */

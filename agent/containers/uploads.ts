@@ -76,7 +76,7 @@ class ContainerLinks {
   async resolve(path: string): Promise<string> {
     const rest = path.split('/')
     let done = '/'
-    for (let followed = 0; rest.length > 0; ) {
+    for (let followed = 0; rest.length > 0;) {
       const next = posix.join(done, rest.shift() ?? '')
       const target = this.#targets.get(next) ?? (await this.#read(next))
       this.#targets.set(next, target)

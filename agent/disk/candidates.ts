@@ -1,5 +1,4 @@
 // Decides which image to try to remove next. This module performs no I/O.
-import { groupBy } from '../../runtime/collections.ts'
 import { shortName } from '../../services/spec/image.ts'
 import type { StoredContainer, StoredImage } from './engine-storage.ts'
 import type { LedgerEntry } from './ledger.ts'
@@ -27,7 +26,7 @@ export interface CandidateInput {
 export function nextCandidate(input: CandidateInput): RemovalCandidate | undefined {
   const { entries, images, tried, nowMs } = input
   const parents = new Set(images.map(({ parentId }) => parentId))
-  const users = groupBy(input.containers, ({ ImageID }) => ImageID)
+  const users = Map.groupBy(input.containers, ({ ImageID }) => ImageID)
   let oldest: RemovalCandidate | undefined
   for (const image of images) {
     const { id } = image

@@ -1,5 +1,4 @@
 // Decides which segments to delete from the log archive. This module performs no I/O.
-import { groupBy } from '../../runtime/collections.ts'
 import type { LogSource, Segment } from './segment.ts'
 
 const MAX_SEGMENTS = 10_000
@@ -25,7 +24,7 @@ export const totalBytes = (segments: readonly Segment[]): number =>
 /** Returns the segments that exceed the limits. The largest source loses its segments first. */
 export function surplusSegments(all: readonly Segment[], maxBytes: number): readonly Segment[] {
   const sorted = all.toSorted((a, b) => a.lastMs - b.lastMs)
-  const groups = [...groupBy(sorted, ({ source }) => sourceKey(source)).values()].map(
+  const groups = [...Map.groupBy(sorted, ({ source }) => sourceKey(source)).values()].map(
     (segments): Group => ({ segments: [...segments], bytes: totalBytes(segments) }),
   )
   const surplus: Segment[] = []

@@ -1,6 +1,5 @@
 // Reads the existing lines of a node's current and removed tasks, in time order.
 import type { LogEntry, LogSelector, LogsReport, Task } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { cutoffMs } from '../../services/logs/cutoffs.ts'
 import { mergeByTime } from '../../services/logs/merge.ts'
@@ -63,7 +62,7 @@ export async function readHistory(read: LogRead): Promise<History> {
   const inputs = [
     ...[...tasks].map(([id, task]) => linesOfTask(id, task, read)),
     // `tail` applies to a service's removed tasks together, because there can be thousands.
-    ...[...groupBy(removed, ({ source }) => sourceKey(source)).values()].map(group =>
+    ...[...Map.groupBy(removed, ({ source }) => sourceKey(source)).values()].map(group =>
       archivedLines(group, read),
     ),
   ]

@@ -67,7 +67,7 @@ async function findTail(
   for (const segment of all.toSorted((a, b) => b.lastMs - a.lastMs)) {
     if (total >= tail && segment.lastMs < startMs) break
     const before = total
-    for (const lines = read(segment); !(await lines.next()).done; ) total += 1
+    for (const lines = read(segment); !(await lines.next()).done;) total += 1
     if (total === before) continue
     segments.push(segment)
     if (before < tail) startMs = Math.min(startMs, segment.firstMs)

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import { groupBy } from '../../runtime/collections.ts'
 import type { CommandResult, Commands, KernelSubject } from '../tools/commands.ts'
 
 /**
@@ -70,7 +69,7 @@ export class CommandOutputCache implements Commands {
   async areSame(): Promise<boolean> {
     if (this.#isOpen || this.#readings === undefined) return false
     // Group the queries by tool, because each long-running process handles one query at a time.
-    const byTool = groupBy(this.#readings, ({ argv }) => argv.join(' '))
+    const byTool = Map.groupBy(this.#readings, ({ argv }) => argv.join(' '))
     const compared = [...byTool.values()].map(async readings => {
       for (const reading of readings) if (!(await this.#isSame(reading))) return false
       return true

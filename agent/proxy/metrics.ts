@@ -1,7 +1,6 @@
 import { Counter, Gauge, type Registry } from 'prom-client'
 import { EndpointState, type RequestCounters, type RouteEntry } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { instruments } from '../../runtime/instruments.ts'
 import { STATUS_CLASSES } from '../../services/routes/counters.ts'
@@ -117,7 +116,7 @@ async function querySeries(source: ProxyMetricsSource | undefined): Promise<Rout
 function* readyTasks(state: ProxyState | undefined): Iterable<readonly [RouteEntry, number]> {
   if (!state) return
   const ready = state.endpoints.filter(endpoint => endpoint.state === EndpointState.ENDPOINT_READY)
-  const byOwner = groupBy(ready, endpoint => endpoint.serviceId)
+  const byOwner = Map.groupBy(ready, endpoint => endpoint.serviceId)
   for (const entry of state.table.routes.values()) {
     const { route, ownerId, peerIds } = entry
     if (!route || route.redirectHost !== '') continue

@@ -55,14 +55,7 @@ export interface TaskStepInput {
 }
 
 export type TaskAction =
-  | 'connect'
-  | 'reinstate'
-  | 'refresh'
-  | 'prepare'
-  | 'start'
-  | 'stop'
-  | 'release'
-  | 'remove'
+  'connect' | 'reinstate' | 'refresh' | 'prepare' | 'start' | 'stop' | 'release' | 'remove'
 
 export interface NewStatus {
   readonly state: TaskState

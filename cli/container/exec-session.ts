@@ -111,7 +111,7 @@ function followSize(context: CommandContext, client: ContainerClient, path: stri
   let [isSending, isStopped, sent] = [false, false, '']
   // Requests are sent one at a time, so that the latest size is always applied last.
   const send = async (): Promise<void> => {
-    for (let failures = 0; failures < RESIZE_ATTEMPTS; ) {
+    for (let failures = 0; failures < RESIZE_ATTEMPTS;) {
       const size = consoleSize(context)
       const query = size ? `h=${size[0]}&w=${size[1]}` : sent
       if (query === sent || isStopped) return

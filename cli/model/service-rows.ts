@@ -1,4 +1,4 @@
-import { byId, groupBy } from '../../runtime/collections.ts'
+import { byId } from '../../runtime/collections.ts'
 import type { Node, Service, Task } from '../../proto/index.ts'
 import type { DockerFilters } from '../../services/docker/filters.ts'
 import { imageText } from '../../services/format/image.ts'
@@ -36,7 +36,7 @@ export function serviceRows(
   nowMs: number,
 ): readonly ServiceListRow[] {
   requireValidValues(filters, 'mode', MODES)
-  const byService = groupBy(tasks, task => task.serviceId)
+  const byService = Map.groupBy(tasks, task => task.serviceId)
   const nodesById = byId(nodes)
   return services
     .filter(

@@ -1,6 +1,5 @@
 // Explains routes in text.
 import type { ListRoutesResponse, RouteNodeStatus, RouteStatus } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { namesText, pluralize } from '../../services/format/counted.ts'
 import { dueText, routeCertificateText } from '../../services/format/route-status.ts'
 
@@ -63,7 +62,7 @@ function nodeLines(nodes: readonly RouteNodeStatus[]): readonly string[] {
   const troubled = nodes.filter(({ problem }) => problem !== '')
   return [
     serving.length === 0 ? 'served by no node' : `served by ${names(serving)}`,
-    ...[...groupBy(troubled, ({ state, problem }) => `${state} ${problem}`).values()].flatMap(
+    ...[...Map.groupBy(troubled, ({ state, problem }) => `${state} ${problem}`).values()].flatMap(
       alike => {
         const { state, problem, next } = alike[0] as RouteNodeStatus
         const head = `  ${state === 'serving' ? 'on' : 'not by'} ${names(alike)}: ${problem}`

@@ -1,7 +1,8 @@
 // The remote side of an SSH connection. See protocol.ts.
 import { type ServerHttp2Stream, constants, createServer } from 'node:http2'
 import { connect } from 'node:net'
-import { Duplex, type Readable, type Writable } from 'node:stream'
+import type { Readable, Writable } from 'node:stream'
+import { joinStreams } from '../../runtime/join-streams.ts'
 import { dockerSocket } from '../docker-api.ts'
 import { probe } from '../local-socket.ts'
 import { READY, type TunnelSocket, WINDOW_BYTES } from './protocol.ts'
@@ -26,7 +27,9 @@ export async function dialStdio(control: string, input: Readable, output: Writab
     settings: { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: MAX_STREAMS },
     maxSessionMemory: 256,
   })
-  server.on('stream', (stream, headers) => relay(stream, paths.get(headers[':authority'])))
+  server.on('stream', (stream: ServerHttp2Stream, headers) =>
+    relay(stream, paths.get(headers[':authority'])),
+  )
   const closed = new Promise(resolve =>
     server.once('session', session => {
       session.setLocalWindowSize(WINDOW_BYTES)
@@ -35,7 +38,7 @@ export async function dialStdio(control: string, input: Readable, output: Writab
     }),
   )
   output.write(READY)
-  server.emit('connection', Duplex.from({ readable: input, writable: output }))
+  server.emit('connection', joinStreams(input, output))
   await closed
 }
 

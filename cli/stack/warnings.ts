@@ -1,5 +1,4 @@
 import type { DeployStackResponse } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { planWarnings, standingCountText } from '../../services/format/plan.ts'
 import type { CommandContext } from '../context.ts'
 import { markedStepTexts } from '../../services/model/step-marks.ts'
@@ -9,7 +8,7 @@ import { markedStepTexts } from '../../services/model/step-marks.ts'
  * count.
  */
 export function printWarnings(context: CommandContext, warnings: readonly string[]): void {
-  const groups = groupBy(warnings, warning =>
+  const groups = Map.groupBy(warnings, warning =>
     warning.replace(/^\S+:\d+:\d+: (?:\S*?([^.\s[\]]+)(?:\[\d+\])*: )?/, '$1: '),
   )
   for (const [first = '', ...others] of groups.values()) {

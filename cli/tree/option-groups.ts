@@ -1,7 +1,6 @@
 // Orders a command's flags for the help and for docs/reference/commands/. The most common flags
 // come first, and long lists are divided into groups.
 import { Help, type HelpConfiguration, type Option } from 'commander'
-import { groupBy } from '../../runtime/collections.ts'
 
 /**
  * Maps each help heading to a space-separated list of flag names, in display order. A name also
@@ -100,6 +99,6 @@ export function groupedOptionsHelp(path: string): HelpConfiguration {
       ),
     // By default, commander lists the groups in declaration order rather than in the order of the
     // visible options.
-    groupItems: (_declared, visible, headingOf) => groupBy(visible, headingOf),
+    groupItems: (_declared, visible, headingOf) => Map.groupBy(visible, headingOf),
   }
 }

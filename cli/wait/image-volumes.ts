@@ -1,7 +1,6 @@
 // Reports the data that an update has left behind because its image declares other volumes. The
 // plan can predict that only for an image that a node already has.
 import type { Service } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { reportedVolumeChanges } from '../../services/model/image-volumes.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import type { Api } from '../connection.ts'
@@ -20,7 +19,7 @@ export async function warnOfImageVolumes(
 ): Promise<void> {
   const watched = new Map(updated.filter(each => each.keptVolumes).map(each => [each.id, each]))
   if (watched.size === 0) return
-  const all = groupBy((await control.listTasks({})).tasks, ({ serviceId }) => serviceId)
+  const all = Map.groupBy((await control.listTasks({})).tasks, ({ serviceId }) => serviceId)
   let names: NodeNameLookup | undefined
   for (const [id, service] of watched) {
     const tasks = all.get(id) ?? []

@@ -67,10 +67,9 @@ export function checkerCommand(
   user?: HaproxyHost['user'],
   isCopy = false,
 ): readonly string[] {
-  const program = import.meta.url.endsWith('.ts')
-    ? ['--import=tsx', resolve(import.meta.dirname, '../check-passwords.ts')]
-    : [resolve(import.meta.dirname, 'check-passwords.js')]
+  const file = import.meta.url.endsWith('.ts') ? '../check-passwords.ts' : 'check-passwords.js'
+  const program = resolve(import.meta.dirname, file)
   const ids = user ? [String(user.uid), String(user.gid)] : []
-  const [node, script] = isCopy ? ['node', [CHECKER_SCRIPT]] : [process.execPath, program]
-  return [node, '--max-semi-space-size=1', '--v8-pool-size=1', ...script, dir, ...ids]
+  const [node, script] = isCopy ? ['node', CHECKER_SCRIPT] : [process.execPath, program]
+  return [node, '--max-semi-space-size=1', '--v8-pool-size=1', script, dir, ...ids]
 }

@@ -17,6 +17,7 @@ export const ALL_ARCHITECTURES: readonly Architecture[] = Object.values(ARCHITEC
 const SHIPPED = [
   'skein',
   'skein.mjs',
+  'check-node.mjs',
   'examples',
   'prometheus',
   'grafana',

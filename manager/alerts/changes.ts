@@ -1,7 +1,6 @@
 // Turns the events of completed changes into items. An event's details may quote a container's
 // output, so they are never copied.
 import { type AlertItem, type Event, GitState, type Revision } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
 import { clusterProblem } from '../../services/status/leader.ts'
 import { rolledBackText } from '../../services/status/updates.ts'
@@ -127,7 +126,7 @@ export function changesAfter(
   events: readonly Event[],
   afterVersion: number,
 ): readonly CompletedChange[] {
-  const ends = groupBy(
+  const ends = Map.groupBy(
     events.filter(({ kind, action }) => kind === 'stack' && DEPLOY_ENDS.includes(action)),
     ({ name }) => name,
   )

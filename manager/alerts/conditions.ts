@@ -8,7 +8,6 @@ import {
   type Problem,
   type RouteStatus,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { isAgentUp } from '../../services/model/node.ts'
 import { sharedCause } from '../../services/status/causes.ts'
 import type { ProblemCode } from '../../services/status/problem.ts'
@@ -62,11 +61,11 @@ export function conditionsOf(
   const routeOf = ({ kind, id }: Problem): RouteStatus | undefined =>
     kind === 'route' ? routesById.get(id) : undefined
   const unannounced = problems.filter(({ code }) => !ANNOUNCED.has(code))
-  const alike = groupBy(
+  const alike = Map.groupBy(
     problems.filter(({ code }) => ADVISORIES.has(code)),
     sharedCause,
   )
-  const groups = groupBy(unannounced, problem => {
+  const groups = Map.groupBy(unannounced, problem => {
     const { code, kind, id } = alike.get(sharedCause(problem))?.[0] ?? problem
     const topic = Object.keys(TOPICS).find(name => TOPICS[name]?.some(each => each === code))
     const route = routeOf(problem)

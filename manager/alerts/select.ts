@@ -1,6 +1,5 @@
 // Decides which conditions a channel receives, and in which form.
 import type { AlertChannelSpec, AlertItem, AlertSilence } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { matches } from '../../services/model/permissions.ts'
 import { ADVISORIES, type Condition, isCritical, withAffected } from './conditions.ts'
 
@@ -9,7 +8,7 @@ export const BLOCKING_CODES: readonly string[] = ['no-leader', 'leader-disk-full
 
 /** The view of the whole cluster: a failed node's item names the problems that it has caused. */
 export function folded(conditions: readonly Condition[]): readonly Condition[] {
-  const effects = groupBy(
+  const effects = Map.groupBy(
     conditions.filter(({ item }) => !ADVISORIES.has(item.code)),
     ({ cause }) => cause?.key,
   )

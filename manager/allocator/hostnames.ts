@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto'
 import { make } from '../../proto/codec.ts'
 import { type Service, type SlotHostname, type Task, TaskState, v1 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { hasDefaultHostname, mountsData, shortContainerId } from '../../services/model/identity.ts'
 import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
 import { runsEarlierRelease } from '../../services/model/node.ts'
@@ -39,7 +38,7 @@ export function withHostname(tx: ReadTx, service: Service, task: Task): Task {
 export function adoptedHostnames(tx: ReadTx, service: Service): readonly SlotHostname[] {
   const keyOf = ({ slot, nodeId }: Slot): number | string => slot || nodeId
   const names = new Map(service.identities?.hostnames.map(each => [keyOf(each), each]))
-  for (const [key, tasks] of groupBy(tx.tasksOfService(service.id), keyOf)) {
+  for (const [key, tasks] of Map.groupBy(tx.tasksOfService(service.id), keyOf)) {
     const task = tasks.find(each => keepsHostname(service, each, each.spec))
     if (!task) continue
     const hostname = hostnameOf(tx, service, task, tasks)

@@ -7,7 +7,6 @@ import {
   type Task,
   TaskState,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { groupOf, mayBeInGroup } from '../../services/model/group.ts'
 import { memberAddresses, mountsData } from '../../services/model/identity.ts'
 import { isLostNode } from '../../services/model/node.ts'
@@ -57,7 +56,7 @@ function mayBeStateless(tx: ReadTx, { id, spec, scaling }: Service): boolean {
 export function memberAttachments(tx: ReadTx, service: Service): readonly MemberAttachment[] {
   if (!keepsAddresses(tx, service)) return []
   const desired = tx.tasksOfService(service.id).filter(isDesired).sort(byAge)
-  const bySlot = groupBy(desired, ({ slot }) => slot)
+  const bySlot = Map.groupBy(desired, ({ slot }) => slot)
   const networks = networksOf(tx, service)
   return slotsOf(service, [...bySlot.keys()]).flatMap(slot =>
     networks.map(spec => ({

@@ -3,7 +3,6 @@ import type { Service, ServiceSpec, Task, TaskSpec } from '../../proto/index.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ControlDeps } from './deps.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
@@ -94,7 +93,7 @@ export function hiddenNames(
     ...tx.list('task').map(each => [ownerOf(tx, 'task', each), taskName(each)] as const),
   ]
   return new Set(
-    [...groupBy(named, ([owner]) => owner)].flatMap(([owner, all]) =>
+    [...Map.groupBy(named, ([owner]) => owner)].flatMap(([owner, all]) =>
       permits('view', owner) ? [] : all.map(([, name]) => name),
     ),
   )

@@ -10,7 +10,7 @@ import {
 } from '../../services/model/group-members.ts'
 import { nodeReference } from '../../services/model/node.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
-import { groupBy, memoized } from '../../runtime/collections.ts'
+import { memoized } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { statusIn } from '../state/task-status.ts'
 import { waitOf } from '../../services/model/wait.ts'
@@ -118,7 +118,7 @@ function joinersOf(tx: ReadTx, tasks: readonly Task[]): readonly Task[] {
 }
 
 const joinersAmong = memoized((tasks: readonly Task[]) =>
-  groupBy(
+  Map.groupBy(
     tasks.filter(task => task.joinedTaskId !== '' && isRunnable(task)),
     task => task.joinedTaskId,
   ),
@@ -139,7 +139,9 @@ export function groupsOfTasks(
     return service !== undefined && mayBeInGroup(service)
   })
   const services = candidates.length > 0 ? tx.list('service') : []
-  const groups = groupBy(candidates, task => groupOf(services, task.serviceId, tx.list('volume')))
+  const groups = Map.groupBy(candidates, task =>
+    groupOf(services, task.serviceId, tx.list('volume')),
+  )
   return [...groups].flatMap(([group, own]) => (group ? [[group, own] as const] : []))
 }
 

@@ -61,8 +61,7 @@ export type OrderContext = Pick<
 >
 
 export type HandoverOrder =
-  | { readonly overlaps: true }
-  | { readonly overlaps: false; readonly reason: string }
+  { readonly overlaps: true } | { readonly overlaps: false; readonly reason: string }
 
 /** Tasks overlap, unless they must not or the service's order stops the old one first. */
 export function orderOf(handover: Handover, context: OrderContext): HandoverOrder {

@@ -9,7 +9,7 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { groupBy, memoized } from '../../runtime/collections.ts'
+import { memoized } from '../../runtime/collections.ts'
 import type { MemberGroup } from '../../services/model/group.ts'
 import { groupWait, holdsSlot, isWorkingMember } from '../../services/model/group-members.ts'
 import { isLostNode } from '../../services/model/node.ts'
@@ -101,7 +101,7 @@ export function awaitsPredecessor(
  */
 export function startableFirst(tx: ReadTx, tasks: readonly Task[]): readonly Task[] {
   const held = new Set(
-    [...groupBy(tasks, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
+    [...Map.groupBy(tasks, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
       const service = tx.get('service', id)
       const awaited = service ? awaitedPredecessors(tx, service) : []
       return awaited.length > 0 ? own.filter(task => awaitsPredecessor(awaited, task)) : []
@@ -205,7 +205,7 @@ function nextSlot(
   const isPaired = successors.some(({ predecessors }) =>
     predecessors.some(({ serviceId, slots }) => serviceId === old.id && slots.length > 0),
   )
-  const bySlot = groupBy(tx.tasksOfService(old.id).filter(holdsSlot), ({ slot }) => slot)
+  const bySlot = Map.groupBy(tx.tasksOfService(old.id).filter(holdsSlot), ({ slot }) => slot)
   if (!isPaired || bySlot.size <= maxUnavailable) return undefined
   const slots = [...bySlot].sort(([a], [b]) => b - a).map(([, tasks]) => tasks)
   // A slot that is down would keep the others from stopping.

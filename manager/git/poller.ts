@@ -1,7 +1,6 @@
 // Finds the newest commit of each link's branch. A poll that finds nothing new writes nothing.
 import { createHash } from 'node:crypto'
 import type { GitLink } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { LoopDeps } from '../loops/loop.ts'
 import {
@@ -62,7 +61,7 @@ export class GitPoller {
     const links = store.view(tx => tx.list('link'))
     const ids = new Set(links.map(({ id }) => id))
     for (const id of this.#polls.keys()) if (!ids.has(id)) this.#polls.delete(id)
-    const groups = [...groupBy(links, keyOf)]
+    const groups = [...Map.groupBy(links, keyOf)]
       .map(([key, group]) => ({ key, group, dueMs: Math.min(...group.map(l => this.#dueMs(l))) }))
       .toSorted((a, b) => a.dueMs - b.dueMs || 0)
     const nowMs = clock.monotonic()

@@ -7,7 +7,6 @@ import type { ReadTx } from '../state/store/types.ts'
 import { routesInForce } from './routes/in-force.ts'
 import { allClaims, type RouteClaim, type RoutedWorkload } from './routes/claims.ts'
 import { trafficHandoversOf } from './routes/handovers.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { routeId } from '../../services/routes/identity.ts'
 import { pendingMoves } from './routes/moves.ts'
 
@@ -18,7 +17,7 @@ import { pendingMoves } from './routes/moves.ts'
 export function routedWorkloads(tx: ReadTx): readonly RoutedWorkload[] {
   const found: RoutedWorkload[] = []
   let claims: readonly RouteClaim[] | undefined
-  const moves = groupBy(pendingMoves(tx), ({ from }) => from.id)
+  const moves = Map.groupBy(pendingMoves(tx), ({ from }) => from.id)
   for (const service of tx.list('service')) {
     const own = service.retiring ? [] : routesInForce(tx, service, () => (claims ??= allClaims(tx)))
     // A retiring service serves these routes even while the successor's rollout is held.

@@ -6,11 +6,12 @@ import assert from 'node:assert'
 import { EventEmitter, once } from 'node:events'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { Socket } from 'node:net'
-import { Duplex, PassThrough } from 'node:stream'
+import { type Duplex, PassThrough } from 'node:stream'
 import { createSecureContext } from 'node:tls'
 import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { joinStreams } from '../../runtime/join-streams.ts'
 import { LiveCredentials, handshake, tlsOptionsOf } from './client-credentials.ts'
 import type { MessageWriter } from './pieces.ts'
 import { type IncomingRequestStream, onRequestLength, streamOf } from './served-call.ts'
@@ -127,7 +128,7 @@ async function checkServedCall(): Promise<void> {
 function connectInMemory(server: grpc.Server): ClientHttp2Session {
   const [up, down] = [new PassThrough(), new PassThrough()]
   const end = (readable: PassThrough, writable: PassThrough): Duplex =>
-    Duplex.from({ readable, writable }).on('error', () => undefined)
+    joinStreams(readable, writable).on('error', () => undefined)
   const injector = server.createConnectionInjector(grpc.ServerCredentials.createInsecure())
   injector.injectConnection(end(up, down))
   const session = connect('http://check', { createConnection: () => end(down, up) })

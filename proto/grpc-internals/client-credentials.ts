@@ -65,7 +65,7 @@ export function tlsOptionsOf(connector: Connector): { servername?: string } {
 
 /**
  * Changes TLS credentials so that they send no server name to an IP address. grpc-js sends the
- * address as the name, which RFC 6066 forbids and Node.js 26 rejects. The certificate is
+ * address as the name, which RFC 6066 forbids and Node.js rejects. The certificate is
  * still verified against the address.
  */
 export function omitAddressAsServerName(credentials: ChannelCredentials): void {

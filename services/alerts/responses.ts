@@ -49,7 +49,7 @@ export function withoutSecrets(
     .filter(secret => secret !== '')
     .toSorted((a, b) => b.length - a.length)
     .map(secret => {
-      const literal = secret.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
+      const literal = RegExp.escape(secret)
       return secret.length < DISTINCTIVE_LENGTH
         ? `(?<![a-zA-Z\\d])${literal}(?![a-zA-Z\\d])`
         : literal

@@ -1,13 +1,12 @@
 // Merges lists from several engines. This module performs no I/O.
 import type { JsonObject } from '../../runtime/json.ts'
-import { groupBy } from '../../runtime/collections.ts'
 
 /**
  * Merges images by ID, combining their names and digests from all nodes. The result is sorted
  * newest first, as engines sort it.
  */
 export function mergeImages(lists: readonly unknown[]): readonly JsonObject[] {
-  const byId = groupBy(lists.flatMap(objects), image => String(image['Id']))
+  const byId = Map.groupBy(lists.flatMap(objects), image => String(image['Id']))
   return [...byId.values()]
     .map(mergeImage)
     .toSorted((a, b) => Number(b['Created']) - Number(a['Created']))

@@ -45,7 +45,7 @@ export class FramePosition {
   }
 
   advance(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#headerBytes < HEADER_BYTES) {
         if (this.#headerBytes >= LENGTH_OFFSET) this.#length = this.#length * 256 + (chunk[at] ?? 0)
         this.#headerBytes += 1

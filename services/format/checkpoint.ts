@@ -9,7 +9,6 @@ import {
   type UnrestoredData,
   CheckpointPlanAction as Action,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
 import { humanSize } from './size.ts'
@@ -93,7 +92,7 @@ export function dataRollbackAdvice(stack: string, hasDefault: boolean, takenId: 
 }
 
 export function coveredText(data: readonly CheckpointData[]): string {
-  const located = [...groupBy(data, ({ name }) => name)].map(
+  const located = [...Map.groupBy(data, ({ name }) => name)].map(
     ([name, copies]) => `${name} on ${namesText([...new Set(copies.map(each => each.nodeName))])}`,
   )
   return located.join('; ')

@@ -1,5 +1,4 @@
 import type { UncountedNode } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { namesText } from './counted.ts'
 
 /** Formats a rate per minute as a rate per second, such as `0.5` or `120`. */
@@ -10,7 +9,7 @@ export function perSecond(perMinute: number): string {
 
 /** Describes the nodes that were not counted, with one line for each reason. */
 export function uncountedTexts(nodes: readonly UncountedNode[]): readonly string[] {
-  return [...groupBy(nodes, ({ reason }) => reason)].map(
+  return [...Map.groupBy(nodes, ({ reason }) => reason)].map(
     ([reason, alike]) =>
       `requests to ${namesText(alike.map(({ name }) => name))} are not included: ${reason}`,
   )

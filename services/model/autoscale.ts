@@ -1,6 +1,5 @@
 // The replica count of autoscaled services. See docs/workloads/autoscaling.md.
 import type { Scaling, Service, ServiceSpec, Task } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { effectiveService, isCanarySlot } from './rollout.ts'
 import { activeAutoscale, desiredReplicas } from './service.ts'
 import { isDesired, isTerminal, observedState } from './task.ts'
@@ -41,7 +40,7 @@ export function withoutUnplaced(
   const isRecent = increase.lastVersion >= (service.meta?.specVersion ?? 0)
   const isOffNode = (task: Task): boolean =>
     task.nodeId === '' || (isRecent && isTerminal(observedState(task)))
-  const unplaced = [...groupBy(own, task => task.slot)]
+  const unplaced = [...Map.groupBy(own, task => task.slot)]
     .filter(([, slot]) => slot.every(isOffNode) && slot.some(wasRefused))
     .map(([slot]) => slot)
     .slice(0, Math.max(0, count - Math.max(settings.min, increase.from)))

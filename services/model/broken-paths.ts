@@ -1,6 +1,5 @@
 // Combines the nodes' reports of the peers that they cannot reach over the overlay networks.
 import { type Node, NodeState, type Task } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { namesText } from '../format/counted.ts'
 import { naturalCompare } from '../format/natural.ts'
 import { isLostNode } from './node.ts'
@@ -24,7 +23,7 @@ export function brokenPaths(nodes: readonly Node[]): readonly BrokenPath[] {
       return to && !isLostNode(to) ? { from, to, port: encrypted ? '51840/udp' : '4790/udp' } : []
     }),
   )
-  return [...groupBy(reports, ({ to, port }) => `${to.id} ${port}`).values()]
+  return [...Map.groupBy(reports, ({ to, port }) => `${to.id} ${port}`).values()]
     .flatMap(group => (group[0] ? { ...group[0], from: group.map(({ from }) => from) } : []))
     .sort((a, b) => b.from.length - a.from.length || naturalCompare(nodeName(a.to), nodeName(b.to)))
 }

@@ -7,7 +7,6 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import type { MemberGroup } from './group.ts'
 import { isMonitored } from './monitor.ts'
 import { isEngineUp, isLostNode } from './node.ts'
@@ -63,7 +62,10 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
       .filter(task => !isCanarySlot(service.rollout, task.slot))
     // In a change from or to the global mode, a new task takes the place of the one on its node.
     const isByNode = tasks.some(({ slot }) => slot === 0)
-    const places = groupBy(tasks.toSorted(byAge), task => (isByNode && task.nodeId) || task.slot)
+    const places = Map.groupBy(
+      tasks.toSorted(byAge),
+      task => (isByNode && task.nodeId) || task.slot,
+    )
     return [...places.values()].flatMap(all => {
       const slot = all[0]?.slot ?? 0
       if (!all.some(isRunningAsDesired) && awaitsTurn(service, slot)) return []

@@ -1,7 +1,7 @@
 // Finds the groups of a stack: the slots that hold copies of the same data.
 // @see docs/design/groups.md
 import type { Mount, Service, ServiceSpec, Volume } from '../../proto/index.ts'
-import { groupBy, memoized } from '../../runtime/collections.ts'
+import { memoized } from '../../runtime/collections.ts'
 import { repositoryOf } from '../spec/image.ts'
 import { volumeOfMount } from './bound-volume.ts'
 import { groupSettings, NO_GROUP } from './group-settings.ts'
@@ -74,7 +74,7 @@ export function mayBeInGroup(service: Service): boolean {
 export function byOwner(services: readonly Service[]): readonly (readonly Service[])[] {
   const ownerOf = ({ owner, spec, id }: Service): string =>
     owner || spec?.annotations?.labels[STACK_LABEL] || id
-  return [...groupBy(services, ownerOf).values()]
+  return [...Map.groupBy(services, ownerOf).values()]
 }
 
 /**
@@ -94,7 +94,7 @@ export function alikeServices(services: readonly Service[]): readonly AlikeServi
         ]),
       ].flatMap(target => imagesOf(service).map(image => ({ service, image, target }))),
     )
-  return [...groupBy(targets, ({ image, target }) => `${image} ${target}`).values()]
+  return [...Map.groupBy(targets, ({ image, target }) => `${image} ${target}`).values()]
     .sort((a, b) => b.length - a.length)
     .map(each => ({
       name: each[0]?.image.split('/').at(-1) ?? '',
@@ -132,7 +132,7 @@ function inferredGroups(services: readonly Service[]): readonly InferredGroup[] 
 }
 
 function declaredGroups(services: readonly Service[]): readonly InferredGroup[] {
-  const named = groupBy(services, ({ spec }) => groupSettings(spec).name ?? '')
+  const named = Map.groupBy(services, ({ spec }) => groupSettings(spec).name ?? '')
   const groups: InferredGroup[] = [...named].flatMap(([name, members]) =>
     name ? toGroup(name, members) : [],
   )
@@ -165,7 +165,7 @@ function withKeptGroups(
     const members = new Set([...merged.flatMap(group => group.services), ...joined])
     groups = [...groups.filter(group => !merged.includes(group)), toGroup(name, [...members])]
   }
-  for (const kept of groupBy(services, ({ keptGroup }) => keptGroup?.id).values())
+  for (const kept of Map.groupBy(services, ({ keptGroup }) => keptGroup?.id).values())
     if (kept[0]?.keptGroup) join(kept[0].keptGroup.name, kept)
   const retiring = new Map(services.filter(each => each.retiring).map(each => [each.id, each]))
   for (const next of services) {
@@ -219,7 +219,7 @@ function sharedSources(services: readonly Service[]): ReadonlySet<string> {
   const sources = services.flatMap(({ spec }) => [
     ...new Set((spec ? dataMounts(spec) : []).map(sourceOf)),
   ])
-  const uses = [...groupBy(sources, source => source)]
+  const uses = [...Map.groupBy(sources, source => source)]
   return new Set(
     uses.flatMap(([source, all]) =>
       all.length > 1 && !source.includes('.Service.') ? source : [],

@@ -1,4 +1,3 @@
-import { groupBy } from '../../runtime/collections.ts'
 import {
   type Node,
   type Service,
@@ -88,7 +87,7 @@ function endsByItself(service: Service): boolean {
 /** Groups tasks by slot, oldest first within each slot. */
 function slotsOf(tasks: readonly Task[]): readonly (readonly Task[])[] {
   const byAge = tasks.toSorted((a, b) => a.createdOrder - b.createdOrder)
-  return [...groupBy(byAge, taskName).values()]
+  return [...Map.groupBy(byAge, taskName).values()]
 }
 
 function crashReason(

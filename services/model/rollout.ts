@@ -71,13 +71,7 @@ export function releasedService(service: Service, slot = 0): Service {
  * revision was not reverted. `reverted` means that the previous spec was restored.
  */
 export type RolloutOutcome =
-  | 'idle'
-  | 'inProgress'
-  | 'paused'
-  | 'awaitingPromotion'
-  | 'succeeded'
-  | 'failed'
-  | 'reverted'
+  'idle' | 'inProgress' | 'paused' | 'awaitingPromotion' | 'succeeded' | 'failed' | 'reverted'
 
 /**
  * The outcome of rolling out the service's latest spec. A rollback that a user requested is

@@ -1,6 +1,5 @@
 // Describes which revision serves after an update has failed, judging by the tasks that run.
 import { type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { unrestoredNames } from '../format/checkpoint.ts'
 import { namesText, pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
@@ -33,7 +32,7 @@ export function servingText(service: Service, tasks: readonly Task[], undo = '')
 /** For example, `service revision 3 is serving`. */
 export function servingRevisions(service: Service, tasks: readonly Task[]): string {
   const serving = tasks.filter(task => isDesired(task) && isServing(task))
-  const groups = [...groupBy(serving, task => revisionName(service, task))]
+  const groups = [...Map.groupBy(serving, task => revisionName(service, task))]
   const [first] = groups
   if (groups.length > 1) {
     const parts = groups.map(([name, own]) => `${name} (${pluralize(own.length, 'task')})`)

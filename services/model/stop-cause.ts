@@ -6,14 +6,7 @@ import type { Task } from '../../proto/index.ts'
 export type ReplacementCause = 'exit' | 'joined' | 'lost' | 'drain' | 'unfit' | 'move' | 'update'
 
 export type StopCause =
-  | ReplacementCause
-  | 'surplus'
-  | 'scale'
-  | 'request'
-  | 'volume'
-  | 'backup'
-  | 'eviction'
-  | 'restore'
+  ReplacementCause | 'surplus' | 'scale' | 'request' | 'volume' | 'backup' | 'eviction' | 'restore'
 
 /** Returns why the task was stopped ahead of its successor, or undefined if it was not. */
 export function stopFirstCause({ leaving }: Task): StopCause | 'unknown' | undefined {

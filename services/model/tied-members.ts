@@ -9,7 +9,6 @@ import {
   type Volume,
   VolumeLocality,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { namesText } from '../format/counted.ts'
 import { volumeOfMount, PATH_LABEL } from './bound-volume.ts'
 import { byOwner, groupsOf, type MemberGroup } from './group.ts'
@@ -96,8 +95,8 @@ function newDirectoryOf(
 
 /** Splits the ties into the sets that are linked by a service or a volume, even indirectly. */
 function connected(ties: readonly VolumeTie[]): readonly (readonly VolumeTie[])[] {
-  const byService = groupBy(ties, ({ service }) => service.id)
-  const byVolume = groupBy(ties, ({ name }) => name)
+  const byService = Map.groupBy(ties, ({ service }) => service.id)
+  const byVolume = Map.groupBy(ties, ({ name }) => name)
   return ties.flatMap(first => {
     if (!byVolume.has(first.name)) return []
     const reached = new Set([first])
@@ -117,7 +116,7 @@ function warningFor(group: MemberGroup, ties: readonly VolumeTie[]): string | un
   const count = replicasIn([...new Set(own.map(({ service }) => service))])
   if (count <= group.maxUnavailable) return undefined
   const stops = `group ${group.name}: a move stops ${count === replicasIn(group.services) ? `all ${count}` : `${count} of its`} members together`
-  const shared = [...groupBy(own, ({ name }) => name).values()]
+  const shared = [...Map.groupBy(own, ({ name }) => name).values()]
     .filter(uses => replicasIn([...new Set(uses.map(({ service }) => service))]) > 1)
     .flatMap(uses => uses.slice(0, 1))
   if (shared.length > 0) {

@@ -5,13 +5,7 @@ const EXPIRING_MS = 14 * 86_400_000
 const RENEWAL_MS = 3_600_000
 
 export type SiteCertificateState =
-  | 'unused'
-  | 'pending'
-  | 'failed'
-  | 'expired'
-  | 'renewal failed'
-  | 'renewing'
-  | 'valid'
+  'unused' | 'pending' | 'failed' | 'expired' | 'renewal failed' | 'renewing' | 'valid'
 
 export function certificateStatus(
   { certificate, wantedIssuer }: CertificateListing,

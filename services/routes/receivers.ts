@@ -1,6 +1,5 @@
 // Relates a host and path to the wider route that receives its requests.
 import { PathMatch, type WebRoute } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { matchingHosts } from './hosts.ts'
 import { routeId } from './identity.ts'
 import { bestMatch } from './lookup.ts'
@@ -10,7 +9,7 @@ export function receiverAmong<T extends { readonly route: WebRoute }>(
   all: readonly T[],
 ): (address: WebRoute) => T | undefined {
   const byId = new Map(all.map(each => [routeId(each.route), each]))
-  const prefixes = groupBy(
+  const prefixes = Map.groupBy(
     all.map(({ route }) => route).filter(({ match }) => match !== PathMatch.MATCH_EXACT),
     ({ host }) => host,
   )

@@ -1,7 +1,7 @@
 // Links each problem to the one that explains it. A linked problem's message is not displayed, so
 // the links follow stored relations, and never a coincidence in time.
 import { RolloutCode, type RouteStatus, ServiceResult } from '../../proto/index.ts'
-import { byId, groupBy } from '../../runtime/collections.ts'
+import { byId } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
 import { hasCrashed } from '../model/crash.ts'
 import { byAge, isDesired } from '../model/task.ts'
@@ -33,7 +33,7 @@ export function linkCauses(
   routes: readonly RouteStatus[],
 ): readonly Problem[] {
   const byKey = new Map(problems.map(each => [problemKey(each), each]))
-  const alike = groupBy(problems, sharedCause)
+  const alike = Map.groupBy(problems, sharedCause)
   const routesById = byId(routes)
   return problems.map(problem => {
     const [ids = [], codes = []] = suspectsOf(state, problem, routesById.get(problem.id)) ?? []
@@ -95,7 +95,7 @@ function suspectsOf(
 /** Returns the one node on which all of a service's slots, or all pending ones, last ran, or ''. */
 function formerNode(state: StatusState, serviceId: string, isPending: boolean): string {
   const tasks = state.tasksOfService(serviceId).toSorted(byAge)
-  const slots = [...groupBy(tasks, task => task.slot || task.nodeId).values()]
+  const slots = [...Map.groupBy(tasks, task => task.slot || task.nodeId).values()]
   const nodeIds = slots
     .filter(slot => !isPending || slot.some(task => isDesired(task) && task.nodeId === ''))
     .map(slot => {

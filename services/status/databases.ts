@@ -1,6 +1,5 @@
 // Finds replicas that write to one database. The scheduler adds none, but keeps those that exist.
 import type { Service, Task } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from '../format/counted.ts'
 import { commonDatabaseMount, type DataRecords } from '../model/databases.ts'
@@ -20,7 +19,7 @@ export function sharedDatabaseFinding(
   const writers = tasks
     .filter(task => isDesired(task) && !isJobTask(task))
     .filter(task => commonDatabaseMount(task.spec, records)?.source === mount.source)
-  for (const [nodeId, together] of groupBy(writers, task => task.nodeId)) {
+  for (const [nodeId, together] of Map.groupBy(writers, task => task.nodeId)) {
     const node = nodes.get(nodeId)
     const names = [...new Set(together.map(taskName))].toSorted()
     if (!node || names.length < 2) continue

@@ -1,6 +1,5 @@
 // Folds problems into the lines that `skein status` and the console display: one for each cause.
 import type { Problem } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 
 export interface ProblemLine extends Problem {
   readonly effects: readonly Problem[]
@@ -20,7 +19,7 @@ export function problemLines(problems: readonly Problem[]): readonly ProblemLine
     const cause = byKey.get(problem.cause ?? '')
     return cause && !seen.includes(problem) ? rootOf(cause, [...seen, problem]) : problem
   }
-  return [...groupBy(problems, each => rootOf(each, []))].map(([root, group]) => ({
+  return [...Map.groupBy(problems, each => rootOf(each, []))].map(([root, group]) => ({
     ...root,
     severity: group.some(each => each.severity === 'critical') ? 'critical' : root.severity,
     effects: group.filter(each => each !== root),

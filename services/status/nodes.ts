@@ -6,7 +6,6 @@ import {
   NodeState,
   Reachability,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText, pluralize } from '../format/counted.ts'
 import { dueText } from '../format/route-status.ts'
@@ -42,7 +41,7 @@ export function nodeFindings(
   { nowMs, oneSuffices }: { readonly nowMs: number; readonly oneSuffices: boolean },
 ): readonly (readonly [Node, readonly (Finding | false | undefined)[]])[] {
   const nodes = state.list('node')
-  const paths = groupBy(brokenPaths(nodes), ({ to }) => to.id)
+  const paths = Map.groupBy(brokenPaths(nodes), ({ to }) => to.id)
   const voters = nodes.filter(({ manager }) => manager && !manager.learner)
   const lost = voters.filter(({ manager }) => manager?.reachability === Reachability.UNREACHABLE)
   const { spare } = tolerance(voters.length, voters.length - lost.length, oneSuffices)

@@ -10,7 +10,6 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { nameOf, nodeName } from '../model/object-names.ts'
 import { isDirty } from '../model/outdated.ts'
 import { rolloutOf } from '../model/rollout-record.ts'
@@ -64,7 +63,7 @@ export function serviceWaits(
   nowMs: number,
 ): readonly Wait[] {
   if (service.stopped) return stopWaits(service, tasks, nodes)
-  const slots = [...groupBy(tasks, task => task.slot || task.nodeId).values()]
+  const slots = [...Map.groupBy(tasks, task => task.slot || task.nodeId).values()]
   const all = [
     autoRestoreWait(service),
     isPaused(service) ? waitOf(WaitReason.WAIT_PAUSE, { subject: nameOf(service) }) : undefined,

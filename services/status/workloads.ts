@@ -10,7 +10,6 @@ import {
   type Volume,
   WaitReason,
 } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { pluralize } from '../format/counted.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
@@ -104,7 +103,7 @@ function specificFinding(
       remedy: `fix the cause and deploy again; for details, run: ${remedy}`,
       output: [...errorExcerpt(rollout.logLines, 3), rollout.message],
     }
-  const slots = [...groupBy(tasks.toSorted(byAge), task => task.slot || task.nodeId).values()]
+  const slots = [...Map.groupBy(tasks.toSorted(byAge), task => task.slot || task.nodeId).values()]
   const stuck = slots.flatMap(slot => slot.filter(task => isStuck(state, task, slot, nowMs)))
   const counts = { running, desired }
   const severity = running === 0 && !isJob(spec) ? 'critical' : undefined

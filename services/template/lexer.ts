@@ -182,7 +182,7 @@ class Lexer {
 
   #quoted(at: number): void {
     let value = ''
-    for (let i = at + 1; ; ) {
+    for (let i = at + 1; ;) {
       const char = this.#source[i]
       if (char === undefined || char === '\n') this.#fail(at, 'unterminated quoted string')
       if (char === '"') return this.#push('string', at, i + 1, value)

@@ -128,7 +128,7 @@ t.test('the managers eventually have the latest status of every task', async () 
     fc.record({ kind: fc.constant('report'), id: fc.nat(4) }),
     fc.record({ kind: fc.constantFrom('break', 'ack', 'wait'), id: fc.constant(0) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 60 }), events => {
       const clock = new SimClock()
       const reporter = new Reporter(clock)

@@ -45,7 +45,7 @@ t.test('an empty disk is not an error', async t => {
 
 t.test('logs a corrupt file and loses only that file', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.integer({ min: 1, max: 255 }),
       fc.boolean(),

@@ -18,16 +18,21 @@ export async function builtTree(commit: string): Promise<string> {
   // The build writes this file last.
   if (existsSync(join(tree, 'dist/package.json'))) return tree
   rmSync(tree, { recursive: true, force: true })
-  mkdirSync(join(tree, 'node_modules'), { recursive: true })
+  mkdirSync(join(tree, 'node_modules/.bin'), { recursive: true })
   const archive = join(tree, 'sources.tar')
   await git('archive', '--output', archive, id)
   await runOk(['tar', '-xf', archive, '-C', tree, '--exclude=biome.json', '--exclude=*.test.ts'])
   rmSync(archive)
-  for (const name of readdirSync(join(OWN_TREE, 'node_modules'))) {
+  const modules = join(OWN_TREE, 'node_modules')
+  const programs = readdirSync(join(modules, '.bin')).map(name => join('.bin', name))
+  for (const name of [...readdirSync(modules).filter(name => name !== '.bin'), ...programs]) {
     const workspace = join(tree, 'packages', name)
-    const target = existsSync(workspace) ? workspace : join(OWN_TREE, 'node_modules', name)
+    const target = existsSync(workspace) ? workspace : join(modules, name)
     symlinkSync(target, join(tree, 'node_modules', name))
   }
+  // The build of an older commit starts its TypeScript with this command.
+  const tsx = join(tree, 'node_modules/.bin/tsx')
+  if (!existsSync(tsx)) symlinkSync(process.execPath, tsx)
   await runOk([process.execPath, join(tree, 'deploy/build.mjs')], { timeoutMs: BUILD_MS })
   return tree
 }

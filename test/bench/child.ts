@@ -13,8 +13,7 @@ const built = new Map<string, Promise<string>>()
 
 /**
  * Bundles a script from this directory into plain JavaScript, in the same way as the product is
- * built. Code compiled by tsx calls a helper for each closure, which would distort the
- * measurements.
+ * built.
  * @param name path relative to this directory
  * @param tree the source tree that provides the script
  */
@@ -26,7 +25,7 @@ export async function bundled(name: string, tree: string = OWN_TREE): Promise<st
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     packages: 'external',
     alias: {
       'raft-ts': join(tree, 'packages/raft-ts/src/index.ts'),

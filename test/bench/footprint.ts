@@ -2,7 +2,6 @@
 // a lab host, and are measured at the same time.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { REFRESH_MS } from '../../agent/tools/monitors.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { testedEngines } from '../lab/engine-build.ts'
 import { ensurePackages } from '../lab/install.ts'
 import { type Host, Lab } from '../lab/lab.ts'
@@ -108,7 +107,7 @@ async function measureUsage(
   figures.cpu.push(cpu(all.filter(each => !each.name.startsWith('containerd-shim'))))
   figures.cpuWithShims.push(cpu(all))
   figures.memory.push(memory(all))
-  for (const [program, list] of groupBy(all, each => each.name))
+  for (const [program, list] of Map.groupBy(all, each => each.name))
     log(
       `${name}: ${list.length} × ${program}: ${cpu(list).toFixed(2)} %, ${memory(list).toFixed(1)} MiB`,
     )
@@ -121,7 +120,7 @@ async function countPrograms(
 ): Promise<void> {
   const started = await programsStarted(host, seconds)
   figures.programs.push((60 * started.length) / seconds)
-  for (const [program, list] of groupBy(started, each => each))
+  for (const [program, list] of Map.groupBy(started, each => each))
     log(`${name}: started ${list.length} × ${program}`)
 }
 

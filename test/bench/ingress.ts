@@ -158,12 +158,7 @@ async function changes(
 function startPoller(lab: Lab): Pick<Setup, 'untilServed'> & { stop(): void } {
   const script = join(import.meta.dirname, 'ingress/poller.ts')
   const addresses = lab.hosts.map(host => host.address)
-  const [file = '', ...argv] = lab.client.command([
-    process.execPath,
-    '--import=tsx',
-    script,
-    ...addresses,
-  ])
+  const [file = '', ...argv] = lab.client.command([process.execPath, script, ...addresses])
   const child = spawn(file, argv, { stdio: ['pipe', 'pipe', 'inherit'] })
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
   return {

@@ -56,7 +56,7 @@ export function drawFaults(random: Random, seconds: number, hosts: number): read
     lastsMs: SHORTEST_MS + randomBelow(random, LONGEST_MS - SHORTEST_MS),
     offsetSeconds: randomBelow(random, 2 * MAX_OFFSET_SECONDS) - MAX_OFFSET_SECONDS,
   })
-  for (let atMs = FIRST_AT_MS; ; ) {
+  for (let atMs = FIRST_AT_MS; ;) {
     const next = fault(atMs)
     const over = random.next() < 1 / 3 ? fault(atMs + random.next() * next.lastsMs) : undefined
     const endMs = Math.max(...[next, over ?? next].map(f => f.atMs + f.lastsMs))

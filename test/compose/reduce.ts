@@ -23,12 +23,12 @@ export async function reduced(
   }
   // Removing a reference can make its target removable, so repeat until an iteration removes
   // nothing.
-  for (let before: Texts | undefined; before !== best; ) {
+  for (let before: Texts | undefined; before !== best;) {
     before = best
     for (const name of best.keys()) {
       if (await adopt(new Map([...best].filter(([other]) => other !== name)))) continue
       let lines = (best.get(name) ?? '').split(/(?<=\n)/)
-      for (let at = 0; at < lines.length; ) {
+      for (let at = 0; at < lines.length;) {
         const rest = lines.toSpliced(at, blockLength(lines, at))
         if (rest.length > 0 && (await adopt(new Map(best).set(name, rest.join(''))))) lines = rest
         else at++

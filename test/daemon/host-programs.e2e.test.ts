@@ -11,7 +11,7 @@ const HOST = `
 mount -t tmpfs -o mode=755 run /run; mkdir -m 700 /run/image /run/data
 container() {
   unshare -m sh -ec 'mount -t tmpfs image /run/image; exec "$@"' sh \\
-    node --import=tsx --conditions=development ${import.meta.dirname}/host-programs-worker.ts $1
+    node --conditions=development ${import.meta.dirname}/host-programs-worker.ts $1
 }
 get() { curl -s --unix-socket /run/skein/proxy/web.sock http://web.test/; echo; }
 container first

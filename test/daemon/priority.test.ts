@@ -34,7 +34,7 @@ interface Told {
 }
 
 async function told(before: readonly string[], detached = false): Promise<Told> {
-  const node = ['--import=tsx', '--conditions=development', '--input-type=module', '-e', PROGRAM]
+  const node = ['--conditions=development', '--input-type=module', '-e', PROGRAM]
   const [file = '', ...args] = [...before, process.execPath, ...node]
   const child = spawn(file, args, {
     cwd: ROOT,

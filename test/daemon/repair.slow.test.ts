@@ -22,7 +22,7 @@ const root = resolve(import.meta.dirname, '../..')
 const program = (name: string, ...args: string[]) =>
   promisify(execFile)(
     process.execPath,
-    ['--import=tsx', '--conditions=development', `daemon/${name}.ts`, ...args],
+    ['--conditions=development', `daemon/${name}.ts`, ...args],
     { cwd: root, timeout: 60_000 },
   ).then(
     said => ({ code: 0, ...said }),
@@ -82,7 +82,7 @@ t.test('the lock is released when its process exits, however it exits', async t 
     const { lockDataDir } = await import('./daemon/process/data-lock.ts')
     await lockDataDir(${JSON.stringify(dir)}, 'the victim')
     process.kill(process.pid, 'SIGKILL')`
-  const args = ['--import=tsx', '--conditions=development', '--input-type=module', '-e', script]
+  const args = ['--conditions=development', '--input-type=module', '-e', script]
   const killed = await promisify(execFile)(process.execPath, args, { cwd: root }).catch(
     (error: unknown) => error,
   )

@@ -28,14 +28,10 @@ t.test('an unhandled rejection is logged and counted, and the process continues'
     surviveUnhandledRejections(log, registry)
     Promise.reject(new Error('forgotten'))
     setTimeout(async () => console.log(log.lines[0].fields.error, await registry.metrics()), 10)`
-  const output = execFileSync(
-    process.execPath,
-    ['--import=tsx', '--input-type=module', '-e', script],
-    {
-      cwd: resolve(import.meta.dirname, '../..'),
-      encoding: 'utf8',
-    },
-  )
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', script], {
+    cwd: resolve(import.meta.dirname, '../..'),
+    encoding: 'utf8',
+  })
   t.match(output, /^forgotten /)
   t.match(output, /^skein_unhandled_rejections_total 1$/m)
 })

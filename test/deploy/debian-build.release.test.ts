@@ -1,6 +1,6 @@
-// Goal: on Debian 13, the manual's command builds the packages with Debian's own Node.js and npm.
+// Goal: on Debian 13, the manual's command builds the packages with only Node.js and npm added.
 // Method: clone the current commit into a temporary overlay of a Debian root, and run the command
-// in a chroot that uses this machine's name servers and certificate authorities.
+// in a chroot that uses this machine's Node.js, npm, name servers and certificate authorities.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,6 +20,10 @@ const IN_CHROOT = `cd "$0"; mkdir upper work root
   mount -t proc proc root/proc
   git clone --quiet --depth 1 "file://$2" root/skein
   cp -L --parents /etc/hosts /etc/resolv.conf ${CERTIFICATES} root
+  cp -L ${process.execPath} root/usr/local/bin/node
+  mkdir -p root/usr/local/lib/node_modules
+  cp -a "$(npm root -g)/npm" root/usr/local/lib/node_modules
+  ln -s ../lib/node_modules/npm/bin/npm-cli.js root/usr/local/bin/npm
   env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin NODE_EXTRA_CA_CERTS=${CERTIFICATES} \\
     chroot root sh -ec "$3"`
 const BUILD = `cd /skein; apt-get update >&2
@@ -29,7 +33,7 @@ const BUILD = `cd /skein; apt-get update >&2
   skein --version`
 
 t.test('the packages are built, and the npm package and the image run', async t => {
-  const tools = ['ca-certificates', 'nodejs', 'npm']
+  const tools = ['ca-certificates', 'libatomic1', 'libstdc++6']
   const root = await debianRootWith(tools, line => t.comment(line), DEBIAN_13)
   const dir = mkdtempSync(join(tmpdir(), 'skein-build-'))
   t.teardown(() => rmSync(dir, { recursive: true }))

@@ -1,7 +1,7 @@
 // Goal: the built programs behave like their sources, even where a package is loaded on demand.
 // Method: run the output of `npm run build` as a user would.
 import { spawnSync } from 'node:child_process'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import t from 'tap'
 
@@ -17,6 +17,18 @@ t.test('skein prints a compose file in its resolved form', async t => {
   const { stdout, stderr } = skein('stack', 'config', '-c', join(dir, 'compose.yml'))
   t.equal(stderr, '')
   t.equal(stdout, 'services:\n  web:\n    image: nginx:1\n')
+})
+
+t.test('the npm launcher names the cause if Node.js is older than `engines` allows', async t => {
+  const { engines } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  const major = Number(engines.node.replace('>=', ''))
+  const launchOn = (version: string) => {
+    const pretend = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`
+    const preload = `--import=data:text/javascript,${encodeURIComponent(pretend)}`
+    return run(process.execPath, preload, 'deploy/skein.mjs', '--version')
+  }
+  t.match(launchOn(`${major - 1}.9.0`), { status: 1, stderr: `needs Node.js ${major} or newer` })
+  t.equal(launchOn(`${major}.0.0`).status, 0)
 })
 
 t.test('the daemon reads a configuration file and reports its errors', async t => {

@@ -13,7 +13,7 @@ const DEMO = join(import.meta.dirname, '../demo/main.ts')
 t.teardown(async () => (await Lab.attach(LAB).catch(() => undefined))?.down())
 
 t.test('the demo passes', async t => {
-  const node = [process.execPath, '--import=tsx', '--conditions=development']
+  const node = [process.execPath, '--conditions=development']
   const options = { env: { SKEIN_DEMO_LAB: LAB }, timeoutMs: 600_000 }
   const { code, stdout, stderr } = await run([...node, DEMO], options)
   t.equal(code, 0, 'exit code', { stderr, stdout })

@@ -12,7 +12,7 @@ t.test('all executor checks pass', async t => {
   const [host] = lab.hosts
   if (!host) throw new Error('the lab has no host')
   const check = join(ROOT, 'test/e2e/executor/check.ts')
-  const flags = ['--import=tsx', '--conditions=development']
+  const flags = ['--conditions=development']
   const { code, stdout, stderr } = await host.exec([process.execPath, ...flags, check], {
     timeoutMs: 300_000,
     cwd: ROOT,

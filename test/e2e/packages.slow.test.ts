@@ -7,7 +7,6 @@ import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import t, { type Test } from 'tap'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
-import { nodeProgram } from '../../deploy/package/tree.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import type { Host } from '../lab/lab.ts'
 import { until } from '../support/cluster.ts'
@@ -17,11 +16,6 @@ import { ManualPage } from '../support/manual-page.ts'
 import { builtPackages, renamedPackage } from '../support/packages.ts'
 
 const NEWER = '0.99.0'
-/**
- * Node.js versions to test in addition to the installed one. Even-numbered major versions are LTS
- * releases.
- */
-const NODE_VERSIONS = ['22.24.0', '24.23.0', '26.15.1']
 const page = new ManualPage('docs/start/install.md', ['As a container', 'More hosts by ssh'])
 const UNIT_STATE = 'systemctl is-active skein && systemctl is-enabled skein'
 const PROXY_PID = 'systemctl show skein-proxy -p MainPID --value'
@@ -135,6 +129,7 @@ const ofTarball = t.test(
 
 const ofNpm = t.test('the npm package runs on an existing Node.js installation', async t => {
   const host = forNpm
+  await host.run('apt install libatomic1')
   await host.addNode()
   await host.run(TOOLS)
   await host.run(page.typed('npm install -g ./skein-*.tgz'))
@@ -143,14 +138,9 @@ const ofNpm = t.test('the npm package runs on an existing Node.js installation',
   await host.run(page.typed('cp "$(npm root -g)"/skein/deploy/systemd/skein* /etc/systemd/system/'))
   await host.run(page.typed('systemctl enable --now skein'))
   const container = await runsService(t, host)
-  await host.run('npm install -g ./skein-*.tgz; apt install libatomic1')
-  for (const version of NODE_VERSIONS) {
-    const program = nodeProgram(version)
-    await host.outside(`cp --remove-destination ${program} ${host.files}/usr/bin/node`)
-    await host.run('systemctl restart skein; skein info')
-    await host.untilUp()
-    t.match(await host.run('skein version'), `Node.js: ${version}`)
-  }
+  await host.run('npm install -g ./skein-*.tgz; systemctl restart skein; skein info')
+  await host.untilUp()
+  t.match(await host.run('skein version'), `Node.js: ${process.versions.node}`)
   t.equal(await containerOf(h3), container, 'the container kept running')
   await host.run('skein service rm web; skein swarm leave --force')
   await host.run(page.typed('systemctl disable --now skein'))

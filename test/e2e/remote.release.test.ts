@@ -6,6 +6,7 @@
 // different build ID.
 import t from 'tap'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
+import { nodeProgram } from '../../deploy/package/tree.ts'
 import { VERSION } from '../../daemon/version.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import type { Host } from '../lab/lab.ts'
@@ -17,6 +18,8 @@ import { ManualPage } from '../support/manual-page.ts'
 import { builtPackages, renamedPackage } from '../support/packages.ts'
 
 const FIRST = releaseFile(FIRST_RELEASE.commit, 'program.tar.xz')
+/** Earlier releases ran on this version, which is too old for the current npm package. */
+const OLD_NODE = nodeProgram('20.20.2')
 /** A systemd unit that an operator has customized. */
 const UNIT = `[Service]
 ExecStart=/usr/bin/env skein daemon --log-level warn
@@ -43,7 +46,7 @@ const upgradeOrderFrom = (version: string): RegExp =>
 
 t.test('upgrades the first release to this version by way of each later release', async t => {
   const installFirstRelease = async (host: DebianHost): Promise<void> => {
-    await host.addNode()
+    await host.addNode(OLD_NODE)
     await host.run(`apt install ${DEPENDS.filter(name => name !== 'libatomic1').join(' ')}`)
     await host.outside(`mkdir ${host.files}/usr/lib/node_modules/skein
         tar -xf ${FIRST} -C ${host.files}/usr/lib/node_modules/skein`)

@@ -20,7 +20,7 @@ interface RawCallResult {
 /** Makes one gRPC call from the external client, in a separate process. */
 const call = async (request: Record<string, unknown>): Promise<RawCallResult> => {
   const { stdout, stderr } = await cluster.lab.client.exec(
-    [process.execPath, '--import=tsx', '--conditions=development', CALLER],
+    [process.execPath, '--conditions=development', CALLER],
     {
       input: JSON.stringify({ address: `${h1.address}:2377`, ...request }),
     },

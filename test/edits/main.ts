@@ -1,7 +1,6 @@
 // npm run edits -- [--seed N] [--count N] [--steps N] [--brief]
 // Deploys generated sequences of edits, and prints those that fail. @see docs/contributing/edits.md
 import { parseArgs } from 'node:util'
-import { groupBy } from '../../runtime/collections.ts'
 import { randomBelow, systemRandom } from '../../runtime/random.ts'
 import { describeSequence, reduce } from './report.ts'
 import { runSequence } from './run.ts'
@@ -30,5 +29,7 @@ for (let seed = first; seed < first + Number(flags.count); seed++) {
   process.stdout.write(`${[heading, ...last.faults].join('\n    ')}\n`)
   if (!flags.brief) process.stdout.write(describeSequence(await reduce(results)))
 }
-const counts = [...groupBy(verdicts, each => each)].map(([name, all]) => `${all.length} ${name}`)
+const counts = [...Map.groupBy(verdicts, each => each)].map(
+  ([name, all]) => `${all.length} ${name}`,
+)
 process.stdout.write(`${verdicts.length} deploys: ${counts.join(', ')}\n`)

@@ -67,7 +67,7 @@ class Editor {
     if (earlier && this.#happens(0.12)) return { file: earlier.file, edits: [], isRollback: true }
     let { file } = steps.at(-1) as Step
     const edits: string[] = []
-    for (const count = 1 + randomBelow(this.#random, 3); edits.length < count; ) {
+    for (const count = 1 + randomBelow(this.#random, 3); edits.length < count;) {
       const edit = pick(this.#random, Object.keys(EDITS))
       const edited = this.#apply(edit, file)
       if (edited) edits.push(edit)

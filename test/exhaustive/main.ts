@@ -1,8 +1,6 @@
 // Runs cases of the exhaustive test and groups their failures, or prints the trace of one case.
 import { parseArgs } from 'node:util'
-import { bundledSpace } from './bundled.ts'
-
-const { DEFAULT_STEPS, baseCases, explore, runCase } = await bundledSpace()
+import { DEFAULT_STEPS, baseCases, explore, runCase } from './space.ts'
 
 const USAGE = `Usage: npm run exhaustive -- [OPTIONS] [REGEX]
   REGEX          run only the matching SHAPE/CAUSE/FAULT

@@ -26,7 +26,7 @@ export class VirtualTime {
     const ended = work.finally(() => (isOver = true))
     ended.catch(() => undefined)
     const limitMs = this.#clock.monotonic() + HOUR_MS
-    for (await turn(); !isOver; ) {
+    for (await turn(); !isOver;) {
       if (this.#waits === 0) await sleep(1)
       else if (!(await this.#step(limitMs))) throw new Error('no result after a virtual hour')
     }

@@ -1,7 +1,7 @@
 // Goal: lab hosts never share a name, an address or a MAC address, and partitions produce the
 // correct nftables rules.
 // Method: call the pure functions with generated lab names and sizes. Root is not required.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   checkRequest,
@@ -40,7 +40,7 @@ t.test('the default lab has the documented addresses', async t => {
 })
 
 t.test('within a lab every name, address, MAC, directory and cgroup is unique', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(labName, fc.integer({ min: 1, max: 99 }), (name, count) => {
       checkRequest(name, count)
       const lab = record(name, count)

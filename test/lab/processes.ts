@@ -85,7 +85,7 @@ export function hostProcesses(cgroup: string, netns: string | undefined): readon
   if (netns !== undefined) {
     for (const info of all) if (info.netns === netns) found.add(info.pid)
   }
-  for (let size = -1; size !== found.size; ) {
+  for (let size = -1; size !== found.size;) {
     size = found.size
     for (const info of all) if (found.has(info.parent)) found.add(info.pid)
   }

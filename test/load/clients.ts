@@ -60,7 +60,7 @@ export interface HttpsTargets {
 /** Starts an HTTPS and WebSocket client on a host outside the cluster. */
 export function overHttps(host: Host, targets: HttpsTargets): Promise<Client> {
   const script = join(import.meta.dirname, 'https-client.ts')
-  const argv = [process.execPath, '--import=tsx', script, JSON.stringify(targets)]
+  const argv = [process.execPath, script, JSON.stringify(targets)]
   return start('over HTTPS', host.command(argv))
 }
 
@@ -71,7 +71,7 @@ function words(
 ): string[] {
   const script = join(import.meta.dirname, 'client.ts')
   const lines = String(10 * streamSeconds)
-  return [process.execPath, '--import=tsx', script, url, String(perSecond), lines, ...nameservers]
+  return [process.execPath, script, url, String(perSecond), lines, ...nameservers]
 }
 
 /** Starts a client and resolves once it has received its first response. */

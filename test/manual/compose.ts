@@ -1,6 +1,5 @@
 // Generates docs/reference/compose.md from the parser's key tables. The page lists how well each
 // Compose key is supported.
-import { groupBy } from '../../runtime/collections.ts'
 import * as tables from '../../services/compose/keys.ts'
 import type { KeySupport, ComposeKeyTable } from '../../services/compose/key-support.ts'
 import { CHECKPOINT } from '../../services/compose/x-skein/checkpoint.ts'
@@ -206,7 +205,7 @@ function reasonTable(kind: Exclude<KeySupport['kind'], 'honoured'>): string {
     const matching = Object.entries(keys).flatMap(([key, support]) =>
       support.kind === kind ? [{ key, why: support.why }] : [],
     )
-    return [...groupBy(matching, ({ why }) => why)].map(([why, group]) => [
+    return [...Map.groupBy(matching, ({ why }) => why)].map(([why, group]) => [
       group.map(({ key }) => `\`${key}\``).join(' '),
       locationOf(place),
       cell(why),

@@ -1,13 +1,12 @@
 // Generates docs/reference/configuration.md from the daemon's option declarations.
 import { CONFIG_FILE, daemonCommand } from '../../daemon/config.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { cell, table } from './table.ts'
 
 export function configurationPage(): string {
   const options = daemonCommand().options.filter(
     ({ long, hidden }) => !hidden && !['--config', '--version'].includes(long ?? ''),
   )
-  const groups = groupBy(options, ({ helpGroupHeading = '' }) => helpGroupHeading.slice(0, -1))
+  const groups = Map.groupBy(options, ({ helpGroupHeading = '' }) => helpGroupHeading.slice(0, -1))
   const sections = [...groups].map(([heading, group]) => {
     const rows = group.map(({ long = '', flags, description }) => {
       const value = /<(.+)>/.exec(flags)?.[1] ?? ''

@@ -2,7 +2,7 @@
 // Method: truncate a small backup file at every length, and change each of its bytes in turn. Also
 // read a file with a newer format version, and a file that is not a backup.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BackupFramer, type BackupHeader, readBackup } from '../../proto/backup-file.ts'
 import { hasCode } from '../../runtime/errors.ts'
 
@@ -26,7 +26,7 @@ t.test('a written backup can be read, whatever the size of its parts', async t =
   const { header, body } = readBackup(small)
   t.same(header, HEADER)
   t.equal(Buffer.from(body).toString(), 'some state\n')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 50 })), parts => {
       return Buffer.from(readBackup(backup(parts)).body).equals(Buffer.concat(parts))
     }),

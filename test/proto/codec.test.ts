@@ -4,7 +4,7 @@
 import { readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import t from 'tap'
 import { codec, make, type MessageType } from '../../proto/codec.ts'
@@ -94,7 +94,7 @@ t.test('decodes every complete or truncated message as protobufjs does', async t
       const cut = bytes.subarray(0, Math.floor((share * bytes.length) / 100))
       return isDeepStrictEqual(own.decode(bytes), whole) && agree(type, bytes) && agree(type, cut)
     })
-    fc.assert(cases, { numRuns: 4 })
+    await fc.assert(cases, { numRuns: 4 })
   }
 })
 
@@ -118,7 +118,7 @@ t.test('a message in two parts is merged', async () => {
   const tasks = codec(v1.Task)
   const bytes = (init: unknown): Uint8Array => tasks.encode(make(v1.Task, init as never))
   const task = drawn(type)
-  fc.assert(
+  await fc.assert(
     fc.property(task, task, (a, b) => agree(type, Buffer.concat([bytes(a), bytes(b)]))),
     { numRuns: 20 },
   )

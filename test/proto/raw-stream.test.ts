@@ -3,8 +3,8 @@
 // and a simulated clock.
 import assert from 'node:assert/strict'
 import * as grpc from '@grpc/grpc-js'
-import fc from 'fast-check'
-import { createServer as createHttp2 } from 'node:http2'
+import * as fc from 'fast-check'
+import { type ServerHttp2Stream, createServer as createHttp2 } from 'node:http2'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import t, { type Test } from 'tap'
 import { FrameReader, framed, MAX_FRAME_BYTES } from '../../proto/raw-frame.ts'
@@ -92,7 +92,7 @@ t.test('delivers the server’s error, even when no message was sent', async t =
 
 t.test('an error message with invalid escapes is kept as it is', async t => {
   const server = createHttp2()
-  server.on('stream', stream =>
+  server.on('stream', (stream: ServerHttp2Stream) =>
     stream.respond(
       {
         ':status': 200,
@@ -210,7 +210,7 @@ t.test(
 )
 
 t.test('messages are assembled from pieces of any size', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 8 }),
       fc.integer({ min: 1, max: 40 }),

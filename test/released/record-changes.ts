@@ -1,6 +1,6 @@
 // Records every transaction that a release's control loops write during updates and drains, for
 // changes.test.ts. Copy this file into a checkout of the release, and run it there:
-//   npx tsx --conditions=development test/released/record-changes.ts PATH/COMMIT/changes.json.br
+//   node --conditions=development test/released/record-changes.ts PATH/COMMIT/changes.json.br
 import { writeFileSync } from 'node:fs'
 import { brotliCompressSync } from 'node:zlib'
 import { Registry } from 'prom-client'

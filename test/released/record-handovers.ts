@@ -1,6 +1,6 @@
 // Records every transaction that a release writes while a deploy passes something to another
 // service, for handovers.test.ts. Copy this file into a checkout of the release, and run it there:
-//   npx tsx --conditions=development test/released/record-handovers.ts PATH/COMMIT/handovers.json.br
+//   node --conditions=development test/released/record-handovers.ts PATH/COMMIT/handovers.json.br
 import { writeFileSync } from 'node:fs'
 import { brotliCompressSync } from 'node:zlib'
 import { Registry } from 'prom-client'

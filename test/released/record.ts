@@ -1,5 +1,5 @@
 // Records the stored state, the command-line interface and the program of a release. Usage:
-//   npx tsx --conditions=development test/released/record.ts COMMIT DATA-DIR BACKUP DEB
+//   node --conditions=development test/released/record.ts COMMIT DATA-DIR BACKUP DEB
 // Check out COMMIT first. DATA-DIR is the data directory of a stopped single-node cluster,
 // BACKUP is a cluster backup taken immediately before the cluster was stopped, and DEB is the
 // release's Debian package. Afterwards, add the release to releases.ts.

@@ -14,14 +14,8 @@ const PRELOAD = 'test/support/preload.ts'
  * fifth.
  */
 const NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64']
-/**
- * Unit tests keep every core busy, so helper threads for garbage collection only add CPU time. They
- * also run a lot of code briefly, so Node 20 would spend a fifth of that time on optimizing it.
- */
-const GROUP_FLAGS = [
-  '--single-threaded-gc',
-  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
-]
+/** Unit tests keep every core busy, so helper threads for garbage collection only add CPU time. */
+const GROUP_FLAGS = ['--single-threaded-gc']
 
 /**
  * Writes the bundles to `dir`, which must be inside the repository so that Node can resolve
@@ -44,7 +38,7 @@ export async function bundleJobs(
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     sourcemap: true,
     // Node parses each source map when it loads the module, so keep the maps small. tap reads the
     // sources from disk.

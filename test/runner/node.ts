@@ -1,9 +1,8 @@
 // Chooses the Node.js binary for a test file. End-to-end tests run on the binary that the packages
-// contain, and so do the daemons and commands that they start. Long simulations use it because it
-// is faster than the oldest supported version.
+// contain, and so do the daemons and commands that they start.
 import { delimiter, dirname } from 'node:path'
 import { nodeProgram } from '../../deploy/package/tree.ts'
-import { isScenario, isSimulation, tierOf } from './tiers.ts'
+import { isScenario } from './tiers.ts'
 
 /**
  * These tests install the packages, which bring their own Node.js. They use this machine's Node.js
@@ -22,8 +21,7 @@ export interface TestNode {
  * @param choice `own` for this machine's Node.js, or a full version number
  */
 export function nodeFor(file: string, choice = process.env['SKEIN_TEST_NODE']): TestNode {
-  const usesPackaged = isScenario(file) || (isSimulation(file) && tierOf(file) !== 'unit')
-  return packagedNode(usesPackaged && !INSTALLS_PACKAGES.test(file) ? choice : 'own')
+  return packagedNode(isScenario(file) && !INSTALLS_PACKAGES.test(file) ? choice : 'own')
 }
 
 /** Returns the binary that the packages contain, unless `choice` selects another (see nodeFor). */

@@ -19,7 +19,7 @@ export async function runJobs(
   mkdirSync(BUILD_DIR, { recursive: true })
   // Each run has its own bundles, so that several runs can share a checkout.
   const dir = mkdtempSync(join(BUILD_DIR, 'run-'))
-  // Saves a third of the CPU time of every `skein` command. Node 20 ignores it.
+  // Saves a third of the CPU time of every `skein` command.
   process.env['NODE_COMPILE_CACHE'] ??= join(dir, 'compiled')
   const abort = new AbortController()
   const { signal } = abort

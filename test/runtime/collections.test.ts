@@ -1,10 +1,10 @@
 // Goal: the shared list and map helpers preserve order and respect their bounds.
 // Method: check small examples.
 import t from 'tap'
-import { BoundedMap, chunks, groupBy, SetMap } from '../../runtime/collections.ts'
+import { BoundedMap, chunks, SetMap } from '../../runtime/collections.ts'
 
 t.test('groups and chunks keep the order', async t => {
-  const groups = groupBy(['bb', 'a', 'cc'], word => word.length)
+  const groups = Map.groupBy(['bb', 'a', 'cc'], word => word.length)
   t.same([...groups.values()], [['bb', 'cc'], ['a']])
   t.same([...chunks([1, 2, 3], 2)], [[1, 2], [3]])
   t.same([...chunks([], 2)], [])

@@ -1,15 +1,15 @@
 // Goal: messages and JSON are compared by value.
 // Method: test random values and JavaScript's special cases.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { equal } from '../../runtime/equal.ts'
 
 const values = [fc.boolean(), fc.integer(), fc.double({ noNaN: true }), fc.string()]
 const message = fc.object({ values, withNullPrototype: false })
 
-t.test('deep equality', t => {
-  fc.assert(
+t.test('deep equality', async t => {
+  await fc.assert(
     fc.property(message, message, (a, b) => {
       assert.equal(equal(a, structuredClone(a)), true)
       if (equal(a, b)) assert.deepEqual(a, b)

@@ -114,7 +114,7 @@ class SeedWorker {
   async run(run: SeedRun, timeoutMs: number): Promise<SeedResult> {
     const child = (this.#child ??= fork(this.#program, {
       execArgv: [...this.#flags],
-      // Clear NODE_OPTIONS so that the worker does not use the tap and tsx loaders.
+      // Clear NODE_OPTIONS so that the worker does not use the loaders of tap.
       env: { ...process.env, ...MALLOC, NODE_OPTIONS: '' },
     }))
     const result = await request(child, run, timeoutMs)

@@ -108,10 +108,10 @@ export class DebianHost {
     if (code !== 0) throw new Error(stderr)
   }
 
-  /** Installs this machine's Node.js and npm, because the versions in Debian 12 are too old. */
-  async addNode(): Promise<void> {
+  /** Installs Node.js and this machine's npm, because the versions in Debian are too old. */
+  async addNode(program = process.execPath): Promise<void> {
     const { files } = this
-    await this.outside(`cp -L $(command -v node) ${files}/usr/bin/node
+    await this.outside(`cp -L ${program} ${files}/usr/bin/node
       modules=$(npm root -g)
       mkdir -p ${files}/usr/lib/node_modules
       cp -a $modules/npm ${files}/usr/lib/node_modules/npm

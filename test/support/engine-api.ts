@@ -113,7 +113,7 @@ function sendRequest(host: Host, method: string, path: string, body?: unknown): 
  */
 function unframed(output: Buffer): string {
   const pieces: Buffer[] = []
-  for (let at = 0; at + 8 <= output.length; ) {
+  for (let at = 0; at + 8 <= output.length;) {
     const end = at + 8 + output.readUInt32BE(at + 4)
     pieces.push(output.subarray(at + 8, end))
     at = end

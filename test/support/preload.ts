@@ -1,6 +1,6 @@
 // Loaded before every test.
 import { createRequire } from 'node:module'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 // Property-based tests use a fixed seed, so that a failure is always caused by the current change.
 // Set PROPERTY_SEED to `random` or to a number to try other cases. A failing test prints its seed.

@@ -44,15 +44,15 @@ function parseRule(dir: string, line: string): IgnoreRule {
   const glob = line.replaceAll(/^!|\/$/g, '')
   // A pattern without a slash at its start or in its middle applies at every depth.
   const parents = glob.includes('/') ? '' : '(.*/)?'
-  const name = glob.replace(/^\//, '').split('*').map(escapeRegExp).join('[^/]*')
+  const name = glob
+    .replace(/^\//, '')
+    .split('*')
+    .map(part => RegExp.escape(part))
+    .join('[^/]*')
   const slash = line.endsWith('/') ? '/' : '/?'
   return {
     // The lookbehind keeps `dir/*` from matching `dir/` itself.
-    pattern: new RegExp(`^${escapeRegExp(dir)}${parents}${name}(?<!/)${slash}$`),
+    pattern: new RegExp(`^${RegExp.escape(dir)}${parents}${name}(?<!/)${slash}$`),
     isNegated: line.startsWith('!'),
   }
-}
-
-function escapeRegExp(text: string): string {
-  return text.replaceAll(/\W/g, '\\$&')
 }

@@ -130,7 +130,7 @@ function importsBetweenFolders(directory: string): Map<string, Set<string>> {
  */
 function inCycles(graph: ReadonlyMap<string, Iterable<string>>): string[] {
   const left = new Map(graph)
-  for (let before = 0; before !== left.size; ) {
+  for (let before = 0; before !== left.size;) {
     before = left.size
     for (const [name, targets] of left)
       if (![...targets].some(target => left.has(target))) left.delete(name)

@@ -1,5 +1,5 @@
 // Serves the console with a simulated cluster that needs no Docker Engine:
-// npx tsx --conditions=development test/web/serve.ts
+// node --conditions=development test/web/serve.ts
 import { addContainers } from './simulated-containers.ts'
 import { Harbour } from './harbour.ts'
 import { portOf, serveHarbour } from './served.ts'

@@ -2,7 +2,7 @@
 // spec as the form.
 // Method: generate specs with the CLI's flags, edit them randomly, and run each equivalent command
 // through the CLI's own parser.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { command as createCommand } from '../../cli/commands/service/create.ts'
 import { command as updateCommand } from '../../cli/commands/service/update.ts'
@@ -148,7 +148,7 @@ t.test('an untouched form has no errors and no changes, and gives the same spec'
     const changes = diffSpecs(spec, editService(spec, edit, EDITING).spec)
     if (found.length + changes.length > 0) throw new Error(JSON.stringify([found, changes]))
   }
-  t.doesNotThrow(() => fc.assert(fc.property(specs, isPreserved), { numRuns: 60 }))
+  await t.resolves(fc.assert(fc.property(specs, isPreserved), { numRuns: 60 }))
   for (const flags of ['--mode global', '--schedule @daily', '--no-healthcheck', '--network host'])
     t.doesNotThrow(() => isPreserved(service(flags)), flags)
 })
@@ -178,8 +178,8 @@ t.test('the equivalent command gives the same spec as the form', async t => {
       ),
   )
   const numRuns = 200
-  fc.assert(updates, { numRuns })
-  fc.assert(creates, { numRuns })
+  await fc.assert(updates, { numRuns })
+  await fc.assert(creates, { numRuns })
   t.pass()
 })
 

@@ -21,7 +21,9 @@ export function useCheckpoints(
   )
   const pauseMs = query.data?.checkpoints.some(isBusy) ? BUSY_MS : IDLE_MS
   useEffect(() => {
-    const refresh = (): void => void (name && document.visibilityState === 'visible' && query.run())
+    const refresh = (): void => {
+      if (name && document.visibilityState === 'visible') query.run()
+    }
     const timer = setInterval(refresh, pauseMs)
     return () => clearInterval(timer)
   }, [name, pauseMs])

@@ -34,7 +34,7 @@ export function useEvents(momentMs: number | undefined, periodMs: number): Event
     const sinceMs = momentMs === undefined ? Date.now() - periodMs : momentMs - AROUND_MS
     const untilMs = momentMs === undefined ? Infinity : momentMs + AROUND_MS
     const fetchEvents = async (): Promise<void> => {
-      for (let isMore = true; isMore && !isOver; ) {
+      for (let isMore = true; isMore && !isOver;) {
         const last = events.at(-1)
         const place = { afterVersion: last?.version ?? 0, afterPosition: last?.position ?? 0 }
         const response = await control.listEvents({ ...place, sinceMs, limit: 1_000 })

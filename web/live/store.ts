@@ -9,7 +9,6 @@ import type {
 } from '../../proto/console.ts'
 import type { Problem } from '../../proto/index.ts'
 import { Cadence } from '../../runtime/cadence.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { nameOf, nodeName } from '../../services/model/object-names.ts'
 import { type ServiceView, serviceView } from '../model/service.ts'
@@ -51,7 +50,7 @@ export const problems = signal<readonly Problem[]>([])
 /** Why the problems may be outdated. Undefined until their first request has ended. */
 export const problemsError = signal<string | undefined>(undefined)
 export const problemCount = computed(() => problemLines(problems.value).length)
-const problemsById = computed(() => groupBy(problems.value, ({ id }) => id))
+const problemsById = computed(() => Map.groupBy(problems.value, ({ id }) => id))
 
 /** Returns the objects of one kind, sorted by name. */
 export function named<K extends 'network' | 'secret' | 'config' | 'volume'>(
@@ -82,7 +81,7 @@ function grouped(
 ): ReadonlySignal<ReadonlyMap<string, readonly ConsoleTaskRow[]>> {
   let before: ReadonlyMap<string, readonly ConsoleTaskRow[]> = new Map()
   return computed(() => {
-    const groups = groupBy(tables.task.value.values(), key)
+    const groups = Map.groupBy(tables.task.value.values(), key)
     before = new Map([...groups].map(([id, group]) => [id, unlessSame(group, before.get(id))]))
     return before
   })

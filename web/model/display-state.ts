@@ -5,14 +5,7 @@ import { type Node, NodeAvailability, NodeState, TaskState } from '../../proto/i
 import { isUnreachable } from '../../services/status/replicas.ts'
 
 export type DisplayState =
-  | 'running'
-  | 'starting'
-  | 'waiting'
-  | 'stopping'
-  | 'failed'
-  | 'lost'
-  | 'done'
-  | 'off'
+  'running' | 'starting' | 'waiting' | 'stopping' | 'failed' | 'lost' | 'done' | 'off'
 
 const TASK_STATE_LABELS = new Map<number, string>([
   [TaskState.ASSIGNED, 'assigned'],

@@ -1,5 +1,4 @@
 import type { ListRoutesResponse } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { namesText } from '../../services/format/counted.ts'
 
 const PAUSE_MS = 3_000
@@ -36,8 +35,10 @@ export function routeFindings({ routes, nodes }: ListRoutesResponse): readonly R
       .filter(({ part }) => part !== 'nodes' || ofNodes.length === 0)
       .map(({ reason, next }) => ({ name, reason, next })),
   )
-  return [...groupBy([...ofNodes, ...ofRoutes], ({ reason }) => reason)].map(([reason, alike]) => {
-    const subjects = namesText(alike.map(({ name }) => name))
-    return { subjects, reason, next: alike[0]?.next ?? '' }
-  })
+  return [...Map.groupBy([...ofNodes, ...ofRoutes], ({ reason }) => reason)].map(
+    ([reason, alike]) => {
+      const subjects = namesText(alike.map(({ name }) => name))
+      return { subjects, reason, next: alike[0]?.next ?? '' }
+    },
+  )
 }

@@ -1,6 +1,5 @@
 import type { ConsoleServiceRow, ConsoleTaskRow } from '../../proto/console.ts'
 import { TaskState } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { isWanted } from './display-state.ts'
 
@@ -20,7 +19,7 @@ export function slotsOf(
 ): readonly ConsoleSlot[] {
   const live = tasks.filter(task => task.state <= TaskState.RUNNING)
   const newestFirst = live.toSorted((a, b) => b.order - a.order)
-  return [...groupBy(newestFirst, task => task.name)]
+  return [...Map.groupBy(newestFirst, task => task.name)]
     .map(([name, [newest, ...others]]) => {
       const isOld = newest !== undefined && !(isWanted(newest) && isCurrent(newest, service))
       return isOld

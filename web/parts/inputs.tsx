@@ -67,7 +67,7 @@ export function TextInput({
         <input
           {...ids}
           {...rest}
-          type={isSecret ? 'password' : 'text'}
+          type={(isSecret ? 'password' : 'text') as 'text'}
           autocomplete={isSecret ? 'new-password' : 'off'}
           spellcheck={false}
           onInput={event => change(event.currentTarget.value)}

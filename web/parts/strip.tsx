@@ -1,6 +1,5 @@
 import { useMemo } from 'preact/hooks'
 import type { ConsoleTaskRow } from '../../proto/console.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { tables } from '../live/store.ts'
 import { displayStateOf } from '../model/display-state.ts'
 import type { ServiceView } from '../model/service.ts'
@@ -14,7 +13,7 @@ export function Strip({ tasks }: { readonly tasks: readonly ConsoleTaskRow[] }) 
   const nodes = tables.node.value
   return useMemo(() => {
     const looks = tasks.map(task => displayStateOf(task, nodes.get(task.nodeId)))
-    const groups = [...groupBy(looks, look => look)]
+    const groups = [...Map.groupBy(looks, look => look)]
     // For example, `3 running, 1 waiting`.
     const summary = groups.map(([look, { length }]) => `${length} ${look}`).join(', ')
     return (

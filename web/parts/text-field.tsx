@@ -1,9 +1,9 @@
-import type { JSX } from 'preact'
+import type { LooseInputHTMLAttributes } from 'preact'
 import { useId } from 'preact/hooks'
 import type { Binding } from './binding.ts'
 
 type InputOptions = Pick<
-  JSX.IntrinsicElements['input'],
+  LooseInputHTMLAttributes,
   'type' | 'required' | 'placeholder' | 'min' | 'max' | 'autocomplete'
 >
 
@@ -26,6 +26,7 @@ export function TextField({
           value={value}
           onInput={event => change(event.currentTarget.value)}
           {...options}
+          type={options.type as 'text'}
         />
       </label>
       {hint && (

@@ -11,13 +11,13 @@ export function UsedBy({
   readonly containers?: readonly string[]
 }) {
   const links = [
-    ...services.map(name => [name, `#/services/${encodeURIComponent(name)}`]),
-    ...containers.map(name => [name, `#/containers/${encodeURIComponent(name)}`]),
+    ...services.map(name => ({ name, href: `#/services/${encodeURIComponent(name)}` })),
+    ...containers.map(name => ({ name, href: `#/containers/${encodeURIComponent(name)}` })),
   ]
   if (links.length === 0) return <span class="soft">nothing</span>
   return (
     <>
-      {links.slice(0, SHOWN).map(([name, href], at) => (
+      {links.slice(0, SHOWN).map(({ name, href }, at) => (
         <Fragment key={href}>
           {at > 0 && ', '}
           <a href={href}>{name}</a>

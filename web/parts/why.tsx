@@ -1,6 +1,5 @@
 // Explains why a task is pending or why it was scheduled on its node, like `skein why`.
 import type { NodeVerdict, Suggestion } from '../../proto/index.ts'
-import { groupBy } from '../../runtime/collections.ts'
 import { capitalize } from '../../services/model/enum-names.ts'
 import { control } from '../live/call.ts'
 import { useQuery } from '../live/query.ts'
@@ -24,7 +23,7 @@ export function Why({
   if (!data.explanation) return null
   const { summary, nodes, notes, suggestions, remedies } = data.explanation
   const unfit = nodes.filter(({ fits }) => !fits)
-  const ineligible = [...groupBy(unfit, reasonOf)]
+  const ineligible = [...Map.groupBy(unfit, reasonOf)]
   return (
     <div class="why">
       <p>{plain(summary)}</p>

@@ -48,7 +48,11 @@ export function systemDnsSockets(clock: Clock, registry: Registry): DnsSockets {
       try {
         const pool = new ResourcePool(registry, 'dns_connections')
         const tcp = await listenTcp({ clock, pool }, address, port, handler, onDead)
-        return { close: async () => void (await Promise.all([udp.close(), tcp.close()])) }
+        return {
+          async close() {
+            await Promise.all([udp.close(), tcp.close()])
+          },
+        }
       } catch (error) {
         await udp.close()
         throw error

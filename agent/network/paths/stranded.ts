@@ -123,7 +123,7 @@ export class StrandedConnections {
       }
     }
     if (flows.length > 0) log.info('resetting connections to lost tasks', { count: flows.length })
-    for (let left = flows.slice(0, MAX_RESETS); left.length > 0; ) {
+    for (let left = flows.slice(0, MAX_RESETS); left.length > 0;) {
       // A client may use one port for several servers, but a batch has one server for each port.
       const byClient = new Map(left.map(flow => [`${flow.client} ${flow.clientPort}`, flow]))
       const batch = new Set([...byClient.values()].slice(0, BATCH_SIZE))

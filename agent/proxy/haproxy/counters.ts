@@ -2,7 +2,6 @@
 // servers, and are lost when it reloads or deletes a server.
 import type { RequestCounters, RouteCounters, TaskCounters } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { sumCounters } from '../../../services/routes/counters.ts'
 import { SurgeTracker } from './error-surge.ts'
 import { type ServerOutcomes, serverOutcomes } from './outcomes.ts'
@@ -177,7 +176,7 @@ export class RouteLedger {
     const active = outcomes.filter(
       ({ row, successes, failures }) => row.server !== BACKEND_ROW && successes + failures > 0,
     )
-    for (const [backend, own] of groupBy(active, ({ row }) => row.backend)) {
+    for (const [backend, own] of Map.groupBy(active, ({ row }) => row.backend)) {
       const errors = own.reduce((sum, { failures }) => sum + failures, 0)
       const total = own.reduce((sum, { successes }) => sum + successes, errors)
       this.#routeOf(backend)?.surge.record({ total, errors }, atMs)

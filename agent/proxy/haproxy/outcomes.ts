@@ -1,5 +1,4 @@
 // Determines how each server's requests ended between two samples of HAProxy's counters.
-import { groupBy } from '../../../runtime/collections.ts'
 import { BACKEND_ROW, type HaproxyStatRow } from './socket/stats.ts'
 
 export interface ServerOutcomes {
@@ -22,7 +21,7 @@ export function serverOutcomes(
     const previous = previousOf(row)
     return Math.max(0, of(row) - (previous ? of(previous) : 0))
   }
-  return [...groupBy(rows, row => row.backend).values()].flatMap(group =>
+  return [...Map.groupBy(rows, row => row.backend).values()].flatMap(group =>
     backendOutcomes(group, increase),
   )
 }

@@ -2,7 +2,6 @@
 // 2.6.12, can crash if a request still refers to a deleted server. They check only the server's
 // connections, but a request also refers to its server before connecting and after disconnecting.
 import type { Clock } from '../../../runtime/clock.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { BACKEND_ROW, type HaproxyStatRow } from './socket/stats.ts'
 
 /** Longer than all attempts to connect to a server. */
@@ -48,7 +47,7 @@ export class RetiredServers {
 
   /** @param rows the current rows of the due backends */
   deletable(rows: readonly HaproxyStatRow[]): readonly HaproxyStatRow[] {
-    return [...groupBy(rows, row => row.backend).values()].flatMap(group => {
+    return [...Map.groupBy(rows, row => row.backend).values()].flatMap(group => {
       const unconnected = group.reduce(
         (sum, { server, inFlight }) => sum + (server === BACKEND_ROW ? inFlight : -inFlight),
         0,

@@ -224,8 +224,7 @@ export class Repositories {
     onOpen: (report: Partial<VolumeReport>) => void,
   ): Promise<void> {
     const { fs, largeFiles, links } = this.#deps
-    let end: (failure?: StatusError) => void
-    const ended = new Promise<StatusError | undefined>(resolve => (end = resolve))
+    const ended = Promise.withResolvers<StatusError | undefined>()
     const server = new RestServer({
       fs,
       largeFiles,
@@ -233,14 +232,14 @@ export class Repositories {
       isWritable: write,
       password: (): string => offer.token,
       requireSpace: bytes => this.#requireSpace(bytes),
-      onFailure: error => end(error),
+      onFailure: ended.resolve,
     })
     const repairs = write ? await this.#damaged.reports(volumeId) : []
     const offer = await links.offer(toNodeId, connection => server.accept(connection))
-    signal.addEventListener('abort', () => end(), { once: true })
+    signal.addEventListener('abort', () => ended.resolve(undefined), { once: true })
     const link = { nodeId: links.nodeId, volumeId, address: offer.address, token: offer.token }
     if (!signal.aborted) onOpen({ link, repairs })
-    const failure = signal.aborted ? undefined : await ended
+    const failure = signal.aborted ? undefined : await ended.promise
     offer.close()
     await server.drain()
     if (failure) throw failure

@@ -59,8 +59,9 @@ export async function salvage(
     if (!readable.includes(id) || !(await recover(fs, source.repository, target, id))) lost.push(id)
   await target.run(['check', '--no-lock'])
   const directory = target.repository
-  const apply = async (): Promise<void> =>
-    void (await restic.script('repairing backups', REPLACE_FILES, [directory, restic.repository]))
+  const apply = async (): Promise<void> => {
+    await restic.script('repairing backups', REPLACE_FILES, [directory, restic.repository])
+  }
   return { directory, lost, apply }
 }
 

@@ -83,7 +83,7 @@ async function* messages(
   const { clock, interrupt, stderr } = context
   const api = await context.connect()
   let resume: AccessLogRequest | undefined
-  for (let failures = 0; !interrupt.aborted; ) {
+  for (let failures = 0; !interrupt.aborted;) {
     try {
       for await (const message of api.accessLog(resume ?? request, interrupt)) {
         resume = message.resume ?? resume

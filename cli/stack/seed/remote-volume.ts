@@ -67,7 +67,7 @@ export class RemoteVolume {
     const entries = new Map<string, SeedEntry>()
     let state: SeedState | undefined
     let isMounted = false
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const page = await this.#step(step => this.#control.readSeed({ ...step, list: { offset } }))
       for (const entry of page.entries) entries.set(pathKey(entry.path), entry)
       state ??= page.state ?? SeedState.UNKNOWN
@@ -107,7 +107,7 @@ export class RemoteVolume {
     const backoff = new Backoff(random, { firstMs: 200, maxMs: 3_000 })
     const step = { id: this.#id, stepId: newId(random) }
     const startMs = clock.monotonic()
-    for (let lastProgressMs = startMs; clock.monotonic() - startMs < STEP_MS; ) {
+    for (let lastProgressMs = startMs; clock.monotonic() - startMs < STEP_MS;) {
       try {
         const { report } = await call(step)
         if (report && !report.running) return report

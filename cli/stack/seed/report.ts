@@ -1,5 +1,4 @@
 import { StackChange, type StackStep } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { sanitizeLine, shellQuote } from '../../../runtime/text.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import { pluralize } from '../../../services/format/counted.ts'
@@ -69,7 +68,7 @@ export function directoryWarnings(
   changed: readonly string[],
 ): readonly string[] {
   const inside = changed.filter(file => !paths.some(({ name }) => name === file))
-  return [...groupBy(inside, file => locationOf(file, locations)?.location.name)].map(
+  return [...Map.groupBy(inside, file => locationOf(file, locations)?.location.name)].map(
     ([name, files]) =>
       `${name}: changed ${describeFiles(files)}, but changes in a data directory restart no tasks; if containers only read it, mount it with :ro and set "kind: files" in x-skein.paths to roll out its changes`,
   )

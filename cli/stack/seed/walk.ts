@@ -119,7 +119,7 @@ export class SourceFiles {
     const flags = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK
     const file = await this.#reading(key, at => fs.openSync(at, flags))
     try {
-      for (let position = start; position < size; ) {
+      for (let position = start; position < size;) {
         const buffer = Buffer.allocUnsafe(Math.min(SEED_LIMITS.batchBytes, size - position))
         const bytesRead = await this.#reading(key, () =>
           fs.readSync(file, buffer, 0, buffer.length, position),

@@ -146,7 +146,10 @@ async function relay(
     // Ignore errors, because resizing fails if the process has just exited.
     request('POST', `${path}/resize?h=${height}&w=${width}`).catch(() => undefined)
   const { input, stream } = 'stream' in response ? response : {}
-  if (!input || !stream) return void (await dockerResult({ ...response, status: 500 }))
+  if (!input || !stream) {
+    await dockerResult({ ...response, status: 500 })
+    return
+  }
   connect(client, input, resize)
   await start?.()
   await resize(size)

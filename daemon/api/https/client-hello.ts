@@ -40,14 +40,14 @@ function helloOf(message: TlsReader): ClientHello {
   for (const lengthBytes of [1, 2, 1]) message.vector(lengthBytes)
   let serverName = ''
   const protocols: string[] = []
-  for (const extensions = message.vector(2); !extensions.isEmpty; ) {
+  for (const extensions = message.vector(2); !extensions.isEmpty;) {
     const [type, data] = [extensions.number(2), extensions.vector(2)]
     if (type === SERVER_NAME_EXTENSION) {
       const names = data.vector(2)
       names.take(1) // The name type, which is always "host name".
       serverName = names.vector(2).text.toLowerCase()
     } else if (type === ALPN_EXTENSION)
-      for (const list = data.vector(2); !list.isEmpty; ) protocols.push(list.vector(1).text)
+      for (const list = data.vector(2); !list.isEmpty;) protocols.push(list.vector(1).text)
   }
   return { serverName, protocols }
 }

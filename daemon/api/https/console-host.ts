@@ -32,7 +32,7 @@ export function serveConsoleHost(
   const [handshake] = server.listeners('connection')
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => {
-    if (host === undefined) return void handshake?.call(server, socket)
+    if (host === undefined) return handshake?.call(server, socket)
     peekHello(socket, clock, ({ serverName, protocols }) => {
       if (serverName === host && protocols.includes('http/1.1')) managed.emit('connection', socket)
       else handshake?.call(server, socket)

@@ -6,7 +6,6 @@ import type {
   RouteStatus,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { brokenPaths } from '../../../services/model/broken-paths.ts'
 import { wantedCertificates } from '../../certificates/wanted.ts'
@@ -30,7 +29,7 @@ export async function listRoutes(
     request.checkDns ? checkHosts(deps, routes) : undefined,
     (request.checkNodes ? checkNodes : countersOfFailing)(deps, nodes, routes),
   ])
-  const byRoute = groupBy(checked.counters, ({ routeId }) => routeId)
+  const byRoute = Map.groupBy(checked.counters, ({ routeId }) => routeId)
   const observed = deps.store.view(tx =>
     routes.map(route => withResponses(tx, route, byRoute.get(route.id) ?? [], deps.clock.now())),
   )

@@ -9,7 +9,6 @@ import {
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { sumCounters } from '../../../services/routes/counters.ts'
 import { type CounterSample, sampleCounters } from '../../nodes/proxy-counters.ts'
@@ -50,7 +49,7 @@ export async function getRouteTraffic(
     sleep(deps.clock, WINDOW_MS),
   ])
   const second = await sampleCounters(deps, [...first.samples.keys()], ownerIds)
-  const byRoute = groupBy(
+  const byRoute = Map.groupBy(
     [...second.samples].flatMap(([id, after]) => trafficBetween(first.samples.get(id), after)),
     traffic => traffic.routeId,
   )

@@ -6,7 +6,6 @@ import {
   TaskState,
   type Volume,
 } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
@@ -89,7 +88,7 @@ function lostSlot(tx: ReadTx, service: Service, slot: number): LostSlotData {
     .tasksOfService(service.id)
     .filter(task => task.desiredState < TaskState.REMOVE && [0, task.slot].includes(slot))
   if (tasks.length === 0) throw failedPrecondition(`${name} has no task`)
-  const found = [...groupBy(tasks.toSorted(byAge), task => task.slot).values()].flatMap(all => {
+  const found = [...Map.groupBy(tasks.toSorted(byAge), task => task.slot).values()].flatMap(all => {
     const isPlaced = all.some(task => isActive(task) && !isLostNode(tx.get('node', task.nodeId)))
     const newest = all.findLast(isDesired) ?? all.at(-1)
     return (!isPlaced && newest && lostDataOf(tx, newest)) || []

@@ -20,7 +20,6 @@ import {
 } from '../../../services/model/volume-driver.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { FoundVolume } from './discovery.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 
 /** Returns the mounts of volumes that a Compose file declares, as opposed to external ones. */
 export function declaredMounts(spec: TaskSpec | null | undefined): readonly Mount[] {
@@ -82,7 +81,7 @@ export function changedChecks(
   listed: readonly FoundVolume[],
 ): readonly SettingsCheck[] {
   const running = tx.tasksOnNode(nodeId).filter(isRunningAsDesired)
-  const mounts = groupBy(
+  const mounts = Map.groupBy(
     running.flatMap(({ spec }) => declaredMounts(spec)),
     ({ source }) => source,
   )

@@ -1,7 +1,6 @@
 // The scheduler and the fence cover only mounts that declare a volume exclusive, so any other
 // writer is rejected.
 import { MountType, type Service, type StandaloneContainer } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { labelledExclusive } from '../../../services/model/fencing.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -51,7 +50,7 @@ function risksOf(tx: ReadTx, added: readonly VolumeWriter[]): readonly DataRisk[
       .flatMap(serviceWriters),
     ...tx.list('container').flatMap(container => containerWriters(tx, container)),
   ]
-  const byExclusivity = groupBy(all, ({ isExclusive }) => isExclusive)
+  const byExclusivity = Map.groupBy(all, ({ isExclusive }) => isExclusive)
   return added.flatMap(({ workload, volume, isExclusive }) => {
     const other = byExclusivity
       .get(!isExclusive)

@@ -1,4 +1,4 @@
-import { chunks, groupBy } from '../../../runtime/collections.ts'
+import { chunks } from '../../../runtime/collections.ts'
 import { Loop } from '../../../runtime/loop.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { TaskState } from '../../../proto/index.ts'
@@ -217,7 +217,7 @@ export class Assigner {
    */
   #batches(): readonly (readonly string[])[] {
     const nodeIds = new Set([...this.#dirty.keys(), ...this.#behind.keys()])
-    const byNetwork = groupBy(nodeIds, nodeId => [...this.#tables.neededBy(nodeId)].at(-1))
+    const byNetwork = Map.groupBy(nodeIds, nodeId => [...this.#tables.neededBy(nodeId)].at(-1))
     return [...byNetwork.values()].flatMap(group => [...chunks(group, BATCH_NODES)])
   }
 

@@ -2,7 +2,7 @@
 // @see docs/design/groups.md#identity
 import { make } from '../../../proto/codec.ts'
 import { type GroupEntry, type Service, v1 } from '../../../proto/index.ts'
-import { groupBy, memoized } from '../../../runtime/collections.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { groupSettings } from '../../../services/model/group-settings.ts'
 import { memberAddresses } from '../../../services/model/identity.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -19,7 +19,7 @@ export const groupEntries = memoized((service: Service): ReadonlyMap<string, Gro
   const { name } = groupSettings(service.spec)
   const replicas = (service.spec && maxReplicas(service.spec)) ?? 1
   const entries = new Map<string, GroupEntry>()
-  for (const [networkId, all] of groupBy(memberAddresses(service), each => each.networkId))
+  for (const [networkId, all] of Map.groupBy(memberAddresses(service), each => each.networkId))
     entries.set(networkId, {
       id: name && service.owner ? `${service.owner}/${name}` : service.id,
       replicated: Math.max(replicas, all.length) > 1,

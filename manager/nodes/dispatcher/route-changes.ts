@@ -6,7 +6,6 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { inParts } from '../../../proto/parts.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { NO_ROUTES, type RouteTable } from '../../../services/routes/table.ts'
 import { changed } from './map-changes.ts'
@@ -110,6 +109,6 @@ function batches<T>(
 ): readonly (readonly T[])[] {
   let bytes = 0
   return [
-    ...groupBy(entries, entry => Math.floor((bytes += bytesOf(entry)) / PIECE_BYTES)).values(),
+    ...Map.groupBy(entries, entry => Math.floor((bytes += bytesOf(entry)) / PIECE_BYTES)).values(),
   ]
 }

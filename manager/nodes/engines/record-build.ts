@@ -1,7 +1,6 @@
 // A build's fingerprint may omit its health check, which only the original image can then supply.
 // @see docs/design/images.md#versions
 import type { RecordedImage, Service } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import {
   type InspectedImage,
   contentOf,
@@ -48,7 +47,7 @@ function changedServices(tx: ReadTx, original: InspectedImage): readonly Service
   }
   const isLoose = ({ version, exactContent }: RecordedImage): boolean =>
     !exactContent && version?.content === content && version.id === original.Id && !version.digest
-  const revisions = groupBy(tx.list('revision'), ({ serviceId }) => serviceId)
+  const revisions = Map.groupBy(tx.list('revision'), ({ serviceId }) => serviceId)
   return tx.list('service').flatMap(service => {
     if (service.rollout?.hookOf) return []
     const earlier = revisions.get(service.id)?.map(({ spec }) => spec) ?? []

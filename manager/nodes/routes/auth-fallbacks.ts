@@ -2,7 +2,6 @@
 // by one, earlier or later. Any other port might approve every request, so a task falls back only
 // to a port that a revision of the route specifies for the same service and path.
 import type { AuthFallback, RouteEntry, Service } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
@@ -53,5 +52,5 @@ export function authFallbackResolver(tx: ReadTx): (entry: RouteEntry) => RouteEn
 
 function readHistories(tx: ReadTx): ReadonlyMap<string, readonly Pick<Service, 'spec'>[]> {
   const revisions = tx.list('revision').toSorted((a, b) => a.number - b.number)
-  return groupBy(revisions, ({ serviceId }) => serviceId)
+  return Map.groupBy(revisions, ({ serviceId }) => serviceId)
 }

@@ -1,6 +1,5 @@
 // Resolves the routes of all workloads into the entries that the proxies receive.
 import type { RouteEntry, Service, WebRoute } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { isServing } from '../../../services/model/task.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { routedWorkloads } from '../routed-workloads.ts'
@@ -55,7 +54,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const { route, authStack } = withMiddlewares(given, workload.owner)
     return withAuthOwner({ ...route, certificate: [] }, workload, authStack)
   }
-  return [...groupBy(declarations, ({ route }) => routeId(route))].flatMap(([id, all]) => {
+  return [...Map.groupBy(declarations, ({ route }) => routeId(route))].flatMap(([id, all]) => {
     const move = moves.get(id)
     const [first, ...others] = move
       ? [{ workload: serviceClaim(tx, move.from), route: move.route }]

@@ -17,7 +17,6 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { RouteClaim } from './claims.ts'
 import { isPublishing } from './proxy-ports.ts'
 import { proxyPortAmong } from '../../allocator/ports.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { isUpdating, isPaused } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 
@@ -71,7 +70,7 @@ export function otherProtocolOf(
 function tasksBySpec(tx: ReadTx, service: Service): ReadonlyMap<Service['spec'], readonly Task[]> {
   const working = outgoingSpec(service)
   if (working)
-    return groupBy(tx.tasksOfService(service.id), task =>
+    return Map.groupBy(tx.tasksOfService(service.id), task =>
       isUpdated(service, task) ? trafficSpec(service) : working,
     )
   if (!isUpdating(service) && !isPaused(service)) return new Map()
@@ -80,7 +79,7 @@ function tasksBySpec(tx: ReadTx, service: Service): ReadonlyMap<Service['spec'],
   const outdated = tx.tasksOfService(service.id).filter(task => isServing(task) && isOutdated(task))
   const history =
     outdated.length > 0 ? tx.list('revision').filter(each => each.serviceId === service.id) : []
-  return groupBy(
+  return Map.groupBy(
     outdated,
     task => history.findLast(({ spec }) => !isDirty(task, { ...service, spec }))?.spec ?? null,
   )

@@ -188,7 +188,7 @@ export class EtcdFeed {
     at: number,
     limit = PAGE,
   ): AsyncGenerator<EtcdEntry, void, undefined> {
-    for (let next = from; ; ) {
+    for (let next = from; ;) {
       const { entries, more } = await this.#options.client.list(next, to, { at, limit })
       yield* entries
       const last = entries.at(-1)

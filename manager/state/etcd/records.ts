@@ -22,7 +22,7 @@ export function packBatch(transactions: readonly Uint8Array[]): Uint8Array {
 export function unpackBatch(bytes: Uint8Array): readonly Uint8Array[] {
   const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   const transactions: Uint8Array[] = []
-  for (let at = 0; at < view.length; ) {
+  for (let at = 0; at < view.length;) {
     const start = at + LENGTH_BYTES
     at = start + view.readUInt32BE(at)
     transactions.push(view.subarray(start, at))

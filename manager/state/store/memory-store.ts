@@ -279,8 +279,7 @@ export class MemoryStore implements Store {
 }
 
 type Tried<T> =
-  | { readonly done: true; readonly value: T }
-  | { readonly done: false; readonly conflict: string }
+  { readonly done: true; readonly value: T } | { readonly done: false; readonly conflict: string }
 
 function tooManyConflicts(conflict: string): StatusError {
   return new StatusError(

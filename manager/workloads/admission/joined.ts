@@ -89,7 +89,7 @@ function requireNotJoined(tx: ReadTx, name: string): void {
 
 function isInCycle(tx: ReadTx, own: string, first: string): boolean {
   const seen = new Set<string>()
-  for (let name: string | undefined = first; name !== undefined && !seen.has(name); ) {
+  for (let name: string | undefined = first; name !== undefined && !seen.has(name);) {
     if (name === own) return true
     seen.add(name)
     name = joinedService(tx.byName('service', name)[0]?.spec?.task?.container)

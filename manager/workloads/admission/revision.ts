@@ -35,8 +35,7 @@ type RollbackRequest = Pick<UpdateServiceRequest, 'revision' | 'toPrevious'>
 
 /** A revision in the history, or a spec that the service itself holds. */
 type RollbackTarget =
-  | number
-  | { readonly spec: ServiceSpec; readonly version: number; readonly name: string }
+  number | { readonly spec: ServiceSpec; readonly version: number; readonly name: string }
 
 /** Returns the spec that a rollback would restore, if it exists. */
 export function rollbackSpec(

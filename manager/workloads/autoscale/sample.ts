@@ -11,7 +11,6 @@ import {
   type Usage,
   v1,
 } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
@@ -105,7 +104,7 @@ async function sampleCpus(
   const found = new Map<string, LoadSample['cpus']>()
   const deadlineMs = clock.monotonic() + SAMPLE_MS
   await pLimit(CONCURRENCY).map(
-    groupBy(tasks, task => task.nodeId),
+    Map.groupBy(tasks, task => task.nodeId),
     async ([nodeId, own]) => {
       const leftMs = Math.round(deadlineMs - clock.monotonic())
       if (leftMs <= 0) return

@@ -7,7 +7,6 @@ import {
   v1,
   type VolumeOrder,
 } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
@@ -39,7 +38,7 @@ export function checkpointOrders(
       ...(leftAt && { leftAt }),
     }
   }
-  const byNode = [...groupBy(data, ({ nodeId }) => nodeId)]
+  const byNode = [...Map.groupBy(data, ({ nodeId }) => nodeId)]
   return new Map(byNode.map(([nodeId, own]) => [nodeId, checkpointOrder(step, own.map(sourceOf))]))
 }
 

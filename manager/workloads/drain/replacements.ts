@@ -6,7 +6,6 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
 import { localNetworks } from '../../allocator/tasks.ts'
 import { statusIn } from '../../state/task-status.ts'
@@ -41,7 +40,7 @@ export function displace(
 ): readonly Displacement[] {
   const nodes = new Map([...run.view.nodes].map(([id, { node }]) => [id, node]))
   const serviceIds = new Set(run.tx.tasksOnNode(run.node.id).map(task => task.serviceId))
-  const byService = groupBy(tasks, task => task.serviceId)
+  const byService = Map.groupBy(tasks, task => task.serviceId)
   return [...serviceIds].flatMap(id => {
     const [service, own] = [run.tx.get('service', id), byService.get(id)]
     if (!service || !own) return []

@@ -1,7 +1,6 @@
 // Predicts whether failover policies could be carried out, by planning each failover in a view of
 // the cluster in which the volume's node is lost.
 import { type Node, NodeState, Reachability, type Volume } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { tolerance } from '../../../services/model/quorum.ts'
 import { describeFailoverProblem } from '../../../services/model/failover-state.ts'
@@ -31,7 +30,7 @@ export function failoverReadiness(
   const planner = new DestinationPlanner(tx, nowMs)
   const problems = new Map<string, string>()
   let expiresMs = Infinity
-  for (const [homeId, own] of groupBy(volumes, volume => homeNodeIds(volume)[0] ?? '')) {
+  for (const [homeId, own] of Map.groupBy(volumes, volume => homeNodeIds(volume)[0] ?? '')) {
     const common =
       homeId === '' ? 'the volume has no data yet' : quorumProblem(tx, homeId, oneSuffices)
     if (common !== '') for (const { id } of own) problems.set(id, common)

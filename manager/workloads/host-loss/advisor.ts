@@ -9,7 +9,6 @@ import {
   type Task,
 } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { occupyingTasks } from '../../../services/model/drain.ts'
@@ -124,7 +123,7 @@ function riskiestFirst(tx: ReadTx, view: ClusterView, holders: Iterable<string>)
 }
 
 function risksOf(tx: ReadTx, node: Node, stranded: readonly StrandedTask[]): HostLossRisk[] {
-  return [...groupBy(stranded, ({ task }) => task.serviceId)].flatMap(([serviceId, own]) => {
+  return [...Map.groupBy(stranded, ({ task }) => task.serviceId)].flatMap(([serviceId, own]) => {
     const [service, first] = [tx.get('service', serviceId), own[0]]
     if (!service || !first) return []
     const lostReplicas = slotCount(own.map(({ task }) => task))

@@ -4,7 +4,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type Service, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
-import { groupBy, memoized } from '../../../runtime/collections.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { hasSameImage } from '../../../services/model/same-tasks.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
@@ -44,7 +44,7 @@ export const isPulled = ({ task }: Pull): boolean => task !== undefined && hasIm
 
 /** The jobs by service and node. A user's detached command is released from the beginning. */
 export const pullJobs = memoized((services: readonly Service[]) =>
-  groupBy(
+  Map.groupBy(
     services.filter(({ oneOff }) => oneOff?.detached && !oneOff.released),
     ({ oneOff }) => `${oneOff?.source?.serviceId} ${oneOff?.nodeId}`,
   ),

@@ -1,7 +1,6 @@
 // Makes a new task wait for the sockets that the agent of its predecessor has found.
 // @see docs/design/tasks.md#readiness
 import type { PortWait, Service, Task } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import {
   UNDECLARED_PORTS_MS,
   isReachedOnlyByName,
@@ -24,7 +23,7 @@ export class SocketHistory {
     const started = tasks
       .filter(({ status }) => status?.runningAtMs)
       .sort((a, b) => b.createdOrder - a.createdOrder)
-    this.#bySlot = groupBy(started, slotName)
+    this.#bySlot = Map.groupBy(started, slotName)
     this.#listening = started.filter(isRunning).filter(listens)
   }
 

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../runtime/collections.ts'
 import {
   type Node,
   type Service,
@@ -112,7 +111,7 @@ function isCompletedJobTask({ spec }: Service, task: Task): boolean {
 
 function bySlot(tasks: readonly Task[]): ReadonlyMap<string, Task[]> {
   const kept = tasks.filter(task => task.desiredState < TaskState.REMOVE).sort(byAge)
-  return groupBy(kept, task => (task.slot === 0 ? task.nodeId : String(task.slot)))
+  return Map.groupBy(kept, task => (task.slot === 0 ? task.nodeId : String(task.slot)))
 }
 
 /**

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../runtime/collections.ts'
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { isCanarySlot } from '../../../services/model/rollout.ts'
 import type { PlanDraft } from './draft.ts'
@@ -80,7 +79,7 @@ function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): v
   )
   const victims = first.slice(0, excess)
   const others = slots.filter(slot => !first.includes(slot))
-  const perNode = groupBy(others, slot => serving(slot)?.nodeId ?? '')
+  const perNode = Map.groupBy(others, slot => serving(slot)?.nodeId ?? '')
   while (victims.length < excess) {
     const fullest = [...perNode.values()].reduce((best, next) => (fuller(next, best) ? next : best))
     const victim = fullest.pop()

@@ -8,7 +8,7 @@ import {
   type Service,
   v1,
 } from '../../../proto/index.ts'
-import { groupBy, memoized } from '../../../runtime/collections.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
@@ -51,7 +51,7 @@ export function saveService(
 export function recordRevisions(tx: Tx, ids: readonly string[], author: string): readonly string[] {
   const all = tx.list('revision')
   const wanted = new Set(ids)
-  const byService = groupBy(
+  const byService = Map.groupBy(
     all.filter(({ serviceId }) => wanted.has(serviceId)),
     ({ serviceId }) => serviceId,
   )
@@ -122,7 +122,7 @@ function storedOf(tx: ReadTx, id: string): readonly Revision[] {
   return byServiceId(tx.list('revision')).get(id) ?? []
 }
 
-const byServiceId = memoized((all: readonly Revision[]) => groupBy(all, each => each.serviceId))
+const byServiceId = memoized((all: readonly Revision[]) => Map.groupBy(all, each => each.serviceId))
 
 /**
  * Returns the spec version of a revision. A revision that was written together with its spec has

@@ -1,6 +1,5 @@
 // Finds successors that wait for each other's predecessors, as when two services exchange ports.
 import type { Task } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { byAge, holdsResources } from '../../../services/model/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
@@ -50,7 +49,7 @@ function waitsAmongBlocked(view: ClusterView): WaitGraph {
     blocked = blocked.filter(({ task }) => fitting.has(task))
     targets = placeTogether(blocked, view)
   }
-  const bySlot = groupBy([...targets.keys()], slotKey)
+  const bySlot = Map.groupBy([...targets.keys()], slotKey)
   const successorsOf = (task: Task) => (bySlot.get(slotKey(task)) ?? []).map(({ id }) => id)
   return new Map(
     [...targets].map(([task, info]) => [

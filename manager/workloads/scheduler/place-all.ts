@@ -6,7 +6,6 @@ import { Placeholders } from './data-groups/placeholders.ts'
 import type { TaskPlacement } from './node-info.ts'
 import { confirm, type PlacementResult, placeOne, type PlaceOptions } from './place.ts'
 import { grouped, groupKey, shapeKey } from './shape.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { byAge } from '../../../services/model/task.ts'
 import { placeReplicas } from './place-replicas.ts'
 
@@ -28,7 +27,7 @@ export function placeAll(
     return placeAroundGroups(tasks, view, options)
   const results: PlacementResult[] = []
   const isParked = new Set(parked)
-  const tiers = groupBy([...parked, ...tasks], task => view.priorityOf(task))
+  const tiers = Map.groupBy([...parked, ...tasks], task => view.priorityOf(task))
   for (const [, tier] of [...tiers].sort(([a], [b]) => b - a)) {
     const open = tier.filter(task => !isParked.has(task))
     const holders = open.filter(task => view.places.of(task))

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../runtime/collections.ts'
 import type { Task } from '../../../proto/index.ts'
 import { capacityInputs, hasOwnRequirements, ownInputs } from './filters/capacity-filters.ts'
 import type { NetworksById } from './filters/networks.ts'
@@ -34,7 +33,7 @@ export function grouped(
   keyOf: (task: Task, networks: NetworksById) => string | undefined,
   networks: NetworksById,
 ): readonly (readonly Task[])[] {
-  return [...groupBy(tasks, task => keyOf(task, networks) ?? `alone/${task.id}`).values()]
+  return [...Map.groupBy(tasks, task => keyOf(task, networks) ?? `alone/${task.id}`).values()]
 }
 
 function isAlone(task: Task): boolean {

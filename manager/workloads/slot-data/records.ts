@@ -1,7 +1,6 @@
 // Once a slot has stopped, `docker system prune` on its host can remove its anonymous volumes. They
 // get Volume objects, and thereby marks, so that the next task waits if they are missing.
 // Empty ones are recorded on a drained node, so that no task waits for them while it is off.
-import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import { holdsResources } from '../../../services/model/task.ts'
@@ -78,7 +77,7 @@ function changedEmptyVolumes(
   tx: ReadTx,
   probes: EmptinessProbes,
 ): readonly (readonly [Node, readonly string[]])[] {
-  return [...groupBy(stoppedSlots(tx), slot => slot.nodeId)].flatMap(([nodeId, slots]) => {
+  return [...Map.groupBy(stoppedSlots(tx), slot => slot.nodeId)].flatMap(([nodeId, slots]) => {
     const node = tx.get('node', nodeId)
     if (!node || !isDrainedNode(node)) return []
     const known = node.dispensable?.emptyVolumes ?? []

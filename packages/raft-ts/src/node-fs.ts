@@ -103,13 +103,13 @@ export async function gather(
 export function fileOf(handle: Handle): RaftFile {
   return {
     async write(data, position) {
-      for (let done = 0; done < data.length; ) {
+      for (let done = 0; done < data.length;) {
         const rest = data.length - done
         done += await handle.write(data, done, rest, position + done)
       }
     },
     async zero(from, to) {
-      for (let at = from; at < to; ) {
+      for (let at = from; at < to;) {
         const length = Math.min(ZEROS.length, to - at)
         at += await handle.write(ZEROS, 0, length, at)
       }

@@ -229,14 +229,7 @@ export interface ForwardRequest extends Envelope {
 
 /** The reason that forwarded proposals were not appended, or `none` if they were appended. */
 export type ForwardRefusal =
-  | 'none'
-  | 'notLeader'
-  | 'transferring'
-  | 'full'
-  | 'pending'
-  | 'tooLarge'
-  | 'stranger'
-  | 'off'
+  'none' | 'notLeader' | 'transferring' | 'full' | 'pending' | 'tooLarge' | 'stranger' | 'off'
 
 /**
  * The log positions of consecutive proposals from a `forward` request, or the reason why they were

@@ -3,7 +3,7 @@
 // Method: send random messages, both plausible and implausible, to one core in every role and to a
 // three-member cluster whose real messages are delayed, duplicated and dropped. Feed random bytes
 // to every decoder.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ByteReader, ByteWriter } from '../src/codec/bytes.ts'
 import {
@@ -197,7 +197,7 @@ function passes({ raft }: Member, m: Message): boolean {
 t.test('a core survives random messages, and its invariants hold', async t => {
   const anything = messages(fc.integer({ min: 1, max: 9 }), true)
   let heard = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.boolean(),
       fc.array(fc.oneof(ownDeed, anything), { minLength: 20, maxLength: 60 }),
@@ -237,7 +237,7 @@ t.test(
       },
     )
     let leaders = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.boolean(), steps, (preVote, script) => {
         const { cluster: c, run } = three(preVote)
         for (const made of script) {
@@ -266,7 +266,7 @@ t.test('non-members cannot elect a leader', async t => {
     maxLength: 150,
   })
   let candidates = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), steps, (preVote, script) => {
       const { cluster: c, run } = three(preVote)
       run('block from=1,2,3')
@@ -331,7 +331,7 @@ t.test(
     )
     for (const [name, again] of Object.entries(codecs)) {
       let decoded = 0
-      fc.assert(
+      await fc.assert(
         fc.property(input, bytes => {
           try {
             const out = again(new Uint8Array(bytes))

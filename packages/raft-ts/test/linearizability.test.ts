@@ -2,7 +2,7 @@
 // Method: check small hand-written histories, pairing each violation with a valid history. Check
 // random runs of a real register, both unchanged and with one wrong result. Compare small histories
 // with a brute-force search.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Operation, type Value, checkRegister, checkRegisters } from '../src/testing.ts'
 
@@ -151,11 +151,13 @@ function record(random: () => number, count: number, clients: number): Operation
     })
 }
 
-const chance = fc.infiniteStream(fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }))
+const chance = fc.iterator(fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }), {
+  minLength: Infinity,
+})
 const drawFrom = (stream: Iterator<number>) => (): number => stream.next().value as number
 
 t.test('every history of a real register is accepted', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       chance,
       fc.integer({ min: 1, max: 120 }),
@@ -188,7 +190,7 @@ t.test('small histories have the same result as trying every order', async t => 
     tookMs: fc.option(fc.integer({ min: 1, max: 6 }), { nil: undefined, freq: 8 }),
   })
   const verdicts = new Map<boolean, number>()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 6 }), drawn => {
       const history = drawn
         .map(({ kind, value, invokedMs, tookMs }, client) => ({

@@ -11,7 +11,7 @@ t.test('the three-node example runs as printed', async t => {
   t.ok(code.split('\n').filter(line => line.trim() !== '').length <= 40, 'readable at a glance')
   const dir = t.testdir({ 'example.mts': code, data: {} })
   const run = async (): Promise<string> => {
-    const args = ['--import=tsx', '--conditions=development', `${dir}/example.mts`, `${dir}/data`]
+    const args = ['--conditions=development', `${dir}/example.mts`, `${dir}/data`]
     return (await promisify(execFile)(process.execPath, args, { timeout: 300_000 })).stdout
   }
   t.match(await run(), /be: entry 8, seen 2 times\n\{ to: 2, be: 2, or: 1, not: 1 \}\n$/)

@@ -3,7 +3,7 @@
 // Method: encrypt random plaintexts, flip every byte, and rotate keys.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { aesSealer, keyIdOf, pruned, rotated } from '../src/storage.ts'
 
@@ -12,8 +12,8 @@ const systemRandom = { bytes: randomBytes }
 const key = systemRandom.bytes(32)
 const sealer = aesSealer(key, systemRandom)
 
-t.test('encrypted data can be decrypted', t => {
-  fc.assert(
+t.test('encrypted data can be decrypted', async t => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), plain => {
       const sealed = sealer.seal(plain)
       return Buffer.from(sealer.open(sealed)).equals(plain) && sealed.length === plain.length + 33
@@ -68,15 +68,18 @@ t.test('nonces are unique, even across sealers with the same key', t => {
   t.end()
 })
 
-t.test('data encrypted in pieces can be decrypted in one call and contains no plaintext', t => {
-  fc.assert(
-    fc.property(fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 6 }), parts => {
-      const sealing = sealer.sealing()
-      const pieces = parts.map(part => sealing.update(part))
-      const sealed = Buffer.concat([sealing.head, ...pieces, sealing.end()])
-      assert.equal(sealer.keyOf(sealing.head), keyIdOf(key))
-      return Buffer.from(sealer.open(sealed)).equals(Buffer.concat(parts))
-    }),
-  )
-  t.end()
-})
+t.test(
+  'data encrypted in pieces can be decrypted in one call and contains no plaintext',
+  async t => {
+    await fc.assert(
+      fc.property(fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 6 }), parts => {
+        const sealing = sealer.sealing()
+        const pieces = parts.map(part => sealing.update(part))
+        const sealed = Buffer.concat([sealing.head, ...pieces, sealing.end()])
+        assert.equal(sealer.keyOf(sealing.head), keyIdOf(key))
+        return Buffer.from(sealer.open(sealed)).equals(Buffer.concat(parts))
+      }),
+    )
+    t.end()
+  },
+)

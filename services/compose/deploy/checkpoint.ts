@@ -57,7 +57,7 @@ async function untilFinished(
   { clock, signal }: CheckpointWait,
 ): Promise<Checkpoint | undefined> {
   const cancelled = (): StatusError => new StatusError('Cancelled', 'the checkpoint was cancelled')
-  for (let respondedMs = clock.monotonic(); ; ) {
+  for (let respondedMs = clock.monotonic(); ;) {
     try {
       const listing = control.listCheckpoints({ name, waitForId: id })
       const { checkpoints } = await abortable(listing, signal, cancelled)

@@ -67,7 +67,7 @@ export function parseDotEnv(
     return new ParseError(line, `line ${line}: ${quotesInput ? withInput : problem}`)
   }
   for (;;) {
-    for (BLANK.lastIndex = at; BLANK.test(text); ) at = BLANK.lastIndex
+    for (BLANK.lastIndex = at; BLANK.test(text);) at = BLANK.lastIndex
     if (at >= text.length) return { values, unset: [...unset] }
     if (++count > COMPOSE_LIMITS.variables.most) throw new Error(limitExceededMessage('variables'))
     KEY.lastIndex = at
@@ -134,8 +134,8 @@ export function withoutVariables(text: string, names: readonly string[]): string
 /** Returns the position of each variable in a valid env file, including its line break. */
 function entriesOf(text: string): readonly { name: string; start: number; end: number }[] {
   const entries = []
-  for (let start = 0; ; ) {
-    for (BLANK.lastIndex = start; BLANK.test(text); ) start = BLANK.lastIndex
+  for (let start = 0; ;) {
+    for (BLANK.lastIndex = start; BLANK.test(text);) start = BLANK.lastIndex
     KEY.lastIndex = start
     const [head, name = ''] = KEY.exec(text) ?? []
     if (head === undefined) return entries

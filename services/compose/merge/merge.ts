@@ -1,7 +1,6 @@
 // Merges one compose file on top of another, following the "Merge" section of the Compose spec as
 // implemented in compose-go (override/merge.go, override/uncity.go). Maps are merged, lists are
 // appended, and list items with the same key are replaced.
-import { groupBy } from '../../../runtime/collections.ts'
 import { containerPath } from '../reader/path.ts'
 import {
   type ComposeMapEntry,
@@ -107,7 +106,7 @@ const RULES: readonly (readonly [string, Rule])[] = [
 ]
 const SPLIT = RULES.map(([path, rule]) => [path.split('.'), rule] as const)
 /** Merge rules, indexed by the last segment of their path. */
-const BY_KEY = groupBy(SPLIT, ([path]) => path.at(-1))
+const BY_KEY = Map.groupBy(SPLIT, ([path]) => path.at(-1))
 
 /**
  * Merges one value over another. Neither may contain tags (see merge-tags.ts). Every node retains

@@ -22,8 +22,7 @@ const VERBATIM_REMEDY = '; to use it as it is, add "x-skein: { decrypt: false }"
 
 /** An option of `docker build --secret`, or a value that Docker cannot read itself. */
 export type BuildSecretSource =
-  | { readonly option: string }
-  | { readonly variable: string; readonly value: string }
+  { readonly option: string } | { readonly variable: string; readonly value: string }
 
 /** Returns undefined if the secret has neither a file nor a variable. */
 export function buildSecretSource(

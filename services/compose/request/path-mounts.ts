@@ -1,6 +1,5 @@
 // Groups a stack's bind mounts by relative path.
 import { type MountInit, MountType, type ServiceSpecInit } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { mountsOf, type Stack } from '../stack.ts'
 
 export interface ServiceBind {
@@ -31,7 +30,7 @@ export function bindsOf({ services }: Stack): readonly ServiceBind[] {
 /** Returns the stack's relative paths, in the order of their first mounts. */
 export function pathMountsOf(stack: Stack): readonly PathMounts[] {
   const all = bindsOf(stack)
-  return [...groupBy(stack.hostPaths, ({ name }) => name)].map(([name, uses]) => {
+  return [...Map.groupBy(stack.hostPaths, ({ name }) => name)].map(([name, uses]) => {
     const source = uses[0]?.source ?? ''
     const mounted = new Set(uses.map(({ service, target }) => `${service} ${target}`))
     const binds = all.filter(

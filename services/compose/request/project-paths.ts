@@ -1,7 +1,6 @@
 // Relative paths in a compose file refer to files on the client. The managers decide where each
 // path is stored in the cluster (manager/workloads/stack/paths), and this module rewrites the
 // mounts accordingly.
-import { groupBy } from '../../../runtime/collections.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   type MountInit,
@@ -28,7 +27,7 @@ export function projectPaths(
   const mounts = new Map(
     [...services.values()].map(spec => [spec.annotations?.name, mountsOf(spec)]),
   )
-  const byName = groupBy(hostPaths, ({ name }) => name)
+  const byName = Map.groupBy(hostPaths, ({ name }) => name)
   return [...byName].map(([name, uses]) => {
     const source = uses[0]?.source ?? ''
     const found = findPath?.(source)

@@ -28,7 +28,7 @@ export interface StandaloneProject {
 
 /** Makes Compose reject the file, instead of using the placeholder as a password. */
 export const HIDDEN_VARIABLE = '${SKEIN_HIDDEN_VALUE:?replace this with the real value}'
-const HIDDEN_VALUE = new RegExp(`(?<=[= "])${HIDDEN.replaceAll(/[()]/g, '\\$&')}(?="?$)`, 'gm')
+const HIDDEN_VALUE = new RegExp(`(?<=[= "])${RegExp.escape(HIDDEN)}(?="?$)`, 'gm')
 
 /** @param givenNodeId defaults to the node that has most of the data */
 export function standaloneProject(snapshot: StackSnapshot, givenNodeId = ''): StandaloneProject {

@@ -2,7 +2,6 @@
 import { make } from '../../../proto/codec.ts'
 import { PathMatch, RouteTls, v1, type WebRoute } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { ANY_HOST, routeId } from '../identity.ts'
 import { STICKY_COOKIE } from '../normalize.ts'
@@ -68,7 +67,7 @@ export function traefikRoutes(labels: Readonly<Record<string, string>>): Derived
       }
     })
   })
-  const byId = groupBy(candidates, ({ route }) => routeId(route))
+  const byId = Map.groupBy(candidates, ({ route }) => routeId(route))
   return { routes: withoutShadowed([...byId.values()].flatMap(merged)), warnings: [...warnings] }
 }
 

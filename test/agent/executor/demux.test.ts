@@ -104,7 +104,7 @@ t.test('produces the same lines however the stream is chunked', async () => {
     text: fc.string({ maxLength: 60 }).filter(text => !/[\r\n]/.test(text)),
   })
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(line, { maxLength: 20 }),
       SIZES,
       fc.boolean(),

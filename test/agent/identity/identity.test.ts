@@ -3,7 +3,7 @@
 // Method: issue identities with a real CA and store them in an in-memory filesystem. Test renewal
 // as a pure function of time, with random certificates.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   createKey,
   identityFrom,
@@ -67,7 +67,7 @@ t.test('renewal is due after 50 to 60% of the validity period', async t => {
     validityMs: fc.integer({ min: 3_600_000, max: 1e10 }),
     jitter: fc.double({ min: 0, max: 0.999, noNaN: true }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(span, ({ notBeforeMs, validityMs, jitter }) => {
       const certificate = {
         notBeforeMs,

@@ -4,7 +4,7 @@
 // three networks, one of which is the ingress network.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { EndpointState, type NetworkTable } from '../../../proto/index.ts'
 import { newPrivateKey, publicKeyOf } from '../../../agent/network/wireguard/key.ts'
 import type { NetworkState } from '../../../agent/network/types.ts'
@@ -95,7 +95,7 @@ t.test(
   'several small changes produce the same kernel state as one large change, without reading the kernel in between',
   async () => {
     await fc.assert(
-      fc.asyncProperty(places, places, places, async (first, second, last) => {
+      fc.property(places, places, places, async (first, second, last) => {
         const [amended, whole] = [await settled(first, second, last), await settled(last)]
         assert.deepEqual(kernelOf(amended), kernelOf(whole))
         assert.deepEqual(amended.networks.applied(), { revision: 3, problems: [] })

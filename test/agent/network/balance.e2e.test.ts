@@ -2,7 +2,7 @@
 // Method: check fixed and random tables with the real nft in a separate network namespace.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   EndpointState,
   PortProtocol,
@@ -51,5 +51,5 @@ t.test('nft accepts every table', async t => {
     t.equal(status, 0, String(stderr).slice(0, 400))
   }
   check([vipTable, ingressTable])
-  for (const sample of fc.sample(states, { numRuns: 15, seed: 4790 })) check(sample)
+  for (const sample of await fc.sample(states, { numRuns: 15, seed: 4790 })) check(sample)
 })

@@ -3,7 +3,7 @@
 // Method: put a model kernel into random states, using random tables and changes made by other
 // programs.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { applyKernel, batchFailures, readKernel } from '../../../agent/network/kernel/apply.ts'
 import { changeCount, diffKernel } from '../../../agent/network/kernel/diff.ts'
 import { planNetworks, type NetworkPlan } from '../../../agent/network/plan/plan.ts'
@@ -129,7 +129,7 @@ function batch(kernel: KernelModel, tool: string, lines: readonly string[]): Pro
 
 t.test('every state converges to the tables, and then does not change', async t => {
   await fc.assert(
-    fc.asyncProperty(tables, tables, externalChanges, async (before, after, acts) => {
+    fc.property(tables, tables, externalChanges, async (before, after, acts) => {
       const kernel = new KernelModel()
       await converge(kernel, plans(before))
       for (const act of acts) await act(kernel, plans(before))
@@ -143,7 +143,7 @@ t.test('every state converges to the tables, and then does not change', async t 
 
 t.test('an empty kernel converges in one round without failures', async t => {
   await fc.assert(
-    fc.asyncProperty(tables, async wanted => {
+    fc.property(tables, async wanted => {
       const kernel = new KernelModel()
       const networks = plans(wanted)
       const failures = await applyKernel(

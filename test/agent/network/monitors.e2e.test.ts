@@ -10,7 +10,7 @@ import { waitFor } from '../../lab/wait.ts'
 const WORKER = fileURLToPath(new URL('./monitors-worker.ts', import.meta.url))
 
 t.test('notices every fault, and leaves no monitor behind', async t => {
-  const node = [process.execPath, '--import=tsx', '--conditions=development']
+  const node = [process.execPath, '--conditions=development']
   const { stdout, stderr } = spawnSync('unshare', ['-n', ...node, WORKER], { encoding: 'utf8' })
   t.equal(stderr, '')
   const { missed, pids } = JSON.parse(stdout) as { missed: string[]; pids: number[] }

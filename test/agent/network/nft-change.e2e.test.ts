@@ -2,7 +2,7 @@
 // Method: apply random changes with the real nft in a separate network namespace.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { changeOf } from '../../../agent/network/nft/change.ts'
 import { matchesApplied, parseListing } from '../../../agent/network/nft/listing.ts'
 import { tableText } from '../../../agent/network/nft/text.ts'
@@ -18,7 +18,10 @@ function nft(...inputs: readonly string[]): string {
 }
 
 t.test('the kernel accepts the changes and prints them as expected', async t => {
-  for (const [first, second] of fc.sample(fc.tuple(places, places), { numRuns: 8, seed: 4791 })) {
+  for (const [first, second] of await fc.sample(fc.tuple(places, places), {
+    numRuns: 8,
+    seed: 4791,
+  })) {
     const [before, after] = [tableOf(first), tableOf(second)]
     const change = changeOf(before, after)
     const read = parseListing(nft(tableText(before)))

@@ -3,7 +3,7 @@
 // Method: add, remove and change random tasks on two networks, using a model of nft.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { changeOf } from '../../../agent/network/nft/change.ts'
 import { matchesApplied, parseListing } from '../../../agent/network/nft/listing.ts'
 import { tableText } from '../../../agent/network/nft/text.ts'
@@ -16,7 +16,7 @@ t.test('incremental changes and a full load produce the same table', async () =>
       .split(/[\n,{}]/)
       .map(each => each.trim())
       .sort()
-  fc.assert(
+  await fc.assert(
     fc.property(places, places, (first, second) => {
       const [before, after] = [tableOf(first), tableOf(second)]
       const [pieces, whole] = [new NftModel(), new NftModel()]

@@ -9,7 +9,7 @@ const WORKER = fileURLToPath(new URL('./standing-worker.ts', import.meta.url))
 
 t.test('runs batches and transactions, and continues after a rejected command', async t => {
   // The tests may run as bundles, but this file is not bundled.
-  const node = [process.execPath, '--import=tsx', '--conditions=development']
+  const node = [process.execPath, '--conditions=development']
   const argv = ['-n', ...node, WORKER]
   const { stdout, stderr } = spawnSync('unshare', argv, { encoding: 'utf8' })
   t.equal(stderr, '')

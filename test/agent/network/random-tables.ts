@@ -1,5 +1,5 @@
 // Generates nftables tables for random tasks on two networks.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { NftTable } from '../../../agent/network/nft/text.ts'
 import { nftTables } from '../../../agent/network/nft/tables.ts'
 import { planNetworks } from '../../../agent/network/plan/plan.ts'

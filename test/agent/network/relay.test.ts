@@ -36,7 +36,9 @@ t.test(
   async t => {
     const server = await task(t, '127.0.0.2', 0, socket => {
       const heard: Buffer[] = []
-      socket.on('data', data => heard.push(data)).on('end', () => socket.end(Buffer.concat(heard)))
+      socket
+        .on('data', (data: Buffer) => heard.push(data))
+        .on('end', () => socket.end(Buffer.concat(heard)))
     })
     const { ask, to, port } = await published(t, portOf(server))
     await to('127.0.0.2')

@@ -4,7 +4,7 @@
 // published and plain services.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { changeOf } from '../../../agent/network/nft/change.ts'
 import { nftTables } from '../../../agent/network/nft/tables.ts'
 import { planChanges } from '../../../agent/network/kernel/plan-change.ts'
@@ -73,7 +73,7 @@ function commandsOf(before: DataPlanePlan, after: DataPlanePlan): unknown {
 }
 
 t.test('a partial plan gives the same commands as a complete one', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(rows, rows, fc.nat(12), (first, other, kept) => {
       const second = [...first.slice(0, kept), ...other.slice(kept)]
       const [before, after] = [aState(tablesOf(first)), aState(tablesOf(second), 2)]

@@ -1,7 +1,7 @@
 // Goal: the effective tables do not depend on the tables that came before them.
 // Method: apply random edits to a table, and compare each version with a computation from scratch.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { EffectiveTables, effectiveEndpoints } from '../../../agent/reachability/effective.ts'
 import type { ReachSnapshot } from '../../../agent/reachability/types.ts'
@@ -32,5 +32,5 @@ t.test('unverified endpoints are found after any sequence of changes', async t =
       assert.deepEqual(networks.get('back')?.endpoints, effectiveEndpoints(table, REACH))
     }
   })
-  t.doesNotThrow(() => fc.assert(property))
+  await t.resolves(fc.assert(property))
 })

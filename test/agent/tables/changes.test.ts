@@ -3,7 +3,7 @@
 // Method: send random edits both as incremental changes and as a complete set.
 import assert from 'node:assert'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { rowChanges } from '../../../agent/tables/changes.ts'
 import { NO_TABLES, applyNetworks } from '../../../agent/tables/tables.ts'
 import { make } from '../../../proto/codec.ts'
@@ -53,7 +53,7 @@ t.test(
       const again = applyNetworks(after, complete(structuredClone(wanted)))
       assert.equal(again, rowsOf(after).length === 0 ? again : after)
     })
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
     t.pass('500 tables')
   },
 )

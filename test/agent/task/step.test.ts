@@ -278,7 +278,7 @@ const observation = fc.record({
 
 t.test('the state never goes back, whatever is observed', async () => {
   const states = Object.values(TaskState).filter(state => typeof state === 'number') as TaskState[]
-  fc.assert(
+  await fc.assert(
     fc.property(
       observation,
       fc.constantFrom(...states),
@@ -330,7 +330,7 @@ t.test('every task ends in a final state', async () => {
     TaskState.SHUTDOWN,
     TaskState.REMOVE,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record({ seen: observation, desired, dies: fc.boolean() }), seed => {
       const states = live(seed)
       const last = states.at(-1) ?? TaskState.NEW

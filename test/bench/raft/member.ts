@@ -2,7 +2,7 @@
 // unencrypted log, the managers' gRPC transport with mutual TLS, a state machine that only counts
 // entries, and a KV.Put method like etcd's.
 import * as grpc from '@grpc/grpc-js'
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
+import { type ELDHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 import { Registry } from 'prom-client'
 import { type Member, RaftNode } from 'raft-ts'
 import { type RaftFs, nodeFs, aesSealer } from 'raft-ts/storage'
@@ -53,7 +53,7 @@ export interface DrivenHere extends Driven {
 /** Matches the default in etcd 3.4. */
 const SNAPSHOT_ENTRIES = 100_000
 
-let delay: IntervalHistogram | undefined
+let delay: ELDHistogram | undefined
 
 const counts = { records: 0, syncs: 0, applied: 0 }
 let identity: Identity

@@ -151,7 +151,6 @@ t.test('relays raw bytes after an upgrade, and each direction closes independent
   const { calls, server } = await rig(t, () => undefined)
   server.on('upgrade', (request, socket: Socket, head: Buffer) => {
     socket.write('HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\nhello ')
-    // Node 26 and later parse the body. Earlier versions pass it in `head`.
     const got: Buffer[] = [head]
     request.on('data', (chunk: Buffer) => got.push(chunk))
     socket.on('data', (chunk: Buffer) => got.push(chunk))

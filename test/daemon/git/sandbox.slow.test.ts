@@ -43,7 +43,7 @@ t.test('a sandbox ends with its program, and with the process that started it', 
   const script = `import('./daemon/git/sandbox.ts').then(({ runSandboxed }) => runSandboxed(
     { clock: { after: () => () => {} }, limits: ${JSON.stringify(GIT_LIMITS)} },
     { ...${JSON.stringify(spec)}, onLine: console.log }))`
-  const parent = spawn(process.execPath, ['--import=tsx', '--conditions=development', '-e', script])
+  const parent = spawn(process.execPath, ['--conditions=development', '-e', script])
   await once(parent.stdout, 'data')
   t.throws(() => execFileSync('flock', ['-n', source, 'true']))
   parent.kill('SIGKILL')

@@ -50,7 +50,7 @@ async function requestAfter(t: Test, steps: string): Promise<string | undefined>
       watchdog.arm({ containerIds: ['not-an-id', '${ID}'], stopInMs })
     console.log('started')
     ${steps}`
-  const flags = ['--import=tsx', '--conditions=development', '--input-type=module']
+  const flags = ['--conditions=development', '--input-type=module']
   const daemon = spawn(process.execPath, [...flags, '-e', program])
   t.teardown(() => {
     rmSync(runDir, { recursive: true })

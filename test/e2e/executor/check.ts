@@ -2,7 +2,7 @@
 // errors, container adoption, secrets and logs.
 // Method: run a worker with the executor against the engine at DOCKER_HOST or /run/docker.sock,
 // which must have the lab's images.
-// Run inside a lab host: npm run lab -- exec h1 node --import=tsx --conditions=development
+// Run inside a lab host: npm run lab -- exec h1 node --conditions=development
 // test/e2e/executor/check.ts
 import './lifecycle.ts'
 import './host.ts'

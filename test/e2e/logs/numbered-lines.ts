@@ -3,7 +3,6 @@ import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
-import { groupBy } from '../../../runtime/collections.ts'
 import type { Host } from '../../lab/lab.ts'
 import { type Cluster, until } from '../../support/cluster.ts'
 
@@ -48,7 +47,7 @@ export async function keepsEveryLine(
     const lines = (await skein('logs', '-t', '--strict', 'count')).split('\n')
     const times = lines.map(line => line.split(' ')[0] ?? '')
     t.strictSame(times, times.toSorted(), `${when}: in time order`)
-    const tasks = groupBy(lines, line => /^\S+ (count\.\d\.\w+@h\d) /.exec(line)?.[1])
+    const tasks = Map.groupBy(lines, line => /^\S+ (count\.\d\.\w+@h\d) /.exec(line)?.[1])
     t.equal(tasks.size, replicas * (updates + 1), `${when}: every task`)
     for (const own of tasks.values()) {
       const numbered = own.slice(1).map((_, at) => `line ${at + 1}`)

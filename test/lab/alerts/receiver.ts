@@ -41,7 +41,7 @@ interface OutputLine {
 
 /** Resolves once the servers listen. The caller must stop them. */
 export async function startReceiver(host: Host): Promise<Receiver> {
-  const node = [process.execPath, '--import', 'tsx', '--conditions=development']
+  const node = [process.execPath, '--conditions=development']
   const main = join(import.meta.dirname, 'receiver-main.ts')
   const program = startProgram(host.command([...node, main, host.address]), {})
   const lines = (): readonly OutputLine[] =>

@@ -2,7 +2,7 @@
 // reused last, and allocation errors are clear.
 // Method: compare the pool with a model using random operation sequences, and call
 // allocateNetworks() and allocateTask() on an in-memory store.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { AddressPool } from '../../../manager/allocator/ipam.ts'
@@ -22,7 +22,7 @@ t.test(
       act: fc.constantFrom('take', 'take', 'fix', 'release', 'undo'),
       which: fc.nat(15),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), steps => {
         const pool = new Ipv6Pool(small)
         const held = new Map<string, string>()

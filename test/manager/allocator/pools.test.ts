@@ -2,7 +2,7 @@
 // an exhausted pool is reported clearly.
 // Method: test the pools in isolation, using random operation sequences for the address pool.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { AddressPool } from '../../../manager/allocator/ipam.ts'
 import { type UnavailablePorts, resolvePorts } from '../../../manager/allocator/ports.ts'
 import { collision, findFreeSubnet, takenByRoute } from '../../../manager/allocator/subnet.ts'
@@ -16,8 +16,8 @@ import { aNetwork } from '../world.ts'
 
 const task = (id: string, group = id): AddressHolder => ({ id, group, name: `task ${id}` })
 
-t.test('never assigns an address twice, for any sequence of allocations and releases', t => {
-  fc.assert(
+t.test('never assigns an address twice, for any sequence of allocations and releases', async t => {
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ take: fc.boolean(), gateway: fc.boolean(), which: fc.nat(30) }), {
         maxLength: 80,

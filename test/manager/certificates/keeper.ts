@@ -54,7 +54,7 @@ export class KeeperBench {
 
   /** Advances the clock until `find` returns a value. Keys are generated in real time. */
   async until<T>(find: () => T | false | undefined): Promise<T> {
-    for (const deadlineMs = Date.now() + 60_000; Date.now() < deadlineMs; ) {
+    for (const deadlineMs = Date.now() + 60_000; Date.now() < deadlineMs;) {
       const found = find()
       if (found) return found
       this.clock.advance(1_000)

@@ -1,7 +1,7 @@
 // Goal: a message names the cluster, the object, the cause and the next command, and fits every
 // service's limit whatever it contains.
 // Method: examples, and a property over arbitrary text.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { messageText, renderMessage } from '../../../services/alerts/message.ts'
 import { aNotification, anItem } from './notifications.ts'
@@ -56,5 +56,5 @@ t.test('any message has an item, whole characters and less than 1,900 bytes', as
     const isBroken = /\p{Cs}|&(?!amp;)/u.test(whole)
     return Buffer.byteLength(whole) < 1_900 && whole.includes('CRITICAL') && !isBroken
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 60 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 60 }))
 })

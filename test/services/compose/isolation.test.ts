@@ -1,7 +1,7 @@
 // Goal: host-related settings in a compose file reach the spec with the same meaning as in docker
 // compose, and a broken file produces exactly one error.
 // Method: validate one key per case, then parse files with randomly modified lines.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { StatusError } from '../../../runtime/errors.ts'
 import { parseCompose } from '../../../services/compose/parse.ts'
@@ -161,7 +161,7 @@ t.test(
   'a randomly corrupted file yields either a stack or one error with its position',
   async t => {
     let refused = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 3 }), changes => {
         const lines: string[] = [...GOOD]
         for (const { line, how, at, text } of changes) {

@@ -1,6 +1,6 @@
 // Goal: variables and command lines in compose files are parsed as a shell would parse them.
 // Method: check a table of inputs and results.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { commandLine } from '../../../services/compose/service/command-line.ts'
 import { interpolate } from '../../../services/compose/file/interpolate.ts'
@@ -24,7 +24,7 @@ t.test('variables', async t => {
     t.equal(interpolate(text, env).text, text, 'the text is unchanged, as with docker compose')
   for (const text of ['${', '${A', '${1}', '${A!b}', '${B:?}', '${B?no}'])
     t.throws(() => interpolate(text, env), text)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), text => interpolate(text.replaceAll('$', '$$$$'), {}).text === text),
   )
 })

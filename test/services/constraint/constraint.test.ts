@@ -1,7 +1,7 @@
 // Goal: constraints use Swarm's syntax and matching rules.
 // Method: match a table of constraints against one node, check as a property that `!=` is always
 // the opposite of `==`, and compare exact error messages.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { NodeRole, v1 } from '../../../proto/index.ts'
@@ -55,7 +55,7 @@ t.test('a node without a description has empty values', async t => {
 })
 
 t.test('!= is always the opposite of ==', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom('node.id', 'node.hostname', 'node.labels.rack', 'engine.labels.x'),
       fc.stringMatching(/^[a-z0-9]{1,8}$/),

@@ -131,7 +131,7 @@ t.test('rejects a value of the wrong type and reports the field', async t => {
     [{ Image: 'x', Labels: { a: 1 } }, 'a: must be a string'],
   ]
   for (const [body, message] of bad)
-    t.throws(() => readRun(body), new RegExp(message.replace(/[[\].]/g, '\\$&')))
+    t.throws(() => readRun(body), new RegExp(RegExp.escape(message)))
 })
 
 t.test('converts node requirements to constraints', async t => {

@@ -4,7 +4,7 @@
 // as the Go client would (dropping unknown fields).
 import assert from 'node:assert/strict'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { make } from '../../../proto/codec.ts'
 import { MountType, type ServiceSpec, type ServiceSpecInit, v1 } from '../../../proto/index.ts'
 import { readServiceSpec } from '../../../services/docker/swarm/read-service.ts'
@@ -298,7 +298,7 @@ const written = (given: ServiceSpec): unknown =>
   JSON.parse(JSON.stringify(serviceSpecObject(given))) as unknown
 
 t.test('a spec comes back unchanged from every client', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(spec, given => {
       assert.deepEqual(readServiceSpec(written(given), given), given)
       assert.deepEqual(readServiceSpec(throughGo(written(given)), given), given)
@@ -309,7 +309,7 @@ t.test('a spec comes back unchanged from every client', async t => {
 })
 
 t.test('a change through Go’s types keeps the fields that Go does not know', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(spec, word, (given, image) => {
       const body = throughGo(written(given)) as { TaskTemplate: { ContainerSpec: object } }
       Object.assign(body.TaskTemplate.ContainerSpec, { Image: `other-${image}` })
@@ -337,7 +337,7 @@ t.test('a change through Go’s types keeps the fields that Go does not know', a
 })
 
 t.test('a spec from another cluster is created from its JSON', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(spec, given => {
       assert.deepEqual(written(readServiceSpec(written(given), null)), written(given))
     }),

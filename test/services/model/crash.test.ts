@@ -2,7 +2,7 @@
 // crash loop is reported.
 // Method: check the delays with examples and properties, and check the description of one crash
 // loop.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { make, type InitOf } from '../../../proto/codec.ts'
 import { type Task, TaskState, v1 } from '../../../proto/index.ts'
@@ -42,7 +42,7 @@ t.test('the first restart uses the policy’s delay, and later restarts back off
 t.test(
   'a delay is at least nine tenths of the requested one, never above the limit, and varies with the seed',
   async t => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(600_000), fc.nat(2_000), fc.string(), (delayMs, crashes, seed) => {
         const policy = { delayMs, maxAttempts: 0 }
         const waitMs = restartDelayMs(policy, crashes, seed)

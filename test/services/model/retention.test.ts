@@ -1,6 +1,6 @@
 // Goal: retention keeps what its rules promise, and never expires the backups of other data.
 // Method: apply the rules to lists of times, once or after each backup of a schedule.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { HELD_RETENTION } from '../../../manager/data/volumes/backup/retention.ts'
 import {
@@ -70,5 +70,5 @@ t.test('a partial copy keeps other data, and all that the full history would kee
     const needed = [...retainedBackups(all, scope), ...all.filter(({ dataId }) => dataId !== 'new')]
     return needed.every(each => !each.isCopied || kept.includes(each))
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })

@@ -3,7 +3,7 @@
 // Method: apply the same random changes to a list of hundreds of endpoints and to a plain map, and
 // compare the results.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { type EndpointEntry, v1 } from '../../../proto/index.ts'
@@ -54,7 +54,7 @@ t.test('a list follows edits as a map does', async t => {
       assert.ok(list.every(entry => endpointOf(list, entry.taskId) === plain.get(entry.taskId)))
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
   t.pass('100 histories')
 })
 

@@ -1,7 +1,7 @@
 // Goal: IPv4 arithmetic is exact and parsing is strict.
 // Method: check round trips and set-theoretic properties on random addresses and subnets, and check
 // tables of invalid strings.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   cidrOf,
@@ -18,13 +18,13 @@ const address = fc.integer({ min: 0, max: 0xffffffff })
 const subnet = fc.tuple(address, fc.integer({ min: 0, max: 32 })).map(([a, p]) => cidrOf(a, p))
 
 t.test('addresses survive the round trip', async t => {
-  fc.assert(fc.property(address, value => ipToNumber(numberToIp(value)) === value))
+  await fc.assert(fc.property(address, value => ipToNumber(numberToIp(value)) === value))
   t.equal(ipToNumber('10.0.0.1'), 167772161)
   t.equal(numberToIp(0xffffffff), '255.255.255.255')
 })
 
 t.test('subnets survive the round trip', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(subnet, cidr => formatCidr(parseCidr(formatCidr(cidr))) === formatCidr(cidr)),
   )
   t.same(parseCidr('172.38.7.9/16'), {
@@ -40,7 +40,7 @@ t.test('subnets survive the round trip', async t => {
 })
 
 t.test('two subnets overlap exactly when one contains the other', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(subnet, subnet, (a, b) => {
       const nested = contains(a, b.base) || contains(b, a.base)
       return overlaps(a, b) === nested && overlaps(b, a) === nested

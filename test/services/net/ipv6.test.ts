@@ -1,7 +1,7 @@
 // Goal: IPv6 arithmetic is exact, every address has one canonical form, and parsing is strict.
 // Method: check round trips and set-theoretic properties on random addresses and subnets, using
 // Node's parser as a reference. Also check tables of invalid strings.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { isIPv6, SocketAddress } from 'node:net'
 import t from 'tap'
 import {
@@ -26,7 +26,7 @@ const address = fc
 const subnet = fc.tuple(address, fc.integer({ min: 0, max: 128 })).map(([a, p]) => ipv6CidrOf(a, p))
 
 t.test('addresses survive the round trip, in the canonical form', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(address, value => {
       const text = numberToIpv6(value)
       // Node formats these addresses with a dotted IPv4 suffix.
@@ -50,7 +50,7 @@ t.test('addresses survive the round trip, in the canonical form', async t => {
 })
 
 t.test('subnets survive the round trip, and overlap when one contains the other', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(subnet, subnet, (a, b) => {
       const nested = containsIpv6(a, b.base) || containsIpv6(b, a.base)
       const text = formatIpv6Cidr(a)

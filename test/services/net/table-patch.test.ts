@@ -3,7 +3,7 @@
 // Method: encode and apply patches between random pairs of tables, and measure them for one large
 // service.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { codec, make } from '../../../proto/codec.ts'
 import { EndpointState, type NetworkTable, v1 } from '../../../proto/index.ts'
@@ -76,7 +76,7 @@ t.test('a patch gives exactly the later table', async t => {
     for (const [old, now] of tasks)
       if (old && old === now) assert.ok(result.endpoints.includes(old))
   })
-  fc.assert(property, { numRuns: 2_000 })
+  await fc.assert(property, { numRuns: 2_000 })
   t.pass('2,000 pairs of tables')
 })
 

@@ -1,7 +1,7 @@
 // Goal: resource amounts are parsed as in Docker, and reservations are summed correctly.
 // Method: check tables of Docker's own test cases, and check algebraic properties on random
 // resources.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { claimGeneric } from '../../../services/resource/generic.ts'
 import {
@@ -67,7 +67,7 @@ t.test('durations are Go durations', async t => {
   for (const [text, ms] of Object.entries(table)) t.equal(parseDurationMs(text), ms, text)
   for (const text of ['', '10', 's', '1d', '1 s', '10ns', '1m30'])
     t.throws(() => parseDurationMs(text), { code: 'InvalidArgument' }, text)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: -1e12, max: 1e12 }),
       ms => parseDurationMs(formatDuration(ms)) === ms,
@@ -85,7 +85,7 @@ const resources = fc.record({
 })
 
 t.test('added resources can be subtracted again, with the original result', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(resources, resources, (a, b) => {
       const sum = addResources(a, b)
       const left = subtractResources(sum, b)

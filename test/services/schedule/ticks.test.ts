@@ -3,7 +3,7 @@
 // step-by-step iteration.
 import t from 'tap'
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { checkTimes, latestTick, nextTick } from '../../../services/schedule/ticks.ts'
 
 const at = (text: string): number => Date.parse(text)
@@ -119,7 +119,7 @@ t.test('the latest tick in a span matches the last one found by iteration', asyn
     startMs: fc.integer({ min: at('2026-03-28T20:00Z'), max: at('2026-03-29T06:00Z') }),
     lengthMs: fc.integer({ min: 0, max: 120_000 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(spans, ({ cron, startMs, lengthMs }) => {
       const schedule = berlin(cron)
       let last: number | undefined

@@ -3,7 +3,7 @@
 // Method: check a table of more than a hundred invalid specs, then specs with random values in any
 // field.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createBody } from '../../../agent/executor/docker/convert.ts'
 import { make } from '../../../proto/codec.ts'
 import { MountType, type ServiceSpec, v1 } from '../../../proto/index.ts'
@@ -144,7 +144,7 @@ t.test(
     t.ok(all.length > 150, `${all.length} fields`)
     t.doesNotThrow(() => validateService(RICH))
     let refused = 0
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.constantFrom(...all), another), { minLength: 1, maxLength: 3 }),
         changes => {

@@ -1,7 +1,7 @@
 // Goal: templates produce the same output and errors as Go's text/template.
 // Method: check tables of templates and data against the output of Go and of Docker's --format
 // option.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type ExecuteOptions, execute } from '../../../services/template/evaluate.ts'
 import { parseTemplate } from '../../../services/template/parser.ts'
@@ -220,7 +220,7 @@ t.test('any input is either parsed or rejected with its position', async t => {
     'else',
     'index',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 14 }), pieces => {
       try {
         execute(parseTemplate(pieces.join('')), data)

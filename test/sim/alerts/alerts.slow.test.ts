@@ -133,7 +133,7 @@ scenario('a node that flaps for an hour sends no flood', async (t, rig) => {
   const { world, stage } = rig
   await stage.deploy('db', pinnedTo('n4'))
   await stage.settle()
-  for (const endMs = rig.nowMs + 60 * MINUTE; rig.nowMs < endMs; ) {
+  for (const endMs = rig.nowMs + 60 * MINUTE; rig.nowMs < endMs;) {
     rig.host('n4').cutPower()
     await world.run(45_000 + world.below(MINUTE))
     stage.nemesis.heal()

@@ -17,7 +17,6 @@ import {
   observedState,
   taskName,
 } from '../../../services/model/task.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 
 /**
  * How often a slot may evict while no service or node changes. It can take more than one attempt if
@@ -232,7 +231,7 @@ function fits({ description }: Node, tasks: readonly Task[]): boolean {
   const isPrepared = (task: Task): boolean =>
     task.desiredState === TaskState.READY ||
     (!isDesired(task) && observedState(task) <= TaskState.READY)
-  const slots = [...groupBy(tasks, taskName).values()]
+  const slots = [...Map.groupBy(tasks, taskName).values()]
   return (['nanoCpus', 'memoryBytes'] as const).every(kind => {
     const size = ({ spec }: Task): number => spec?.resources?.reservations?.[kind] ?? 0
     const sizeOf = (slot: readonly Task[]): number =>

@@ -104,8 +104,7 @@ async function startSidecar(lab: Lab): Promise<void> {
   }
   const logFile = join(lab.client.dir, 'sidecar.log')
   const program = join(import.meta.dirname, 'sidecar.ts')
-  const node = [process.execPath, `--import=${import.meta.resolve('tsx')}`]
-  await lab.client.spawn([...node, program, JSON.stringify(config)], {
+  await lab.client.spawn([process.execPath, program, JSON.stringify(config)], {
     logFile,
     env: { NODE_OPTIONS: '' },
   })

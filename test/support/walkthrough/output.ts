@@ -36,8 +36,10 @@ export function missingLines(shown: readonly string[], output: string): readonly
 }
 
 function isShownAs(real: string, shown: string): boolean {
-  const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
-  const pattern = stable(shown).split(OMITTED).map(literal).join('.*')
+  const pattern = stable(shown)
+    .split(OMITTED)
+    .map(part => RegExp.escape(part))
+    .join('.*')
   return new RegExp(`^${pattern}$`).test(stable(real))
 }
 

@@ -45,7 +45,7 @@ export function parseSteps(text: string): readonly WalkthroughStep[] {
 
 function commandsOf(block: readonly string[], firstLine: number): readonly CommandStep[] {
   const steps: CommandStep[] = []
-  for (let at = 0; at < block.length; ) {
+  for (let at = 0; at < block.length;) {
     const [, machine, start] = PROMPT.exec(block[at] ?? '') ?? []
     if (machine === undefined || start === undefined)
       throw new Error(`line ${firstLine + at + 1} is not a command and follows none`)

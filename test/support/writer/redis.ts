@@ -1,7 +1,6 @@
 // A Redis Cluster client that follows redirects, for commands with a reply of one line.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { groupBy } from '../../../runtime/collections.ts'
 import { type KeyStore, REQUEST_TIMEOUT_MS } from './store.ts'
 
 const REDIRECTS_MAX = 3
@@ -42,7 +41,7 @@ export function redisStore(addresses: readonly string[]): KeyStore {
     },
     async missing(keys) {
       const missing = []
-      for (const batch of groupBy(keys, tagOf).values()) {
+      for (const batch of Map.groupBy(keys, tagOf).values()) {
         if (await hasAll(batch)) continue
         for (const key of batch) if (!(await hasAll([key]))) missing.push(key)
       }

@@ -25,7 +25,7 @@ export async function startWriter(
   addresses: readonly string[],
 ): Promise<ContinuousWriter> {
   const pid = await host.docker('inspect', '--format', '{{.State.Pid}}', container)
-  const program = [process.execPath, '--import=tsx', join(import.meta.dirname, 'main.ts')]
+  const program = [process.execPath, join(import.meta.dirname, 'main.ts')]
   const [command = '', ...args] = host.command([
     'nsenter',
     '--net',

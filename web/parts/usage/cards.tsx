@@ -1,7 +1,6 @@
 // CPU, memory and network usage of tasks, a service or nodes over the last hour.
 import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import { type Node, TaskState } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { nodeName, specName } from '../../../services/model/object-names.ts'
 import { nodeNameOf, tables, tasksByService, taskTitle } from '../../live/store.ts'
@@ -93,10 +92,10 @@ function UsageCard({ title = 'Usage', query, nameOf, limit, limitName = 'limit' 
         {used ? <p class="soft">Usage is unavailable: {used}</p> : <Loading what="usage" />}
       </Section>
     )
-  const subjects = [...groupBy(used.series, nameOf)]
+  const subjects = [...Map.groupBy(used.series, nameOf)]
     .map(([name, parts]) => ({ name, series: parts.map(({ samples }) => samples) }))
     .toSorted((a, b) => naturalCompare(a.name, b.name))
-  const missing = [...groupBy([...used.errors], ([, error]) => error)].map(
+  const missing = [...Map.groupBy([...used.errors], ([, error]) => error)].map(
     ([error, nodes]) => `${nodes.map(([id]) => nodeNameOf(id) || id).join(', ')}: ${error}`,
   )
   return (

@@ -143,7 +143,7 @@ function drawingOf(
 /** The drawing is hidden from screen readers, because the text next to it has the same values. */
 function Drawing({ data, ...options }: ChartOptions & { readonly data: ChartData }) {
   const element = useRef<HTMLDivElement>(null)
-  const chart = useRef<Chart>()
+  const chart = useRef<Chart | undefined>(undefined)
   useEffect(() => {
     if (element.current) chart.current = new Chart(element.current, data, options)
     return () => chart.current?.destroy()

@@ -1,6 +1,6 @@
 // The form's controls. Each shows its own error, once the user has left it or has tried to save.
 import { Plus, X } from 'lucide-preact'
-import { type ComponentChildren, createContext, type InputHTMLAttributes } from 'preact'
+import { type ComponentChildren, createContext, type LooseInputHTMLAttributes } from 'preact'
 import { useContext, useState } from 'preact/hooks'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { Button } from '../../parts/button.tsx'
@@ -36,7 +36,9 @@ export function focusField(path: string): void {
   })
 }
 
-type FieldProps = Pick<InputHTMLAttributes, 'placeholder' | 'list' | 'inputMode' | 'readOnly'> & {
+type FieldProps = Pick<LooseInputHTMLAttributes, 'placeholder' | 'inputMode' | 'readOnly'> & {
+  /** The ID of a datalist with suggestions. */
+  readonly list?: string
   readonly path: string
   readonly label: string
   readonly value: string

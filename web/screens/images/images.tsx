@@ -1,6 +1,5 @@
 import { Disc3 } from 'lucide-preact'
 import { useState } from 'preact/hooks'
-import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { shortName } from '../../../services/spec/image.ts'
 import { apiRequest, apiResponse } from '../../live/call.ts'
@@ -61,7 +60,7 @@ function nodesText({ Nodes: names = [] }: Row): string {
 }
 
 function columns(reload: () => void): readonly Column<Row>[] {
-  const byImage = groupBy(services.value, ({ service }) =>
+  const byImage = Map.groupBy(services.value, ({ service }) =>
     shortName(service.spec?.task?.container?.image.split('@')[0] ?? ''),
   )
   const usersOf = ({ name }: Row): readonly string[] =>

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../runtime/collections.ts'
 import type { UnusedImage } from '../../../services/docker/images/unused.ts'
 
 export interface PrunedImage {
@@ -17,7 +16,7 @@ export function prunedImages(
   includesTagged: boolean,
 ): readonly PrunedImage[] {
   const removed = unused.filter(({ tags }) => includesTagged || tags.length === 0)
-  return [...groupBy(removed, ({ id }) => id)]
+  return [...Map.groupBy(removed, ({ id }) => id)]
     .map(([id, copies]) => ({
       id,
       name: [...new Set(copies.flatMap(({ tags }) => tags))].join(', ') || shortImageId(id),

@@ -1,6 +1,5 @@
 import { Layers, Plus } from 'lucide-preact'
 import type { GitLinkStatus } from '../../../proto/index.ts'
-import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { linkedStack } from '../../../services/git/link-text.ts'
 import { projects } from '../../live/containers.ts'
@@ -22,7 +21,7 @@ interface StackRow extends StackView {
 
 /** Includes the stacks that have a link but no services yet. */
 function stacks(links: readonly GitLinkStatus[]): readonly StackRow[] {
-  const own = groupBy(services.value, ({ stack }) => stack)
+  const own = Map.groupBy(services.value, ({ stack }) => stack)
   const linked = new Map(links.map(link => [linkedStack(link), link]))
   return [...new Set([...own.keys(), ...linked.keys()])]
     .filter(name => name !== '')

@@ -19,11 +19,11 @@ export function useYamlEditor(
   changed: (text: string) => void,
   isShown: boolean,
 ): {
-  readonly place: RefObject<HTMLDivElement>
+  readonly place: RefObject<HTMLDivElement | null>
   readonly goTo: (line: number, column: number) => void
 } {
   const place = useRef<HTMLDivElement>(null)
-  const editor = useRef<EditorView>()
+  const editor = useRef<EditorView | undefined>(undefined)
   useLayoutEffect(() => {
     if (place.current) editor.current = yamlEditor(place.current, text, changed)
     return () => {

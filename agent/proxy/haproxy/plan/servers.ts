@@ -7,7 +7,7 @@ import {
   type TaskProtocol,
   type RouteEntry,
 } from '../../../../proto/index.ts'
-import { memoized, groupBy } from '../../../../runtime/collections.ts'
+import { memoized } from '../../../../runtime/collections.ts'
 import { isPort } from '../../../../services/model/port.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
 import type { HaproxyBackend, HaproxyServer } from '../types.ts'
@@ -40,7 +40,7 @@ export function endpointsByOwner(
   endpoints: readonly EndpointEntry[],
 ): ReadonlyMap<string, readonly EndpointEntry[]> {
   const usable = endpoints.filter(endpoint => endpoint.serviceId !== '' && isUsable(endpoint))
-  return groupBy(usable, endpoint => endpoint.serviceId)
+  return Map.groupBy(usable, endpoint => endpoint.serviceId)
 }
 
 export function serversOf(

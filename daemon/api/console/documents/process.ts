@@ -112,7 +112,7 @@ function startChild(heapMib: number): ChildProcess {
     cwd: import.meta.dirname,
     execArgv: [
       `--max-old-space-size=${heapMib}`,
-      ...(isSource ? ['--import=tsx', '--conditions=development'] : []),
+      ...(isSource ? ['--conditions=development'] : []),
     ],
     // The daemon's environment can contain credentials and Node options.
     env: {},

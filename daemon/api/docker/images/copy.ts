@@ -29,7 +29,10 @@ export async function copyImage(
   from: Node,
   to: Node,
 ): Promise<void> {
-  if (!hasContainerdStore(to)) return void (await streamImage(backend, call, name, from, to))
+  if (!hasContainerdStore(to)) {
+    await streamImage(backend, call, name, from, to)
+    return
+  }
   const path = `/images/${name}/json`
   const imageOn = async (node: Node): Promise<InspectedImage> =>
     asObject((await requestNode(backend, call, node, path, LIMIT)).json)

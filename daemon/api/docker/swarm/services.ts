@@ -3,7 +3,7 @@ import type { DockerRequest, Service, ServiceSpec } from '../../../../proto/inde
 import { StatusError, hasCode } from '../../../../runtime/errors.ts'
 import { randomBelow } from '../../../../runtime/random.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
-import { byId, groupBy } from '../../../../runtime/collections.ts'
+import { byId } from '../../../../runtime/collections.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { withKeptSubpaths } from '../../../../services/docker/swarm/read-mount.ts'
 import { readServiceSpec } from '../../../../services/docker/swarm/read-service.ts'
@@ -158,7 +158,7 @@ function found(service: Service | null, id: string): Service {
 
 async function counted({ control }: Backend): Promise<(service: Service) => Json> {
   const [{ tasks }, { nodes }] = await Promise.all([control.listTasks({}), control.listNodes({})])
-  const [byService, nodesById] = [groupBy(tasks, task => task.serviceId), byId(nodes)]
+  const [byService, nodesById] = [Map.groupBy(tasks, task => task.serviceId), byId(nodes)]
   return service => {
     const own = byService.get(service.id) ?? []
     const { running, desired, completed } = countReplicas(service, own, nodesById)

@@ -44,13 +44,12 @@ export async function withRepositoryLink<T>(
   const either = AbortSignal.any([signal, ended.signal])
   const serve = { volumeId, toNodeId, write, ...(checkAll && { checkAll }) }
   const order = { moveId: '', volume: '', kind: 'serve', serve } as const
-  let onLink: (link: RepositoryLink) => void
   let repairs: readonly RepositoryDamage[] = []
-  const offered = new Promise<RepositoryLink>(resolve => (onLink = resolve))
+  const offered = Promise.withResolvers<RepositoryLink>()
   const lost = orderNode(deps, holderId, order, either, report => {
     if (!report.link) return
     repairs = report.repairs
-    onLink(report.link)
+    offered.resolve(report.link)
   }).then(
     () => {
       throw new HolderError('Unavailable', 'the node that holds the backups closed its repository')
@@ -61,7 +60,7 @@ export async function withRepositoryLink<T>(
     },
   )
   try {
-    const link = await Promise.race([offered, lost])
+    const link = await Promise.race([offered.promise, lost])
     if (repairs.length > 0) await onRepairs?.(repairs)
     return await Promise.race([use(link, either), lost])
   } finally {

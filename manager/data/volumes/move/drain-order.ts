@@ -8,7 +8,6 @@ import {
   v1,
   type Volume,
 } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { drainDependents } from '../../../gate/dependents.ts'
@@ -73,7 +72,7 @@ export function withLeavingServices(
     finished.some(({ id }) => id === each.id) ||
     (!bound.has(each.id) && each.spec?.mode !== 'globalJob')
   let { dependentIds, turnAtMs } = drain
-  for (const services of groupBy(due, stackOf).values()) {
+  for (const services of Map.groupBy(due, stackOf).values()) {
     const all = [...new Set([...dependentIds, ...services.filter(leaves).map(({ id }) => id)])]
     const tasks = all.flatMap(id =>
       tx.tasksOfService(id).filter(task => isToBePlaced(task, nodeId)),

@@ -1,6 +1,5 @@
 // A move holds no room on its destination until its new tasks are prepared, after the long copy.
 import type { Resources, Task, Volume } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { holdsResources, isDesired } from '../../../../services/model/task.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
@@ -25,7 +24,7 @@ export function mayTakeRoom(
 ): boolean {
   const ports = new Set(leaving.flatMap(boundPorts))
   const wanted = totalDemand(leaving)
-  const byDestination = groupBy(moving, ({ move }) => move?.toNodeId ?? '')
+  const byDestination = Map.groupBy(moving, ({ move }) => move?.toNodeId ?? '')
   return [...byDestination].some(([toNodeId, volumes]) => {
     const fromNodeId = volumes[0]?.move?.fromNodeId ?? ''
     const followers = tasksUsingAny(tx, volumes.map(nameOf), fromNodeId).filter(isDesired)

@@ -1,7 +1,6 @@
 // Finds the members that an update must repair without waiting for a turn.
 import type { Task } from '../../../../proto/index.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import type { PlanDraft } from '../draft.ts'
 import { type TaskSlot, wanted } from '../slots.ts'
 
@@ -15,5 +14,7 @@ export function isBrokenMember(draft: PlanDraft, slot: TaskSlot): boolean {
     draft.situation.groupedServiceIds.has(serviceId)
   if (isBroken(draft.service.id, wanted(slot))) return true
   const joining = draft.situation.sidecars.filter(task => task.slot === slot.slot)
-  return [...groupBy(joining, task => task.serviceId)].some(([id, tasks]) => isBroken(id, tasks))
+  return [...Map.groupBy(joining, task => task.serviceId)].some(([id, tasks]) =>
+    isBroken(id, tasks),
+  )
 }

@@ -1,6 +1,5 @@
 // Chooses the slots with which an update continues. A slot counts towards `parallelism` until its
 // new task has started or exited, and for the `delay` period after that.
-import { groupBy } from '../../../../runtime/collections.ts'
 import { taskLabel } from '../../../../services/model/task.ts'
 import { crashText } from '../../../../services/model/crash.ts'
 import type { PlanDraft } from '../draft.ts'
@@ -69,6 +68,6 @@ function withEarlierAttempts(
   })
   const works = ({ slot }: SlotProgress): boolean =>
     wanted(slot).some(isRunning) && !isFailingSlot(slot)
-  const working = groupBy(all, works)
+  const working = Map.groupBy(all, works)
   return [...(working.get(false) ?? []), ...(working.get(true) ?? [])]
 }

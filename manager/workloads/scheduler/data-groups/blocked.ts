@@ -16,7 +16,6 @@ import { targetFilters } from './joiners.ts'
 import { type DataGroupMember, memberOf } from './member.ts'
 import { allowsBesidesVolumes, type PlacedVolume } from './split.ts'
 import { make } from '../../../../proto/codec.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { isHeldForBackup, isHeldForRollback } from '../../../data/volumes/home.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
@@ -152,7 +151,7 @@ class DataForecast {
   }
 
   #reasonOf(member: DataGroupMember): string {
-    const byNode = groupBy(this.#placedVolumes(member), ({ nodeId }) => nodeId)
+    const byNode = Map.groupBy(this.#placedVolumes(member), ({ nodeId }) => nodeId)
     const locations = [...byNode].map(([nodeId, volumes]) => {
       const names = namesText([...new Set(volumes.map(({ name }) => name))])
       return `${names} on ${this.#view.referenceTo(nodeId)}`
@@ -169,7 +168,7 @@ class DataForecast {
   /** Moves the member's volumes to one node in the view. Returns false if no node is suitable. */
   #resolve(member: DataGroupMember): boolean {
     if (this.#nodesFor(member).length > 0) return true
-    const sources = groupBy(this.#placedVolumes(member), ({ nodeId }) => nodeId)
+    const sources = Map.groupBy(this.#placedVolumes(member), ({ nodeId }) => nodeId)
     const moves = [...sources].map(([nodeId, volumes]) => this.#moveFrom(nodeId, volumes))
     const allows = this.#allowsBesidesVolumes(member)
     const movesTo = ({ node }: SchedulerNodeInfo): readonly VolumeSet[] =>

@@ -1,6 +1,5 @@
 // Divides the tasks of a node into the units that an eviction can remove.
 import type { Resources, Task } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { isStandby } from '../../../../services/model/standby.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import {
@@ -26,7 +25,7 @@ export function tenantsOf({ occupants }: SchedulerNodeInfo): readonly Tenant[] {
   const holders = occupants.filter(
     ({ holds, task }) => holds && needsCapacity(task) && (isDesired(task) || !shares(task)),
   )
-  const groups = groupBy(holders, ({ task }) => (shares(task) ? slotKey(task) : task.id))
+  const groups = Map.groupBy(holders, ({ task }) => (shares(task) ? slotKey(task) : task.id))
   return [...groups.values()].flatMap(members =>
     members[0] ? { task: members[0].task, members, held: heldTogether(members) } : [],
   )

@@ -1,7 +1,6 @@
 // Determines which of a stack's data its backups include.
 import { createHash } from 'node:crypto'
 import { type CheckpointData, type Stack, v1, type Volume } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { volumesOfSlot } from '../../../state/kept-volume-objects.ts'
@@ -35,15 +34,17 @@ export function backedUpData(tx: ReadTx, stack: Stack): StackBackupData {
   const exclude = stack.backupSettings?.exclude ?? []
   const { covered, uncovered } = stackData(tx, nameOf(stack), { exclude, withRemovedNodes: true })
   const omitted = new Map(uncovered.map(each => [each.name, uncoveredReason(each.reason)]))
-  const volumes = [...groupBy(covered, each => each.volume).values()].flatMap(([data, other]) => {
-    if (!data) return []
-    const volume = volumeOf(tx, data)
-    const repositoryName = data.service === '' ? undefined : stableName(data)
-    if (volume && !other && homeNodeIds(volume).join() === data.nodeId)
-      return { volume, name: data.name, repositoryName }
-    omitted.set(data.name, SEVERAL_NODES)
-    return []
-  })
+  const volumes = [...Map.groupBy(covered, each => each.volume).values()].flatMap(
+    ([data, other]) => {
+      if (!data) return []
+      const volume = volumeOf(tx, data)
+      const repositoryName = data.service === '' ? undefined : stableName(data)
+      if (volume && !other && homeNodeIds(volume).join() === data.nodeId)
+        return { volume, name: data.name, repositoryName }
+      omitted.set(data.name, SEVERAL_NODES)
+      return []
+    },
+  )
   return { volumes, omitted }
 }
 

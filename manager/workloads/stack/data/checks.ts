@@ -1,6 +1,5 @@
 // Catches mistakes in a deploy that would give data a second writer, or leave it behind.
 import type { Service, ServiceSpec } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { writableCopies } from '../../../../services/model/carried-files.ts'
 import { normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
@@ -118,7 +117,7 @@ function emptySuccessorWarnings(
       isEmpty: holdersOf(tx, data.mount).length === 0,
     }))
   if (undeclared.length === 0) return []
-  const empty = groupBy(
+  const empty = Map.groupBy(
     added.flatMap(mountsOf).filter(it => it.isEmpty),
     it => it.key,
   )

@@ -26,7 +26,6 @@ import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import type { ServicesBefore } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { dataLeftBehind } from '../../../../services/model/step-marks.ts'
 import { ensureVolume } from '../../../data/volumes/driver-options.ts'
 
@@ -54,7 +53,7 @@ export function deployModeChanges(
       plan.add({ kind: 'service', name: nameOf(service), ...dataNotes(tx, change, change.nodeIds) })
       continue
     }
-    users ??= groupBy(
+    users ??= Map.groupBy(
       tx.list('service').flatMap(({ spec }) => [...new Set(serviceVolumes(spec))]),
       name => name,
     )

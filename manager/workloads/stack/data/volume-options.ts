@@ -19,7 +19,6 @@ import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { earlierManager } from '../../../state/earlier-manager.ts'
 
 interface VolumeUse {
@@ -66,7 +65,7 @@ function usesByVolume(services: readonly Service[]): ReadonlyMap<string, readonl
   const uses = services
     .filter(({ rollout, oneOff }) => !rollout?.hookOf && !oneOff)
     .flatMap(service => declaredMounts(service.spec?.task).map(mount => ({ service, mount })))
-  return groupBy(uses, ({ mount }) => mount.source)
+  return Map.groupBy(uses, ({ mount }) => mount.source)
 }
 
 /** The options can contain passwords, so the plan does not quote them. */

@@ -14,7 +14,7 @@ import { dropsAnonymousMount, keptVolumesOf } from '../../../../services/model/k
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { byAge, isServing } from '../../../../services/model/task.ts'
 import { isRemote } from '../../../../services/model/volume-driver.ts'
-import { addTo, groupBy, memoized } from '../../../../runtime/collections.ts'
+import { addTo, memoized } from '../../../../runtime/collections.ts'
 import {
   type DataMount,
   dataName,
@@ -51,7 +51,7 @@ export function dataLocations(
   const kept = (service.keptVolumes?.slots ?? []).flatMap(slot =>
     mountedTargets(tx, service, slot, imageTargets).map(target => ({ target, slot })),
   )
-  const anonymous = [...groupBy(kept, ({ target }) => target)].map(([name, copies]) => {
+  const anonymous = [...Map.groupBy(kept, ({ target }) => target)].map(([name, copies]) => {
     const nodeIds = copies.map(({ slot }) => slot.nodeId)
     return make(v1.DataLocation, { kind: 'anonymous', name, nodes: nodeNames(tx, nodeIds) })
   })

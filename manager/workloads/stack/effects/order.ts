@@ -8,7 +8,6 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { make } from '../../../../proto/codec.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
@@ -34,7 +33,7 @@ export type UpdateOrderEffects = Pick<ServiceEffects, 'order' | 'orderReason' | 
 
 /** A displaced task counts until its replacement runs, because that slot is about to serve again. */
 export function runningTasks(tx: ReadTx, { id }: Service): readonly Task[] {
-  const slots = groupBy(tx.tasksOfService(id), task => task.slot || task.nodeId)
+  const slots = Map.groupBy(tx.tasksOfService(id), task => task.slot || task.nodeId)
   return [...slots.values()].flatMap(slot => {
     const running = slot.filter(isRunningAsDesired)
     const [next, previous] = slot.toSorted(byAge).reverse()

@@ -10,7 +10,6 @@ import {
   UpdateOrder,
   v1,
 } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
 import { isRolloutHeld } from '../../../../services/model/rollout.ts'
@@ -49,7 +48,7 @@ import { passOnVirtualIps } from './virtual-ips.ts'
 export function pruneServices(tx: Tx, ids: readonly string[], nowMs: number): void {
   const pruned = ids.flatMap(id => tx.get('service', id) ?? []).filter(each => !each.retiring)
   if (pruned.length === 0) return
-  const awaited = groupBy(pendingMoves(tx), ({ to }) => to.id)
+  const awaited = Map.groupBy(pendingMoves(tx), ({ to }) => to.id)
   for (const service of pruned.filter(each => hasServingTask(tx, each))) {
     const unservedRoutes = (awaited.get(service.id) ?? []).map(({ route }) => routeId(route))
     const retirement = make(v1.Retirement, { unservedRoutes, namesUntilMs: nowMs + NAME_GRACE_MS })
@@ -107,7 +106,7 @@ export function beginHandovers(
         .map(it => [it.serviceId, it.slots] as const),
     ),
   )
-  for (const [from, own] of groupBy(exclusive, each => each.from)) {
+  for (const [from, own] of Map.groupBy(exclusive, each => each.from)) {
     if (!tx.get('service', from.id)) stopDeletedTasks(tx, from, nowMs)
     if (!shouldKeepRunning(from)) continue
     const heir = isPruned(from) && !succeeded.has(from.id) ? own[0] : undefined

@@ -94,7 +94,7 @@ export function waitsForClients(
   // If a declared service has adopted a name, the pruned one must stop, or both would get clients.
   const open = new Set(pruned.filter(old => !dnsNamesOf(old).some(it => adopted.has(aliasKey(it)))))
   // A service that is kept needs its own dependencies, so this repeats until it keeps no more.
-  for (let known = -1; known < waits.size; ) {
+  for (let known = -1; known < waits.size;) {
     known = waits.size
     for (const old of open) {
       const { handedOver, namesUntilMs = 0 } = old.retirement ?? {}

@@ -3,7 +3,6 @@
 // @see docs/design/handover.md#ports
 import type { MovingPort, Port, Service, ServiceSpec } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { listens } from '../../../../services/model/listening.ts'
 import { isLeavingPort } from '../../../../services/model/moving-ports.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
@@ -34,7 +33,7 @@ export function recordMovingPorts(
   handovers: readonly ServiceHandover[],
 ): void {
   const services = stagedServices(tx, declared)
-  const leaving = groupBy(handovers, ({ from }) => from.id)
+  const leaving = Map.groupBy(handovers, ({ from }) => from.id)
   const takers = new Map(
     services.flatMap(each => endpointPorts(each.spec).map(port => [port, each] as const)),
   )

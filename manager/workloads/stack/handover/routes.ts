@@ -8,7 +8,6 @@ import {
   v1,
   type WebRoute,
 } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { effectiveService, isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { listens, routedPorts } from '../../../../services/model/listening.ts'
@@ -49,7 +48,7 @@ export function recordMovedRoutes(
 ): readonly string[] {
   if (served.length === 0) return []
   const ids = new Set(services.map(({ id }) => id))
-  const found = groupBy(
+  const found = Map.groupBy(
     findMoves(tx, ids, served),
     ({ from, to, isSplit }) => (isSplit ? to : from).id,
   )

@@ -1,5 +1,4 @@
 // Says in a deploy's plan what passes to which service, and when.
-import { groupBy } from '../../../../runtime/collections.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { interruption } from '../../../../services/model/step-marks.ts'
@@ -30,7 +29,7 @@ export function adviseHandovers(
       ),
     }))
     .filter(({ holdings }) => holdings.length > 0)
-  for (const [to, own] of groupBy(described, each => each.to)) {
+  for (const [to, own] of Map.groupBy(described, each => each.to)) {
     const step = { kind: 'service', name: nameOf(to) }
     for (const handover of own) {
       const old = nameOf(handover.from)

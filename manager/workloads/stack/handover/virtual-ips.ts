@@ -2,7 +2,7 @@
 // @see docs/design/handover.md#names
 import { make } from '../../../../proto/codec.ts'
 import { EndpointMode, type Service, v1, type VirtualIp } from '../../../../proto/index.ts'
-import { addTo, groupBy } from '../../../../runtime/collections.ts'
+import { addTo } from '../../../../runtime/collections.ts'
 import { mustYield } from '../../../allocator/claims.ts'
 import { virtualIpsOf } from '../../../allocator/held-addresses.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
@@ -50,7 +50,7 @@ export function passOnVirtualIps(
       if (heir) addTo(passed, heir, address)
     }
   for (const [heir, addresses] of passed) {
-    const byNetwork = groupBy([...virtualIpsOf(heir), ...addresses], each => each.networkId)
+    const byNetwork = Map.groupBy([...virtualIpsOf(heir), ...addresses], each => each.networkId)
     const virtualIps = [...byNetwork.values()].flatMap(each => each.slice(0, ADDRESSES_MAX))
     const endpoint = make(v1.Endpoint, { ...heir.endpoint, virtualIps })
     tx.update('service', { ...heir, endpoint })

@@ -1,6 +1,5 @@
 // An atomic deploy is rolled back even after its code has run on data, so status has to say that.
 import type { Revision, Service, ServiceSpec } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { migrationNames } from '../../../../services/model/migrations.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { hasSameImage } from '../../../../services/model/same-tasks.ts'
@@ -18,7 +17,7 @@ import { revisionUndoCommand } from '../../checkpoints/advice.ts'
 /** Returns the stacks whose recent automatic rollback may have put older code on newer data. */
 export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerData[] {
   const revisions = tx.list('revision').filter(({ stack }) => stack)
-  return [...groupBy(revisions, ({ stackId }) => stackId).values()].flatMap(history => {
+  return [...Map.groupBy(revisions, ({ stackId }) => stackId).values()].flatMap(history => {
     const [failed, restored] = history.slice(-2)
     if (!failed?.outcome?.restoredRevision || !restored?.stack) return []
     if (restored.restoredCheckpointId || nowMs - restored.atMs >= ROLLED_BACK_MS) return []

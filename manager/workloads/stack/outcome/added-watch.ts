@@ -1,7 +1,6 @@
 // Watches a service that an atomic deploy has added. It has no working revision of its own, but the
 // stack has one.
 import type { Node, Service, Task } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { crashText, hasCrashed, LOOP_FROM } from '../../../../services/model/crash.ts'
 import { isMonitored } from '../../../../services/model/monitor.ts'
 import type { FailureExcuses } from '../../../../services/model/permanent-failure.ts'
@@ -38,7 +37,7 @@ export function lateCrashText(
 }
 
 function watchedSlots(tasks: readonly Task[], nowMs: number): readonly SlotHistory[] {
-  return [...groupBy(tasks.toSorted(byAge), taskName).values()].flatMap(slot => {
+  return [...Map.groupBy(tasks.toSorted(byAge), taskName).values()].flatMap(slot => {
     const first = slot.findIndex(task => task.status?.runningAtMs && !isMonitored(task))
     return first >= 0 && isSlotWatched(slot.slice(first), nowMs) ? [slot.slice(first)] : []
   })

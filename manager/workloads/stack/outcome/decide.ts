@@ -15,7 +15,6 @@ import {
   type Task,
   TaskState,
 } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
 import {
@@ -287,7 +286,7 @@ function areAllSlotsUp(
     .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
     .map(task => task.slot || task.nodeId)
   if (isOneOff)
-    for (const [key, slot] of groupBy(tasks, task => task.slot || task.nodeId))
+    for (const [key, slot] of Map.groupBy(tasks, task => task.slot || task.nodeId))
       if (isCompleteAfterRollback(service, slot, nodes)) slots.push(key)
   const wanted =
     desiredReplicas(spec, service.scaling) ?? eligibleNodes(service, [...nodes.values()]).length
@@ -349,7 +348,7 @@ function withoutFinishedSlots(
   isMigration: boolean,
 ): readonly Task[] {
   if (!spec?.task?.restart?.condition || isJob(spec)) return tasks
-  return [...groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
+  return [...Map.groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
     const [last, before] = slot.toSorted(byAge).reverse()
     const previous = before && observedState(before)
     const wasServer =

@@ -10,7 +10,6 @@ import {
   TaskState,
   type UnchangedWatch,
 } from '../../../../proto/index.ts'
-import { groupBy } from '../../../../runtime/collections.ts'
 import { crashText, hasCrashed } from '../../../../services/model/crash.ts'
 import { RECOVERY_MS } from '../../../../services/model/monitor.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
@@ -84,7 +83,7 @@ function lastingCrashText(
 ): string | undefined {
   const { service, tasks = [], excuses } = found ?? {}
   if (!service) return undefined
-  for (const slot of groupBy(tasks.toSorted(byAge), taskName).values()) {
+  for (const slot of Map.groupBy(tasks.toSorted(byAge), taskName).values()) {
     const crashed = slot.filter(task => hasCrashed(task) && appliedAtMs(task) >= sinceMs)
     const [first, last] = [crashed[0], crashed.at(-1)]
     if (!first || !last || excuses?.isExcused(last)) continue

@@ -1,10 +1,7 @@
-import * as zlib from 'node:zlib'
+import { crc32 as native } from 'node:zlib'
 
 /** For data shorter than this, JavaScript is faster than a native call. */
 const MIN_NATIVE_BYTES = 64
-
-/** Node has provided a native CRC-32 function since version 20.15. */
-const native: ((data: Uint8Array, seed: number) => number) | undefined = zlib.crc32
 
 /**
  * Lookup tables for processing four bytes per step: one table each for a byte that is followed by
@@ -17,13 +14,10 @@ const T3 = nextTable(T2)
 
 /** CRC-32 (IEEE 802.3, as in zlib), continued from `seed` so that records can be chained. */
 export function crc32(data: Uint8Array, seed = 0): number {
-  return native === undefined || data.length < MIN_NATIVE_BYTES
-    ? portable(data, seed)
-    : native(data, seed)
+  return data.length < MIN_NATIVE_BYTES ? fromTables(data, seed) : native(data, seed)
 }
 
-/** Table-based CRC-32 for Node versions without the native function. Exported for tests. */
-export function portable(data: Uint8Array, seed: number): number {
+function fromTables(data: Uint8Array, seed: number): number {
   const fours = data.length & ~3
   let crc = ~seed
   let i = 0

@@ -35,7 +35,7 @@ let recent: readonly Run[] = []
 /** Writes the number of entries, then each entry. */
 export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   writer.uint(entries.length)
-  for (let at = 0; at < entries.length; ) {
+  for (let at = 0; at < entries.length;) {
     const known = entries.length - at < MIN_RUN ? undefined : runAt(entries, at)
     if (known !== undefined) {
       writer.block(known.bytes)

@@ -31,8 +31,7 @@ export type Change =
 
 /** The membership after a change, or the reason why the change is invalid. */
 export type ChangeOutcome =
-  | { readonly membership: Membership; readonly refused?: undefined }
-  | { readonly refused: string }
+  { readonly membership: Membership; readonly refused?: undefined } | { readonly refused: string }
 
 /** The empty membership, which a new member has until a leader contacts it. */
 export const NOBODY: Membership = { members: [], removed: [] }

@@ -5,8 +5,7 @@ import type { ForwardRefusal, ForwardResponse } from '../types.ts'
 
 /** A proposal's index in the leader's log, or the reason why it was rejected. */
 export type Outcome =
-  | { readonly index: number }
-  | { readonly refused: Exclude<ForwardRefusal, 'none'> }
+  { readonly index: number } | { readonly refused: Exclude<ForwardRefusal, 'none'> }
 
 type Answer = Pick<ForwardResponse, 'first' | 'count' | 'index' | 'refused'>
 

@@ -14,14 +14,7 @@ import type { AppendRequest, Message } from '../types.ts'
  * - `version`: the log on disk was written by a later version of this library
  */
 export type RefusalReason =
-  | 'cluster'
-  | 'malformed'
-  | 'term'
-  | 'impostor'
-  | 'entry'
-  | 'snapshot'
-  | 'stranger'
-  | 'version'
+  'cluster' | 'malformed' | 'term' | 'impostor' | 'entry' | 'snapshot' | 'stranger' | 'version'
 
 /**
  * Describes why a message was rejected. `detail` identifies the message, its sender and the

@@ -78,7 +78,7 @@ export class Peer {
     // A TLS connection is ready after both ends have verified the certificates.
     socket.once('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#opened(socket))
     const reader = new FrameReader()
-    socket.on('data', piece => {
+    socket.on('data', (piece: Buffer) => {
       this.#heardMs = this.#deps.clock.monotonic()
       try {
         for (const message of reader.push(piece))

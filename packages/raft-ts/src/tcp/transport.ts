@@ -175,7 +175,7 @@ export class TcpTransport {
     const cancel = this.#clock.after(HELLO_MS, () => {
       if (from === undefined) socket.destroy()
     })
-    socket.on('data', piece => {
+    socket.on('data', (piece: Buffer) => {
       try {
         for (const frame of reader.push(piece)) {
           if (from === undefined) from = this.#greeted(memberIn(frame), socket)

@@ -3,7 +3,7 @@
 // Method: repeatedly encode and decode random slices of random logs, and compare the results with
 // the encodings of individual entries.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ByteReader, ByteWriter, joined } from '../../src/codec/bytes.ts'
 import { readEntries, writeEntries } from '../../src/codec/entries.ts'
@@ -28,7 +28,7 @@ const log = fc.array(fc.uint8Array({ maxLength: 30 }), { minLength: 1, maxLength
 const range = fc.tuple(fc.nat(80), fc.nat(80))
 
 t.test('a range of entries encodes to the same bytes regardless of encoding order', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(log, fc.array(range, { maxLength: 12 }), (entries, ranges) => {
       for (const [from, length] of ranges) {
         const part = entries.slice(from, from + length)
@@ -40,7 +40,7 @@ t.test('a range of entries encodes to the same bytes regardless of encoding orde
 })
 
 t.test('entries survive decoding, and are encoded in the same way again', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(log, range, (entries, [from, length]) => {
       const bytes = oneByOne(entries)
       const read = readEntries(new ByteReader(bytes))

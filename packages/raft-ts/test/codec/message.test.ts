@@ -1,7 +1,7 @@
 // Goal: every message survives an encoding round trip, and invalid bytes cause nothing worse than a
 // RaftError.
 // Method: round-trip random messages, then decode random bytes and randomly corrupted messages.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ByteReader, ByteWriter } from '../../src/codec/bytes.ts'
 import { crc32 } from '../../src/codec/crc32.ts'
@@ -134,7 +134,7 @@ const onlyRaftErrors = (input: Uint8Array): boolean => {
 }
 
 t.test('messages survive an encoding round trip', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(message, m => plain(decodeMessage(encodeMessage(m))) === plain(m)),
     { numRuns: 1000 },
   )
@@ -142,8 +142,8 @@ t.test('messages survive an encoding round trip', async t => {
 })
 
 t.test('decoding random, corrupt or truncated bytes throws only RaftError', async t => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), onlyRaftErrors), { numRuns: 5000 })
-  fc.assert(
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), onlyRaftErrors), { numRuns: 5000 })
+  await fc.assert(
     fc.property(message, fc.nat(), fc.nat(255), fc.boolean(), (m, at, byte, cut) => {
       const good = encodeMessage(m).slice()
       const bad = cut ? good.slice(0, at % good.length) : good
@@ -193,7 +193,7 @@ t.test('membership changes survive an encoding round trip', async t => {
     autoLeave: fc.boolean(),
   })
   const any = fc.oneof(change, many, fc.constant<Change>({ kind: 'leaveJoint' }))
-  fc.assert(fc.property(any, c => plain(decodeChange(encodeChange(c))) === plain(c)))
+  await fc.assert(fc.property(any, c => plain(decodeChange(encodeChange(c))) === plain(c)))
   t.throws(() => decodeChange(new Uint8Array([5, 0, 1, 6, 0])), /contains an invalid step/)
   const first: Change = {
     kind: 'bootstrap',

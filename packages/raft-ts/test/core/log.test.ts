@@ -1,6 +1,6 @@
 // Goal: the log matches and truncates correctly, and acknowledges only durable entries.
 // Method: test examples, and compare the log with an array-based model.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { RaftLog } from '../../src/core/log.ts'
 import type { Entry } from '../../src/types.ts'
@@ -140,7 +140,7 @@ t.test('two logs become equal by following hints', async t => {
     let term = 1
     return steps.map(step => (term += step > 1 ? step : 0))
   })
-  fc.assert(
+  await fc.assert(
     fc.property(terms, terms, (mine, theirs) => {
       const leader = logOf(...mine, 99)
       const follower = logOf(...theirs)

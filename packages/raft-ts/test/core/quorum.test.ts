@@ -1,11 +1,11 @@
 // Goal: quorum indexes and vote results are computed correctly.
 // Method: property tests compare them with a naive implementation that counts voters.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { countVotes, hasQuorum, majority, quorumIndex } from '../../src/core/quorum.ts'
 
 t.test('the quorum index is the highest index replicated on a majority', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(9), { minLength: 1, maxLength: 7 }), matches => {
       const voters = matches.map((_, i) => i + 1)
       const index = quorumIndex(voters, id => matches[id - 1] ?? 0)
@@ -24,7 +24,7 @@ t.test('the quorum index is the highest index replicated on a majority', async t
 
 t.test('an election is decided once the outstanding votes cannot change the result', async t => {
   const vote = fc.constantFrom(true, false, undefined)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(vote, { minLength: 1, maxLength: 7 }), cast => {
       const voters = cast.map((_, i) => i + 1)
       const votes = new Map<number, boolean>([[99, true]])

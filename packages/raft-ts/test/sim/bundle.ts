@@ -68,7 +68,7 @@ const YOUNG_MB = 96
  * @throws the error that terminated the program
  */
 export async function runBundle(program: string, seeds: Seeds): Promise<Outcome> {
-  // Start the worker without the tap and tsx loaders.
+  // Start the worker without the loaders of tap.
   const plain = { execArgv: [], env: { ...process.env, NODE_OPTIONS: '' } }
   const worker = new Worker(program, {
     ...plain,

@@ -142,7 +142,7 @@ export function plan(world: World, fromMs: number): void {
   const { seed, climate } = world
   const times = stream(seed, 'plan')
   let number = 0
-  for (let atMs = fromMs; atMs < fromMs + climate.stormMs; ) {
+  for (let atMs = fromMs; atMs < fromMs + climate.stormMs;) {
     const name = `f${++number}`
     world.clock.after(atMs - world.clock.monotonic(), () => strike(world, name))
     atMs += climate.faultMs * (0.5 + times())

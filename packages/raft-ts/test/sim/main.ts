@@ -45,7 +45,7 @@ async function many(first: number, count: number, jobs: number): Promise<number>
     const failed: number[] = []
     // A thread stops at its first failure, so start a new thread that resumes from the next seed.
     const share = async (from: number): Promise<void> => {
-      for (let next = from; next < end; ) {
+      for (let next = from; next < end;) {
         const { totals: of, failure } = await runBundle(program, { first: next, step, end })
         for (const [key, value] of Object.entries(of)) totals[key] = (totals[key] ?? 0) + value
         if (failure === undefined) return

@@ -3,7 +3,7 @@
 // other entries.
 // Method: compare fast-check model commands with an array, truncate a 4 KiB tail at every length,
 // and corrupt every byte of a middle record.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { WalCorruptError } from '../../src/index.ts'
 import { MemoryFs } from '../../src/testing.ts'
@@ -126,7 +126,7 @@ const steps: fc.Arbitrary<Step>[] = [
 
 t.test('the log matches an array model under random commands', async t => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.commands(steps, { maxCommands: 30 }),
       fc.constantFrom(64, 300, 2000, 9000),
       async (commands, segmentBytes) => {

@@ -110,7 +110,7 @@ export function overTcp(port: number, bytes: Buffer): Promise<packet.DecodedPack
   return new Promise(resolve => {
     const socket = connect(port, '127.0.0.1', () => socket.end(bytes))
     const chunks: Buffer[] = []
-    socket.on('data', chunk => chunks.push(chunk))
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk))
     socket.on('close', () => {
       const all = Buffer.concat(chunks)
       const found: packet.DecodedPacket[] = []

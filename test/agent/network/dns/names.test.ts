@@ -3,7 +3,7 @@
 // and addresses.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { answer, nameTables, type NameTables } from '../../../../agent/network/dns/answer.ts'
 import { EndpointState, type NetworkTable } from '../../../../proto/index.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
@@ -54,7 +54,7 @@ function answers(names: NameTables): unknown {
 }
 
 t.test('incrementally updated and freshly built name tables give the same responses', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(tables, { minLength: 2, maxLength: 5 }), states => {
       let followed: NameTables | undefined
       let built: NameTables | undefined

@@ -56,7 +56,7 @@ function readLatest(location: string): string {
   const program = join(import.meta.dirname, '../../../../daemon/read-repository.ts')
   const environment = { RESTIC_PASSWORD: DEFAULT_PASSWORD }
   const input = JSON.stringify({ location, environment, snapshot: 'latest' })
-  const args = ['--import', 'tsx', '--conditions=development', program]
+  const args = ['--conditions=development', program]
   return spawnSync(process.execPath, args, { input, encoding: 'utf8', timeout: 120_000 }).stderr
 }
 

@@ -4,7 +4,7 @@
 // real socket.
 import { connect, type Socket } from 'node:net'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SimClock } from '../../../../runtime/clock.ts'
 import { until } from '../../node-fixture.ts'
 import { dockerApi, type DockerApi, type Reply } from './fixture.ts'
@@ -61,7 +61,7 @@ t.test('random JSON never causes an unexpected error', async t => {
     { requiredKeys: [] },
   )
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...paths), fc.oneof(value, shaped), async (path, body) => {
+    fc.property(fc.constantFrom(...paths), fc.oneof(value, shaped), async (path, body) => {
       const reply = await api.ask('POST', path, JSON.stringify(body))
       replies.push(reply)
       return reply.status < 500 || [501, 503].includes(reply.status)

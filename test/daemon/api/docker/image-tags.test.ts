@@ -3,7 +3,7 @@
 // and record none for a load or a BuildKit build. The builder is m1.
 import { once } from 'node:events'
 import { request } from 'node:http'
-import { connect, createServer } from 'node:http2'
+import { type ServerHttp2Stream, connect, createServer } from 'node:http2'
 import { type AddressInfo, type Socket, connect as dial } from 'node:net'
 import t, { type Test } from 'tap'
 import { writeEntry, writeField } from '../../../../services/docker/buildkit/wire.ts'
@@ -79,7 +79,7 @@ for (const [format, exporter] of Object.entries({
 }))
   t.test(`a cached BuildKit build has its name when it ends (${format} format)`, async t => {
     const { path, calls, idOf } = await start(t)
-    const buildKit = createServer().on('stream', (stream, { id, status }) => {
+    const buildKit = createServer().on('stream', (stream: ServerHttp2Stream, { id, status }) => {
       stream.respond({ ':status': 200 }, { waitForTrailers: true })
       stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': status }))
       stream.resume().end(framed(writeEntry(1, 'containerimage.digest', String(id))))

@@ -31,7 +31,7 @@ const DAEMON = join(import.meta.dirname, 'behind-sockets.ts')
 t.test('requests sent during a restart are served by the new daemon', async t => {
   const runDir = mkdtempSync(join(tmpdir(), 'skein-'))
   const paths = [dockerSocketPath(runDir), nodeSocketPath(runDir)] as const
-  const program = [process.execPath, '--import=tsx', '--conditions=development', DAEMON, runDir]
+  const program = [process.execPath, '--conditions=development', DAEMON, runDir]
   const systemd = spawn('perl', ['-e', SYSTEMD, ...paths, ...program], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })

@@ -5,7 +5,7 @@
 // is an HTTP/2 server that echoes each request message.
 import { once } from 'node:events'
 import { request } from 'node:http'
-import { connect, createServer } from 'node:http2'
+import { type ServerHttp2Stream, connect, createServer } from 'node:http2'
 import { type AddressInfo, type Socket, connect as dial } from 'node:net'
 import t, { type Test } from 'tap'
 import { issueAttemptToken } from '../../../../manager/git/tokens.ts'
@@ -152,7 +152,7 @@ const step = (...exec: readonly Buffer[]): Buffer => field(1, field(1, field(2, 
  * resolves to either the error or the echoed request.
  */
 async function buildKitAt(t: Test, manager: Awaited<ReturnType<typeof managerFor>>, token: string) {
-  const engine = createServer().on('stream', stream => {
+  const engine = createServer().on('stream', (stream: ServerHttp2Stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true })
     stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
     stream.pipe(stream)

@@ -3,7 +3,7 @@
 // Method: try known container escapes over HTTP. Then run random call sequences (fast-check) and
 // check that no stored object refers to a forbidden resource.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
@@ -204,7 +204,7 @@ t.test('no sequence of calls stores a reference to a forbidden resource', async 
   const before = store.view(tx => tx.byName('service', 'bank_web')[0])
   let accepted = 0
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 8 }), async steps => {
+    fc.property(fc.array(step, { maxLength: 8 }), async steps => {
       for (const [method, request] of steps)
         await call(token, 'Control', method, request).then(
           () => (accepted += 1),

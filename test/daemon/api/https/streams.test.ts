@@ -208,7 +208,7 @@ t.test(
       await control.removeService(make(v1.RemoveServiceRequest, { id: name }), ROOT)
     }
     const shown: string[] = []
-    for (let afterVersion = 0, more = true; more; ) {
+    for (let afterVersion = 0, more = true; more;) {
       const request = { afterVersion, afterPosition: 99, limit: 1 }
       const page = (await call(token, 'Control', 'listEvents', request)) as ListEventsResponse
       const [event] = page.events

@@ -1,6 +1,6 @@
 // Creates site certificates, including kinds that Skein itself would never sign.
 import 'reflect-metadata'
-import { type KeyPairKeyObjectResult, createPrivateKey, generateKeyPairSync } from 'node:crypto'
+import { type KeyObject, createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as x509 from '@peculiar/x509'
 
@@ -12,19 +12,23 @@ export interface PemPair {
   readonly key: string
 }
 
+interface KeyPair {
+  readonly publicKey: KeyObject
+  readonly privateKey: KeyObject
+}
+
 export interface CertificateOptions {
   /** The certificate is self-signed by default. The signing key must be RSA or P-256. */
   readonly issuer?: PemPair
   readonly hosts?: readonly string[]
-  readonly keys?: KeyPairKeyObjectResult
+  readonly keys?: KeyPair
   readonly hash?: string
   /** The object ID of an extended key usage. */
   readonly usage?: string
 }
 
-export const ecKeys = (namedCurve: string): KeyPairKeyObjectResult =>
-  generateKeyPairSync('ec', { namedCurve })
-export const rsaKeys = (modulusLength: number): KeyPairKeyObjectResult =>
+export const ecKeys = (namedCurve: string): KeyPair => generateKeyPairSync('ec', { namedCurve })
+export const rsaKeys = (modulusLength: number): KeyPair =>
   generateKeyPairSync('rsa', { modulusLength })
 
 /** Creates a certificate that is valid for 30 days from now. */

@@ -2,7 +2,7 @@
 // the secret determines the role.
 // Method: property tests with random digests, secrets and corrupted tokens, plus example messages.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createRootCa } from '../../../../manager/nodes/ca/root.ts'
 import { joinTokens, newTokenSecret, roleOfSecret } from '../../../../manager/nodes/ca/token.ts'
 import { NodeRole } from '../../../../proto/index.ts'
@@ -18,7 +18,7 @@ const base36 = (length: number): fc.Arbitrary<string> =>
 const token = fc.record({ digest: base36(50), secret: base36(25) })
 
 t.test('parses a formatted token, even with surrounding spaces', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(token, value => {
       const read = parseToken(` ${formatToken(value)}\n`)
       return read.digest === value.digest && read.secret === value.secret
@@ -28,7 +28,7 @@ t.test('parses a formatted token, even with surrounding spaces', async t => {
 })
 
 t.test('rejects a token with a missing character without echoing its secret', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(token, fc.nat(), (value, at) => {
       const text = formatToken(value)
       const cut = at % text.length
@@ -77,7 +77,7 @@ t.test('the secret determines the role; empty and other secrets have none', asyn
 })
 
 t.test('secrets are compared by content', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       base36(25),
       base36(25),

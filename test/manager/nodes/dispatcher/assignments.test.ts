@@ -4,7 +4,7 @@
 // from hand-built objects.
 import assert from 'node:assert'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { networkTable } from './network-table.ts'
 import { applyNetworks, NO_TABLES } from '../../../../agent/tables/tables.ts'
 import {
@@ -119,7 +119,7 @@ const anySet = fc
 
 t.test(
   'applying the messages in order yields the desired set, and equal sets produce no message',
-  t => {
+  async t => {
     const follows = (sets: readonly NodeAssignmentSet[]): void => {
       const mirror = new Mirror()
       let sent: NodeAssignmentSet | undefined
@@ -147,7 +147,7 @@ t.test(
         ])
       }
     }
-    fc.assert(fc.property(fc.array(anySet, { minLength: 1, maxLength: 6 }), follows))
+    await fc.assert(fc.property(fc.array(anySet, { minLength: 1, maxLength: 6 }), follows))
     t.end()
   },
 )

@@ -2,7 +2,7 @@
 // keep their identity.
 // Method: apply random changes to tasks, nodes, services and networks.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { networkTable } from './network-table.ts'
 import { applyNetworks, hasSums, NO_TABLES } from '../../../../agent/tables/tables.ts'
@@ -131,7 +131,7 @@ async function emptyStore(): Promise<Store> {
 
 t.test('incrementally updated tables equal tables built from scratch', async () => {
   await fc.assert(
-    fc.asyncProperty(steps, async all => {
+    fc.property(steps, async all => {
       const store = await emptyStore()
       const tables = new NetworkTables()
       store.view(tx => tables.reset(tx))
@@ -176,41 +176,34 @@ t.test(
   async () => {
     const networks = fc.subarray(NETWORKS)
     await fc.assert(
-      fc.asyncProperty(
-        steps,
-        steps,
-        steps,
-        networks,
-        networks,
-        async (old, seen, lost, had, has) => {
-          const store = await emptyStore()
-          for (const step of old) await store.update(step)
-          const { version } = store
-          // The agent has applied changes that its last heartbeat did not report.
-          for (const step of seen) await store.update(step)
-          const shared = new TableChanges()
-          const before = store.view(tx => {
-            const set = setOf(tx, new NetworkTables(), had)
-            return applyNetworks(NO_TABLES, assignmentsOf(completeSet(set, 1, shared)))
-          })
-          for (const step of lost) await store.update(step)
-          const tables = new NetworkTables()
-          store.view(tx => {
-            const set = setOf(tx, tables, has)
-            const since = new TableResumption(store, tables).since(tx, version)
-            assert.ok(since)
-            const kept = { networks: new Set(before.networks.keys()), since }
-            const assignments = assignmentsOf(resumedSet(set, 1, shared, kept))
-            const after = applyNetworks(before, assignments)
-            assert.deepEqual(after.networks, set.networks)
-            assert.ok(hasSums(after, assignments))
-            assert.deepEqual(
-              assignments.networks.map(({ networkId }) => networkId),
-              has.filter(id => !had.includes(id)),
-            )
-          })
-        },
-      ),
+      fc.property(steps, steps, steps, networks, networks, async (old, seen, lost, had, has) => {
+        const store = await emptyStore()
+        for (const step of old) await store.update(step)
+        const { version } = store
+        // The agent has applied changes that its last heartbeat did not report.
+        for (const step of seen) await store.update(step)
+        const shared = new TableChanges()
+        const before = store.view(tx => {
+          const set = setOf(tx, new NetworkTables(), had)
+          return applyNetworks(NO_TABLES, assignmentsOf(completeSet(set, 1, shared)))
+        })
+        for (const step of lost) await store.update(step)
+        const tables = new NetworkTables()
+        store.view(tx => {
+          const set = setOf(tx, tables, has)
+          const since = new TableResumption(store, tables).since(tx, version)
+          assert.ok(since)
+          const kept = { networks: new Set(before.networks.keys()), since }
+          const assignments = assignmentsOf(resumedSet(set, 1, shared, kept))
+          const after = applyNetworks(before, assignments)
+          assert.deepEqual(after.networks, set.networks)
+          assert.ok(hasSums(after, assignments))
+          assert.deepEqual(
+            assignments.networks.map(({ networkId }) => networkId),
+            has.filter(id => !had.includes(id)),
+          )
+        })
+      }),
     )
   },
 )

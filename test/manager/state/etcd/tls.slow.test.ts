@@ -1,5 +1,5 @@
 // Goal: a manager connects to etcd over mutual TLS by IP address or by name, and rejects a server
-// whose certificate does not cover that address, on every supported version of Node.js.
+// whose certificate does not cover that address.
 // Method: run a real etcd with a certificate for 127.0.0.1 and localhost that also listens on
 // 127.0.0.2. The client runs in a child process, on this Node.js and on the one in the packages.
 import { execFileSync } from 'node:child_process'
@@ -34,7 +34,7 @@ t.test('TLS to etcd', { skip: etcdSkipReason() }, async t => {
   await EtcdServer.up(t, [...flags, '--client-cert-auth'], [url('127.0.0.1'), url('127.0.0.2')])
 
   for (const node of [process.execPath, nodeProgram()]) {
-    const script = ['--import=tsx', '--conditions=development', '--input-type=module', '-e', CLIENT]
+    const script = ['--conditions=development', '--input-type=module', '-e', CLIENT]
     const endpoints = ['127.0.0.1', 'localhost', '127.0.0.2'].map(url)
     const output = await runOk([node, ...script, cert, key, ...endpoints], { timeoutMs: 120_000 })
     const [byAddress, byName, uncovered] = output.split('\n')

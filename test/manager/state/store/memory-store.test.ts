@@ -3,7 +3,7 @@
 // Method: run the shared contract tests, feed the same bytes to two stores, and compare the results
 // of random writes with a naive model.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SimClock } from '../../../../runtime/clock.ts'
 import { MemoryLog, silentLog } from '../../../../runtime/log.ts'
@@ -76,32 +76,27 @@ t.test('a snapshot restores the same state, order and bookkeeping included', asy
 
 t.test('the same transactions produce the same bytes on every member', async t => {
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(operation, { maxLength: 60 }),
-      fc.nat(59),
-      async (operations, cut) => {
-        const { store, log } = recording()
-        for (const one of operations) await write(store, one)
-        const follower = new MemoryStore({
-          ...deps,
-          proposer: { propose: () => Promise.reject(new Error('follower')) },
-        })
-        const late = new MemoryStore({
-          ...deps,
-          proposer: { propose: () => Promise.reject(new Error('follower')) },
-        })
-        for (const [at, bytes] of log.entries()) {
-          follower.applyTransaction(at + 1, bytes)
-          if (at === cut)
-            late.restore(decodeSnapshot(await encodeSnapshot(follower.captureSnapshot())), at + 1)
-          else if (at > cut) late.applyTransaction(at + 1, bytes)
-        }
-        const expected = await encodeSnapshot(store.captureSnapshot())
-        assert.deepEqual(await encodeSnapshot(follower.captureSnapshot()), expected)
-        if (log.length > cut)
-          assert.deepEqual(await encodeSnapshot(late.captureSnapshot()), expected)
-      },
-    ),
+    fc.property(fc.array(operation, { maxLength: 60 }), fc.nat(59), async (operations, cut) => {
+      const { store, log } = recording()
+      for (const one of operations) await write(store, one)
+      const follower = new MemoryStore({
+        ...deps,
+        proposer: { propose: () => Promise.reject(new Error('follower')) },
+      })
+      const late = new MemoryStore({
+        ...deps,
+        proposer: { propose: () => Promise.reject(new Error('follower')) },
+      })
+      for (const [at, bytes] of log.entries()) {
+        follower.applyTransaction(at + 1, bytes)
+        if (at === cut)
+          late.restore(decodeSnapshot(await encodeSnapshot(follower.captureSnapshot())), at + 1)
+        else if (at > cut) late.applyTransaction(at + 1, bytes)
+      }
+      const expected = await encodeSnapshot(store.captureSnapshot())
+      assert.deepEqual(await encodeSnapshot(follower.captureSnapshot()), expected)
+      if (log.length > cut) assert.deepEqual(await encodeSnapshot(late.captureSnapshot()), expected)
+    }),
     { numRuns: 50 },
   )
   t.pass('50 random histories')
@@ -109,7 +104,7 @@ t.test('the same transactions produce the same bytes on every member', async t =
 
 t.test('indexes agree with a naive model, inside a transaction and after it', async t => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.array(operation, { maxLength: 8 }), { maxLength: 20 }),
       async rounds => {
         const store = createMemoryStore(deps)

@@ -2,7 +2,7 @@
 // values.
 // Method: generate random messages and compare their parts by reference.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { shareParts } from '../../../../manager/state/store/share.ts'
 
@@ -10,7 +10,7 @@ import { shareParts } from '../../../../manager/state/store/share.ts'
 const values = [fc.boolean(), fc.integer(), fc.double({ noNaN: true }), fc.string()]
 const message = fc.object({ values, withNullPrototype: false })
 
-t.test('parts are shared at every depth, and nothing else changes', t => {
+t.test('parts are shared at every depth, and nothing else changes', async t => {
   const older = {
     spec: { image: 'web' },
     status: { at: 1, ports: [], node: { id: 'n' } },
@@ -25,7 +25,7 @@ t.test('parts are shared at every depth, and nothing else changes', t => {
   t.equal(newer.list[0], older.list[0], 'elements are shared even if the list has grown')
   t.equal(newer.status.at, 2)
   t.strictSame(older.status.at, 1)
-  fc.assert(
+  await fc.assert(
     fc.property(message, message, (a, b) => {
       const [before, own] = [structuredClone(a), structuredClone(b)]
       assert.deepEqual(shareParts(a, own), b)

@@ -1,7 +1,7 @@
 // Goal: tasks are unchanged after being written to a snapshot and read back, and the parts that
 // they share are written only once.
 // Method: encode and decode fixed and random tasks, and decode data in earlier formats.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import protobuf from 'protobufjs/minimal.js'
 import t from 'tap'
 import { decodeSnapshot } from '../../../../manager/state/store/snapshot.ts'
@@ -101,7 +101,7 @@ t.test('tasks are decoded as they were encoded, for all fields and neighbours', 
     serviceLabels: few({}, {}, { a: 'b' }),
     spec: few({ container: { image: 'web:1' } }, { container: { image: 'web:2' } }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(task, { maxLength: 12 }), list => {
       const given = list.map(({ status, ...init }) =>
         make(v1.Task, { ...init, ...(status && { status }) }),

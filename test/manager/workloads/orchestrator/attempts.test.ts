@@ -3,7 +3,7 @@
 // Method: fail one slot at random times, prune its history as much as allowed, and compare the
 // count with a model that records every restart.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
@@ -70,7 +70,7 @@ class Slot {
 
 t.test('every decision matches a model with complete history', async t => {
   let [restarts, refusals] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 4 }),
       fc.constantFrom(0, 10_000, 60_000),

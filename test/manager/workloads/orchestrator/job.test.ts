@@ -3,7 +3,7 @@
 // Method: run random jobs to completion with tasks that succeed, fail or lose their node, and check
 // the invariants at every step. Then test each rule separately.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   NodeAvailability,
   NodeState,
@@ -150,7 +150,7 @@ t.test('random jobs respect their concurrency limit and complete', async t => {
     total: fc.integer({ min: 1, max: 7 }),
     concurrent: fc.integer({ min: 1, max: 4 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(shape, fc.array(event, { maxLength: 60 }), ({ total, concurrent }, events) => {
       const stage = new Stage({
         replicatedJob: { maxConcurrent: concurrent, totalCompletions: total },

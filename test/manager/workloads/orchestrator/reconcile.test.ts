@@ -3,7 +3,7 @@
 // Method: apply the plan for random situations and check that the next plan is empty. Then test
 // each rule on hand-built tasks.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   NodeAvailability,
   NodeState,
@@ -92,7 +92,7 @@ t.test('a slot that clients report as abandoned gets no further task', async t =
     .chain(service =>
       fc.tuple(fc.constant(service), fc.array(anyTask(service, false), { maxLength: 14 })),
     )
-  fc.assert(
+  await fc.assert(
     fc.property(situations, ([service, tasks]) => {
       const { created } = decide(service, tasks, NODES)
       return [1, 2, 3, 4, 5, 6].every(slot => {
@@ -110,7 +110,7 @@ t.test('a slot that clients report as abandoned gets no further task', async t =
 t.test(
   'a plan is followed only by the next step of its update, no state regresses, and no slot has two new tasks',
   async t => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyService.chain(service =>
           fc.tuple(
@@ -156,7 +156,7 @@ t.test(
 )
 
 t.test('a healthy service has exactly its replicas, in the lowest free slots', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(8),
       fc.uniqueArray(fc.integer({ min: 1, max: 10 }), { maxLength: 8 }),

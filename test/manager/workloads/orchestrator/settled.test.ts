@@ -4,7 +4,7 @@
 // full plan for each.
 import assert from 'node:assert'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { NodeState, TaskState, UpdateOrder, UpdateState } from '../../../../proto/index.ts'
 import { NO_CHANGES, isSettled } from '../../../../manager/workloads/orchestrator/settled.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
@@ -62,6 +62,6 @@ t.test('nothing is planned for a settled service', async t => {
       assert.deepEqual(reconcile(situation), NO_CHANGES)
     },
   )
-  fc.assert(property, { numRuns: 2_000 })
+  await fc.assert(property, { numRuns: 2_000 })
   t.ok(settled > 200, `${settled} services were settled`)
 })

@@ -2,7 +2,7 @@
 // task only if the task is movable and the gain is large enough.
 // Method: run the pure planner on random clusters, then on one hand-built cluster per rule.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type BalanceInput, planBalance } from '../../../../manager/workloads/rebalance/plan.ts'
 import {
   MountType,
@@ -57,7 +57,7 @@ t.test('any cluster ends up balanced, and a second plan is empty', async t => {
     { minLength: 1, maxLength: 5 },
   )
   const nodes = ['n1', 'n2', 'n3', 'n4'].map(id => aNode(id))
-  fc.assert(
+  await fc.assert(
     fc.property(layout, layouts => {
       const services = layouts.map((_, at) => aService(`web${at}`))
       const tasks = services.flatMap((service, at) => spread(service, { ...layouts[at] }))

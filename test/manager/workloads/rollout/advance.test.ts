@@ -3,7 +3,7 @@
 // Method: generate random phases, tasks, dependencies and times. Apply the resulting changes, and
 // check that a second call produces no further changes.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { advance } from '../../../../manager/workloads/rollout/advance.ts'
 import type { ServiceTasks, RolloutInput } from '../../../../manager/workloads/rollout/input.ts'
@@ -49,7 +49,7 @@ const situation = fc.record({
 
 t.test('a second decision at the same time changes nothing', async t => {
   const seen = new Set<RolloutPhase>()
-  fc.assert(
+  await fc.assert(
     fc.property(situation, given => {
       const { before, after, canary, sinceMs, phase } = given
       const old = aService('web', { replicated: { replicas: 2 } })

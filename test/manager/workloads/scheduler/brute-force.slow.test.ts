@@ -3,7 +3,7 @@
 // and as many tasks as fit are placed.
 // Method: compare with a naive scheduler on 10,000 small random clusters.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FEW_BRANCHES } from '../../../../manager/workloads/scheduler/branch.ts'
 import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
 import { TASK_CPUS } from '../../../../manager/workloads/scheduler/fullness.ts'
@@ -189,7 +189,7 @@ function viewOf({ nodes, running, failed }: Case): ClusterView {
 
 t.test(`${RUNS} small clusters get the same placements as with a naive scheduler`, async t => {
   let [given, refused] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(aCase, each => {
       const { assigned, unplaced } = agree(each, viewOf(each))
       given += assigned.length
@@ -202,7 +202,7 @@ t.test(`${RUNS} small clusters get the same placements as with a naive scheduler
 
 t.test('the explanation agrees with the decision: no other node has better scores', async t => {
   const by = new Map<string, number>()
-  fc.assert(
+  await fc.assert(
     fc.property(aCase, each => {
       const view = viewOf(each)
       const last = placeGroup(each.waiting, view, { nowMs: NOW_MS }).assigned.at(-1)
@@ -221,7 +221,7 @@ t.test('the explanation agrees with the decision: no other node has better score
 
 t.test('clusters with many zones get the same placements as with a naive scheduler', async t => {
   let [given, refused] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(aWideCase, each => {
       const { assigned, unplaced } = agree(each, viewOf(each))
       given += assigned.length
@@ -240,7 +240,7 @@ t.test('the placements still agree after random changes of nodes and tasks', asy
   })
   const either = fc.oneof({ weight: 15, arbitrary: aCase }, { weight: 1, arbitrary: aWideCase })
   let [count, passes] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(either, fc.array(anEvent, { maxLength: 12 }), (start, events) => {
       const view = viewOf(start)
       let now = start

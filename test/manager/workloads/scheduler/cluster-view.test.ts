@@ -4,7 +4,7 @@
 // and reservations.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
 import { type Task, TaskState } from '../../../../proto/index.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
@@ -47,7 +47,7 @@ function seen(view: ClusterView): unknown {
 }
 
 t.test('single changes and the final state give the same view', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(events, steps => {
       const tasks = steps.map(({ at, nodeId, state, desiredState }): Task => {
         const task = known[at] as Task

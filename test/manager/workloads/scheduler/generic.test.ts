@@ -1,7 +1,7 @@
 // Goal: a generic resource, such as a GPU, is never assigned to two tasks.
 // Method: place random tasks on a node whose devices change, then test one case for each rule.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { violators } from '../../../../manager/workloads/orchestrator/unfit.ts'
 import { filtersFor } from '../../../../manager/workloads/scheduler/filters.ts'
 import { SchedulerNodeInfo, PlacedTask } from '../../../../manager/workloads/scheduler/node-info.ts'
@@ -57,7 +57,7 @@ const step = fc.oneof(
 t.test(
   'never assigns a named resource twice or exceeds a count, in any order of events',
   async t => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), steps => {
         const info = new SchedulerNodeInfo(
           nodeWith(named('gpu', ['a', 'b', 'c']), counted('licence', 3)),

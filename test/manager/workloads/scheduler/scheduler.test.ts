@@ -2,7 +2,7 @@
 // explains rejections.
 // Method: place tasks on views of hand-built objects, including one large group.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { explain } from '../../../../manager/workloads/scheduler/explain.ts'
 import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
 import { placeGroup, placeOne } from '../../../../manager/workloads/scheduler/place.ts'
@@ -125,22 +125,19 @@ t.test(
 
 t.test('reservations never exceed a node’s capacity', async () => {
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 30 }),
-      async quarters => {
-        const view = await viewOf([aNode('n1'), aNode('n2')])
-        const used: Record<string, number> = {}
-        for (const quarter of quarters) {
-          const nanoCpus = quarter * 0.25e9
-          const service = aService(`s${quarter}`, {
-            task: aTaskSpec({ resources: { reservations: { nanoCpus } } }),
-          })
-          for (const task of placeGroup([waiting(service)], view, at).assigned)
-            used[task.nodeId] = (used[task.nodeId] ?? 0) + nanoCpus
-        }
-        return Object.values(used).every(sum => sum <= 4e9)
-      },
-    ),
+    fc.property(fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 30 }), async quarters => {
+      const view = await viewOf([aNode('n1'), aNode('n2')])
+      const used: Record<string, number> = {}
+      for (const quarter of quarters) {
+        const nanoCpus = quarter * 0.25e9
+        const service = aService(`s${quarter}`, {
+          task: aTaskSpec({ resources: { reservations: { nanoCpus } } }),
+        })
+        for (const task of placeGroup([waiting(service)], view, at).assigned)
+          used[task.nodeId] = (used[task.nodeId] ?? 0) + nanoCpus
+      }
+      return Object.values(used).every(sum => sum <= 4e9)
+    }),
     { numRuns: 60 },
   )
 })

@@ -2,7 +2,7 @@
 // enough capacity.
 // Method: apply random changes, and compare the results with a list that is sorted for every query.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Tournament, NO_SEAT } from '../../../../manager/workloads/scheduler/tournament.ts'
 
 interface Seated {
@@ -34,7 +34,7 @@ function naive(seats: ReadonlyMap<number, Seated | undefined>, cpus: number, mem
 
 t.test('the best seat with enough capacity is returned after any changes', async t => {
   let found = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(aChange, { minLength: 20, maxLength: 60 }),
       aNeed,

@@ -3,7 +3,7 @@
 // Method: apply random events to small clusters, and after each event try every waiting task on
 // every node. Then test one case for each rule.
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Addresses } from '../../../../manager/allocator/addresses.ts'
 import { loopDeps } from '../../../../manager/loops/loop.ts'
 import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
@@ -82,7 +82,7 @@ t.test('no task stays parked when it fits on a node', async t => {
     zone: fc.constantFrom('a', 'a', 'b'),
   })
   let [woken, parkedTotal] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anEvent, { minLength: 10, maxLength: 60 }), events => {
       const desk = new Desk()
       const nodes = new Map<string, Node>()

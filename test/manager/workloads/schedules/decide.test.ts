@@ -2,7 +2,7 @@
 // Method: call the decision function on a service as it would be stored.
 import t from 'tap'
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { make } from '../../../../proto/codec.ts'
 import {
   CatchUp,
@@ -166,7 +166,7 @@ t.test('each scheduled time has one run under leaders with different clocks', as
     }),
     { minLength: 10, maxLength: 30 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(steps, moves => {
       let stored = aJob({ cron: '*/5 * * * * *', overlap: Overlap.OVERLAP_QUEUE })
       let before = stored

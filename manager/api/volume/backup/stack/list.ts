@@ -8,7 +8,7 @@ import type {
   VolumeSnapshot,
 } from '../../../../../proto/index.ts'
 import type { Caller } from '../../../../../proto/service.ts'
-import { chunks, groupBy } from '../../../../../runtime/collections.ts'
+import { chunks } from '../../../../../runtime/collections.ts'
 import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
 import {
   defaultBackup,
@@ -140,7 +140,7 @@ function completeSets(members: StackListing['members']): readonly VolumeSnapshot
   const all = members.flatMap(({ backups }) => [
     ...new Map(backups.map(each => [each.setId, each])).values(),
   ])
-  return [...groupBy(all, each => each.setId)]
+  return [...Map.groupBy(all, each => each.setId)]
     .filter(([setId, { length }]) => length >= Math.min(stackSetSize(setId), members.length))
     .map(([setId, backups]) => ({
       id: setId,

@@ -5,7 +5,6 @@ import type {
   Volume,
 } from '../../../../../proto/index.ts'
 import type { Caller } from '../../../../../proto/service.ts'
-import { groupBy } from '../../../../../runtime/collections.ts'
 import { newId } from '../../../../../runtime/random.ts'
 import { redact } from '../../../../../services/kinds/redact.ts'
 import { isLostNode } from '../../../../../services/model/node.ts'
@@ -106,7 +105,7 @@ function destinations(
 ): ReadonlyMap<string, string> {
   const requested = node === '' ? undefined : tx.resolve('node', node)
   return new Map(
-    [...groupBy(volumes, homeNodeId)].map(([homeId, local]) => {
+    [...Map.groupBy(volumes, homeNodeId)].map(([homeId, local]) => {
       const home = tx.get('node', homeId)
       if (!isLostNode(home)) return [homeId, requireCapable(home)]
       if (home && !force) requireStopped(tx, home, local)

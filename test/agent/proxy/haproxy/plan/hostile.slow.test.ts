@@ -3,7 +3,7 @@
 // Method: plan random tables that admission would reject, check their alphabet, and start HAProxy
 // 2.6 and 3.0 from them.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { planProxy } from '../../../../../agent/proxy/haproxy/plan/plan.ts'
 import { RouteTls, type WebRoute } from '../../../../../proto/index.ts'
@@ -90,17 +90,17 @@ t.test('plans contain only short words of a safe alphabet', async t => {
     ]
     for (const word of words) assert.match(word, /^[\w*./:,-]{0,4400}$/)
   })
-  t.doesNotThrow(() => fc.assert(isSafe))
+  await t.resolves(fc.assert(isSafe))
 })
 
 testEachVersion(
   t,
   'serves other routes, and passes header values on as text',
   async (t, version) => {
-    const values = fc.sample(printable, 30).map(value => `[${value}]`)
+    const values = (await fc.sample(printable, { numRuns: 30 })).map(value => `[${value}]`)
     const proxy = await startProxy(t, version, {
       routes: [
-        ...fc.sample(route, 300),
+        ...(await fc.sample(route, { numRuns: 300 })),
         routeEntry('web', { host: 'victim.test', tls: RouteTls.TLS_OFF }),
         ...values.map((value, index) =>
           routeEntry('web', {

@@ -2,7 +2,7 @@
 // in which a request reaches the wrong route.
 // Method: compare successive plans, and look up requests in a model of HAProxy's prefix match.
 import assert from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { filesOf } from '../../../../../agent/proxy/haproxy/plan/files.ts'
 import { planProxy } from '../../../../../agent/proxy/haproxy/plan/plan.ts'
@@ -168,7 +168,7 @@ t.test('during a change, a request matches its old route or its new route', asyn
       check()
     }
   })
-  t.doesNotThrow(() => fc.assert(change))
+  await t.resolves(fc.assert(change))
 })
 
 t.test('a route that containers share has the servers of all of them', async t => {

@@ -1,9 +1,10 @@
 // Goal: the replaced workers can be listed while HAProxy's master restarts after a reload.
 // Method: a socket that refuses connections for some time, and virtual time.
-import { Duplex, Readable, Writable } from 'node:stream'
+import { Readable, Writable } from 'node:stream'
 import t from 'tap'
 import { listOldWorkers } from '../../../../../agent/proxy/haproxy/socket/master.ts'
 import { SimClock } from '../../../../../runtime/clock.ts'
+import { joinStreams } from '../../../../../runtime/join-streams.ts'
 
 async function listAfter(refusedMs: number): Promise<unknown> {
   const clock = new SimClock()
@@ -14,7 +15,7 @@ async function listAfter(refusedMs: number): Promise<unknown> {
     yield '# old workers\n42 worker 1\n'
   }
   const writable = () => new Writable({ write: (_chunk, _encoding, done) => done() })
-  const connect = () => Duplex.from({ readable: Readable.from(response()), writable: writable() })
+  const connect = () => joinStreams(Readable.from(response()), writable())
   let result: unknown
   void listOldWorkers({ clock, sockets: { connect } as never }, '/proxy').then(
     pids => (result = pids),

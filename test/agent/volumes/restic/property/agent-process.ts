@@ -28,7 +28,7 @@ export class AgentProcess {
 
   constructor(world: World, root: string, hooks: AgentHooks) {
     this.#world = world
-    const execArgv = ['--import=tsx', '--conditions=development']
+    const execArgv = ['--conditions=development']
     this.#child = fork(MAIN, [root], { cwd: ROOT, execArgv, serialization: 'advanced' })
     this.ready = once(this.#child, 'message', { signal: AbortSignal.timeout(120_000) })
     this.#child.on('message', (message: FromAgent) => {

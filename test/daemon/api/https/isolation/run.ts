@@ -1,6 +1,6 @@
 // Runs batches of generated requests, each batch on a new cluster, and checks for isolation
 // violations after every request.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Test } from 'tap'
 import { type Random, seededRandom } from '../../../../../runtime/random.ts'
 import { TestCluster, textOf } from './cluster.ts'
