@@ -48,9 +48,9 @@ t.test('a job is stopped at the time limit, and the next job runs', async t => {
 })
 
 t.test('a job is stopped at the memory limit, and the next job runs', async t => {
-  const { parse } = queueFor(t, 32)
+  const { parse } = queueFor(t, 24)
   const text = `${FILE}x-list: [${'a,'.repeat(130_000)}]`
-  await t.rejects(parse('a', { text }), { code: 'ResourceExhausted', message: /32 MiB of memory/ })
+  await t.rejects(parse('a', { text }), { code: 'ResourceExhausted', message: /24 MiB of memory/ })
   t.equal(await parse('b'), 'b')
 })
 

@@ -15,8 +15,11 @@ t.test('actionlint accepts the workflow, but not a misspelled copy', async t => 
   const directory = await condaPackage('actionlint', line => t.comment(line))
   const command = [join(directory, 'bin/actionlint'), '-']
   t.strictSame(await run(command, { input: workflow }), { code: 0, stdout: '', stderr: '' })
-  const misspelled = workflow.replace('matrix.node', 'matrix.nod')
-  t.match(await run(command, { input: misspelled }), { code: 1, stdout: '"nod" is not defined' })
+  const misspelled = workflow.replace('github.workflow', 'github.workflo')
+  t.match(await run(command, { input: misspelled }), {
+    code: 1,
+    stdout: '"workflo" is not defined',
+  })
 })
 
 t.test('every script that it calls exists', async t => {

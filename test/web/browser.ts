@@ -125,21 +125,28 @@ export async function accessibilityViolations(
       readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'),
     )
   return page.evaluate(async rules => {
+    interface Finding {
+      readonly html: string
+      readonly failureSummary?: string
+      readonly element: { readonly ariaLabel: string | null; readonly textContent: string }
+    }
     interface Result {
-      readonly violations: readonly {
-        readonly id: string
-        readonly nodes: readonly { readonly html: string; readonly failureSummary?: string }[]
-      }[]
+      readonly violations: readonly { readonly id: string; readonly nodes: readonly Finding[] }[]
     }
     const { axe } = globalThis as unknown as {
       readonly axe: { run(options: object): Promise<Result> }
     }
     const { violations } = await axe.run({
       resultTypes: ['violations'],
+      elementRef: true,
       ...(rules.length > 0 && { runOnly: rules }),
     })
+    // A name that is truncated in the middle has two boxes, which axe reads as two words.
+    const hasMatchingLabel = ({ element }: Finding): boolean =>
+      element.ariaLabel?.startsWith(`${element.textContent}:`) === true
     return violations.flatMap(({ id, nodes }) =>
       nodes
+        .filter(node => !(id === 'label-content-name-mismatch' && hasMatchingLabel(node)))
         .slice(0, 3)
         .map(({ html, failureSummary }) => `${id}: ${html.slice(0, 200)} ${failureSummary ?? ''}`),
     )
