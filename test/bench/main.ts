@@ -1,9 +1,8 @@
-// Usage: `npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART]
-// [--nodes N] [--keepers N] [--against COMMIT]`. Measures Skein and a comparable system in the same
-// run and prints both results. `--check` fails on a regression (see targets.ts).
+// `npm run bench` measures Skein and a comparable system in the same run and prints both results.
+// `--check` fails on a regression (see targets.ts).
 import { spawnSync } from 'node:child_process'
-import { parseArgs } from 'node:util'
 import { packagedNode } from '../runner/node.ts'
+import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { daemonLaunch, PLAIN_LAUNCH } from './launcher.ts'
 import { withReferences } from './references.ts'
 import { report, type Benchmark } from './report.ts'
@@ -57,7 +56,10 @@ const ROUNDS: Readonly<Record<string, number>> = {
 }
 const LAUNCHED = 'SKEIN_BENCH_LAUNCHED'
 
-const { values, positionals } = parseArgs({
+const USAGE = `usage: npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N] [--keepers N] [--against COMMIT]
+NAME is one of ${Object.keys(BENCHMARKS).join(', ')}`
+
+const { values, positionals } = readArguments(USAGE, {
   allowPositionals: true,
   options: {
     check: { type: 'boolean', default: false },
@@ -77,11 +79,8 @@ const seconds = Number(values.seconds)
 const nodes = values.nodes === undefined ? undefined : Number(values.nodes)
 const keepers = values.keepers === undefined ? undefined : Number(values.keepers)
 const isCount = (number: number): boolean => Number.isInteger(number) && number >= 1
-if (!load || !isCount(rounds) || !(seconds > 0) || !isCount(nodes ?? 1) || !isCount(keepers ?? 1)) {
-  console.error(`usage: npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N] [--keepers N] [--against COMMIT]
-NAME is one of ${Object.keys(BENCHMARKS).join(', ')}`)
-  process.exit(125)
-}
+if (!load || !isCount(rounds) || !(seconds > 0) || !isCount(nodes ?? 1) || !isCount(keepers ?? 1))
+  exitWithUsage(USAGE)
 
 // Restart on the packaged Node. Daemons and commands inherit it through PATH or process.execPath.
 if (process.env[LAUNCHED] === undefined) {

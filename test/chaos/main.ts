@@ -1,5 +1,5 @@
 // `npm run chaos`: runs one scenario on real hosts, and exits with 1 if it fails.
-import { parseArgs } from 'node:util'
+import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { runFailover } from './failover.ts'
 import { runIdle } from './idle.ts'
 import { PRODUCTION_FLAGS, planOf } from './production/command.ts'
@@ -28,13 +28,11 @@ const FLAGS = {
   rounds: { type: 'string', default: '10' },
   seed: { type: 'string', default: String(1 + Math.floor(Math.random() * 1_000_000)) },
   lab: { type: 'string', default: 'chaos' },
-  help: { type: 'boolean', short: 'h' },
   ...PRODUCTION_FLAGS,
 } as const
 
 function reject(reason: string): never {
-  console.error(`${reason}\n${USAGE}`)
-  process.exit(125)
+  return exitWithUsage(USAGE, reason)
 }
 
 function orReject<T>(parse: () => T): T {
@@ -56,8 +54,7 @@ function finish(text: string, failures: readonly string[]): never {
   process.exit(failures.length > 0 ? 1 : 0)
 }
 
-const { values } = orReject(() => parseArgs({ options: FLAGS }))
-if (values.help) finish(USAGE, [])
+const { values } = readArguments(USAGE, { options: FLAGS })
 const seed = integer('seed', values.seed, 0)
 const log = (line: string): void => console.error(line)
 const common = { seed, lab: values.lab, log }

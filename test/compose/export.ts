@@ -1,15 +1,13 @@
-// npm run export -- FILE[,OVERRIDE…]…
-// npm run export -- --seeds N [--from S]
 // Checks that deploying the export of a compose project changes nothing, for each role.
 // With --compose, Compose 5 must also accept the project that `skein stack export` writes.
 // @see docs/contributing/add-a-compose-key.md
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { findPath } from '../../cli/find-path.ts'
 import { readProject } from '../../cli/stack/file.ts'
 import { messageOf } from '../../runtime/errors.ts'
+import { readArguments } from '../support/script-arguments.ts'
 import { generateProject } from './generate/project.ts'
 import type { Project } from './project.ts'
 import { ROLES, roundTrip, stackConsole } from './round-trip.ts'
@@ -17,10 +15,11 @@ import { written } from './seeds.ts'
 import { skeinFiles } from './skein-model.ts'
 import { composeErrors } from './standalone.ts'
 
+const USAGE = 'usage: npm run export -- [--compose] FILE[,OVERRIDE…]… | --seeds N [--from S]'
 /** Maximum number of lines printed per project and role. */
 const LINES_MAX = 8
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = readArguments(USAGE, {
   allowPositionals: true,
   options: {
     seeds: { type: 'string', default: '0' },

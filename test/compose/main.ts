@@ -1,14 +1,12 @@
-// npm run compare -- FILE[,OVERRIDE…]…
-// npm run compare -- --seeds N [--from S] [--no-reduce]
 // Reads compose files as Skein does and as Docker Compose does, and prints where they differ.
 // @see docs/contributing/add-a-compose-key.md
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdtempSync, rmdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { messageOf } from '../../runtime/errors.ts'
 import { composeProgram } from '../lab/engine-build.ts'
+import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { type Comparison, differences, isFailure } from './differences.ts'
 import { compareSeed } from './seeds.ts'
 
@@ -34,8 +32,7 @@ async function main(): Promise<number> {
   try {
     options = readOptions()
   } catch (error) {
-    process.stderr.write(`${messageOf(error)}\n${USAGE}\n`)
-    return 2
+    return exitWithUsage(USAGE, messageOf(error))
   }
   const program = await composeProgram(say)
   for (const files of options.projects)
@@ -49,7 +46,7 @@ async function main(): Promise<number> {
 
 /** @throws Error if the arguments are invalid */
 function readOptions(): Options {
-  const { values, positionals } = parseArgs({
+  const { values, positionals } = readArguments(USAGE, {
     allowPositionals: true,
     options: {
       seeds: { type: 'string', default: '0' },

@@ -1,12 +1,13 @@
-// npm run edits -- [--seed N] [--count N] [--steps N] [--brief]
 // Deploys generated sequences of edits, and prints those that fail. @see docs/contributing/edits.md
-import { parseArgs } from 'node:util'
 import { randomBelow, systemRandom } from '../../runtime/random.ts'
+import { readArguments } from '../support/script-arguments.ts'
 import { describeSequence, reduce } from './report.ts'
 import { runSequence } from './run.ts'
 import { describeStep, generate } from './sequence.ts'
 
-const { values: flags } = parseArgs({
+const USAGE = 'usage: npm run edits -- [--seed N] [--count N] [--steps N] [--brief]'
+
+const { values: flags } = readArguments(USAGE, {
   options: {
     seed: { type: 'string', default: String(randomBelow(systemRandom, 1e9)) },
     count: { type: 'string', default: '1' },

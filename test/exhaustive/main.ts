@@ -1,22 +1,21 @@
 // Runs cases of the exhaustive test and groups their failures, or prints the trace of one case.
-import { parseArgs } from 'node:util'
+import { readArguments } from '../support/script-arguments.ts'
 import { DEFAULT_STEPS, baseCases, explore, runCase } from './space.ts'
 
-const USAGE = `Usage: npm run exhaustive -- [OPTIONS] [REGEX]
+const USAGE = `usage: npm run exhaustive -- [OPTIONS] [REGEX]
   REGEX          run only the matching SHAPE/CAUSE/FAULT
   --event REGEX  add only the matching EVENT@STEP
   --steps N      add events at the first N steps (default ${DEFAULT_STEPS}; 0 adds none)
   --show N       print N failures for each check (default 8)
   --trace CASE   print everything that happens in one case`
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = readArguments(USAGE, {
   allowPositionals: true,
   options: {
     event: { type: 'string', default: '.' },
     steps: { type: 'string', default: String(DEFAULT_STEPS) },
     show: { type: 'string', default: '8' },
     trace: { type: 'string' },
-    help: { type: 'boolean' },
   },
 })
 
@@ -46,8 +45,7 @@ async function survey(filter: RegExp): Promise<boolean> {
   return cases > 0 && failed === 0
 }
 
-if (values.help) console.log(USAGE)
-else if (values.trace) {
+if (values.trace) {
   const { violations } = await runCase(values.trace, console.log)
   process.exitCode = violations.size > 0 ? 1 : 0
 } else process.exitCode = (await survey(new RegExp(positionals[0] ?? ''))) ? 0 : 1

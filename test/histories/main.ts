@@ -1,14 +1,15 @@
-// npm run histories -- [--remote] [--only REGEX] [--json FILE] [--verbose] DIR…
 // Deploys the successive versions of Compose files on three simulated nodes, and compares each
 // result with a fresh deploy of the same version. @see docs/contributing/histories.md
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
+import { readArguments } from '../support/script-arguments.ts'
 import { readHistories } from './corpus.ts'
 import { replay } from './replay.ts'
 import { describeTransition, Summary } from './report.ts'
 
-const { values: flags, positionals } = parseArgs({
+const USAGE = 'usage: npm run histories -- [--remote] [--only REGEX] [--json FILE] [--verbose] DIR…'
+
+const { values: flags, positionals } = readArguments(USAGE, {
   allowPositionals: true,
   options: {
     remote: { type: 'boolean' },

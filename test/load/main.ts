@@ -1,10 +1,10 @@
 // `npm run load` sends requests to a service while its tasks move. No request may fail, and every
 // move must be explained.
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { mixedHaproxies } from '../lab/haproxy.ts'
 import { Lab } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
+import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { BACK_WITHIN_MS, loadWhileFailing } from './canary.ts'
 import { loadOverHttps } from './https.ts'
 import { HOSTS, type LoadPlan, loadWhileMoving } from './load.ts'
@@ -30,7 +30,7 @@ const USAGE = `usage: npm run load -- [options]
   --upgrade DIR instead of moving tasks, start six hosts on the release built in DIR, upgrade them
                 to this build one at a time, and downgrade them again`
 
-const { values } = parseArgs({
+const { values } = readArguments(USAGE, {
   options: {
     rate: { type: 'string', default: '300' },
     stream: { type: 'string', default: '0' },
@@ -42,7 +42,6 @@ const { values } = parseArgs({
     encrypted: { type: 'boolean', default: false },
     canary: { type: 'boolean', default: false },
     upgrade: { type: 'string' },
-    help: { type: 'boolean', default: false },
   },
 })
 const numbers = [
@@ -55,14 +54,7 @@ const numbers = [
 ]
 const [perSecond = 0, streamSeconds = 0, updates = 0, scalings = 0, drains = 0, changes = 0] =
   numbers.map(Number)
-if (values.help) {
-  console.log(USAGE)
-  process.exit(0)
-}
-if (!numbers.every(text => /^\d+$/.test(text)) || perSecond === 0) {
-  console.error(USAGE)
-  process.exit(125)
-}
+if (!numbers.every(text => /^\d+$/.test(text)) || perSecond === 0) exitWithUsage(USAGE)
 if (values.upgrade !== undefined) process.exit(await upgrade(resolve(values.upgrade)))
 if (values.https) process.exit(await https())
 await (await Lab.attach(LAB).catch(() => undefined))?.down()

@@ -1,16 +1,17 @@
-// npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS] [--small-specs]
-// [--room cluster|raft [--without FAULT,...]]
-// npm run sim -- --scenario NAME [--seeds N] [--from S] [--jobs N] [--seed S]
-// npm run sim -- --year [--seed S]
+// `npm run sim` runs the simulation of the cluster or of raft-ts. @see docs/design/simulation.md
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
-import { parseArgs } from 'node:util'
 import { main as raft } from '../../packages/raft-ts/test/sim/main.ts'
+import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { withBundle } from './bundle.ts'
 import { runSeeds, runYearIn, seedRange } from './pool.ts'
 import { type Report, type RunOptions, STORM_MS, runSeed } from './run.ts'
 import { SCENARIOS, type ScenarioName } from './scenarios.ts'
 
+const USAGE = `usage: npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS] [--small-specs]
+                      [--room cluster|raft [--without FAULT,...]]
+       npm run sim -- --scenario NAME [--seeds N] [--from S] [--jobs N] [--seed S]
+       npm run sim -- --year [--seed S]`
 /**
  * The range from which a random first seed is chosen. It lies above the seeds that tests and users
  * typically choose, and fits in 32 bits.
@@ -18,7 +19,7 @@ import { SCENARIOS, type ScenarioName } from './scenarios.ts'
 const RANDOM_FROM = [1_000_000, 2_000_000_000] as const
 const PROGRESS_SEEDS = 50
 
-const { values } = parseArgs({
+const { values } = readArguments(USAGE, {
   options: {
     seeds: { type: 'string', default: '100' },
     from: { type: 'string', default: String(randomInt(...RANDOM_FROM)) },
@@ -38,10 +39,7 @@ process.exit()
 
 async function main(): Promise<number> {
   const problem = usageError()
-  if (problem !== undefined) {
-    process.stderr.write(`${problem}\n`)
-    return 2
-  }
+  if (problem !== undefined) exitWithUsage(USAGE, problem)
   if (values.room === 'raft') return raft(values)
   if (values.year) return year(Number(values.seed ?? values.from))
   const scenario = values.scenario as ScenarioName | undefined

@@ -2,9 +2,9 @@
 import { mkdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { testedEngines } from '../lab/engine-build.ts'
 import { Lab } from '../lab/lab.ts'
+import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { describeReport, failedChecks, keepLogs } from './report.ts'
 import { DEFAULT_LIMIT, runSoak } from './run.ts'
 
@@ -15,28 +15,20 @@ const USAGE = `usage: npm run soak -- [--minutes N] [--limit N] [--snapshots] [-
   --out DIR     directory for snapshots, and for logs after a failure
   --name LAB    name of the lab (default: soak)`
 
-function readOptions() {
-  try {
-    const { values } = parseArgs({
-      options: {
-        minutes: { type: 'string', default: '60' },
-        limit: { type: 'string', default: String(DEFAULT_LIMIT) },
-        snapshots: { type: 'boolean', default: false },
-        out: { type: 'string' },
-        name: { type: 'string', default: 'soak' },
-      },
-    })
-    const [minutes, limit] = [Number(values.minutes), Number(values.limit)]
-    if (Number.isFinite(minutes) && minutes > 0 && Number.isSafeInteger(limit) && limit >= 128)
-      return { ...values, minutes, limit }
-  } catch (error) {
-    console.error((error as Error).message)
-  }
-  console.error(USAGE)
-  return process.exit(125)
-}
+const { values } = readArguments(USAGE, {
+  options: {
+    minutes: { type: 'string', default: '60' },
+    limit: { type: 'string', default: String(DEFAULT_LIMIT) },
+    snapshots: { type: 'boolean', default: false },
+    out: { type: 'string' },
+    name: { type: 'string', default: 'soak' },
+  },
+})
+const { snapshots, name, out } = values
+const [minutes, limit] = [Number(values.minutes), Number(values.limit)]
+if (!(Number.isFinite(minutes) && minutes > 0 && Number.isSafeInteger(limit) && limit >= 128))
+  exitWithUsage(USAGE)
 
-const { minutes, limit, snapshots, name, out } = readOptions()
 const outDir = resolve(out ?? join(tmpdir(), `skein-${name}-${Date.now()}`))
 if (snapshots) mkdirSync(outDir, { recursive: true })
 const log = (line: string): void => console.log(line)
