@@ -63,9 +63,13 @@ export interface Paths {
 }
 
 async function serve(dir: string, leader: string | undefined): Promise<Paths> {
-  // A leader waits for the other managers to confirm its leadership before each read. Without that
-  // wait, a request that makes one read per service would count as a single stall.
-  const { store, control: own } = await bench({ current: () => yieldToEventLoop(systemClock) })
+  const { store, control: own } = await bench({
+    // Handlers divide long work into slices by this clock. The fixture's own clock never advances.
+    clock: systemClock,
+    // A leader waits for the other managers to confirm its leadership before each read. Without
+    // that wait, a request that makes one read per service would count as a single stall.
+    current: () => yieldToEventLoop(systemClock),
+  })
   await fill(store)
   const control = leader === undefined ? own : following(leader, own)
   const registry = new Registry()
