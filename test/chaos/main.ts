@@ -31,22 +31,18 @@ const FLAGS = {
   ...PRODUCTION_FLAGS,
 } as const
 
-function reject(reason: string): never {
-  return exitWithUsage(USAGE, reason)
-}
-
 function orReject<T>(parse: () => T): T {
   try {
     return parse()
   } catch (error) {
-    return reject((error as Error).message)
+    return exitWithUsage(USAGE, (error as Error).message)
   }
 }
 
 function integer(flag: string, text: string, minimum: number): number {
   const value = Number(text)
   if (Number.isSafeInteger(value) && value >= minimum) return value
-  return reject(`--${flag} must be an integer of at least ${minimum}`)
+  return exitWithUsage(USAGE, `--${flag} must be an integer of at least ${minimum}`)
 }
 
 function finish(text: string, failures: readonly string[]): never {
@@ -102,7 +98,8 @@ const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   },
 }
 
-const scenario = SCENARIOS[values.scenario] ?? reject(`unknown scenario "${values.scenario}"`)
+const scenario =
+  SCENARIOS[values.scenario] ?? exitWithUsage(USAGE, `unknown scenario "${values.scenario}"`)
 log(values.replay === undefined ? `seed ${seed}` : `replaying ${values.replay}`)
 // The lab's hosts outlive this process.
 process.once('SIGINT', () => {

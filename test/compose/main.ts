@@ -1,12 +1,14 @@
+// npm run compare -- FILE[,OVERRIDE…]…
+// npm run compare -- --seeds N [--from S] [--no-reduce]
 // Reads compose files as Skein does and as Docker Compose does, and prints where they differ.
 // @see docs/contributing/add-a-compose-key.md
 import { randomInt } from 'node:crypto'
 import { existsSync, mkdtempSync, rmdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
 import { messageOf } from '../../runtime/errors.ts'
 import { composeProgram } from '../lab/engine-build.ts'
-import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
 import { type Comparison, differences, isFailure } from './differences.ts'
 import { compareSeed } from './seeds.ts'
 
@@ -32,7 +34,8 @@ async function main(): Promise<number> {
   try {
     options = readOptions()
   } catch (error) {
-    return exitWithUsage(USAGE, messageOf(error))
+    process.stderr.write(`${messageOf(error)}\n${USAGE}\n`)
+    return 2
   }
   const program = await composeProgram(say)
   for (const files of options.projects)
@@ -46,7 +49,7 @@ async function main(): Promise<number> {
 
 /** @throws Error if the arguments are invalid */
 function readOptions(): Options {
-  const { values, positionals } = readArguments(USAGE, {
+  const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       seeds: { type: 'string', default: '0' },

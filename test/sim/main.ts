@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import { main as raft } from '../../packages/raft-ts/test/sim/main.ts'
-import { exitWithUsage, readArguments } from '../support/script-arguments.ts'
+import { readArguments } from '../support/script-arguments.ts'
 import { withBundle } from './bundle.ts'
 import { runSeeds, runYearIn, seedRange } from './pool.ts'
 import { type Report, type RunOptions, STORM_MS, runSeed } from './run.ts'
@@ -39,7 +39,10 @@ process.exit()
 
 async function main(): Promise<number> {
   const problem = usageError()
-  if (problem !== undefined) exitWithUsage(USAGE, problem)
+  if (problem !== undefined) {
+    process.stderr.write(`${problem}\n`)
+    return 2
+  }
   if (values.room === 'raft') return raft(values)
   if (values.year) return year(Number(values.seed ?? values.from))
   const scenario = values.scenario as ScenarioName | undefined
