@@ -158,18 +158,22 @@ t.test('a deployer can change their own stack and cannot see other stacks', asyn
   await bobs.getByRole('button', { name: 'Scale', exact: true }).click()
   await bobs.getByRole('link', { name: 'demo_clock.2' }).waitFor()
 
-  /** Returns the actions on a page, excluding those that appear on every page. */
-  const offered = async (path: string, text: string): Promise<readonly string[]> => {
+  /** Checks the actions on a page, excluding those that appear on every page. */
+  const offers = async (path: string, title: string, wanted: readonly string[]): Promise<void> => {
     await bobs.evaluate(`location.hash = '${path}'`)
-    await bobs.getByRole('heading', { name: text, exact: true }).waitFor()
+    await bobs.getByRole('heading', { name: title, exact: true }).waitFor()
+    const actions = bobs.locator('main :is(button, .button):not(.head, .quiet)')
+    // Some actions appear only after a response, which a busy manager can delay by any time.
+    if (wanted.length > 0) await actions.nth(wanted.length - 1).waitFor()
+    // Give unwanted actions time to appear too.
     await bobs.waitForTimeout(500)
-    return bobs.locator('main :is(button, .button):not(.head, .quiet)').allTextContents()
+    t.same(await actions.allTextContents(), wanted, path)
   }
-  t.same(await offered('/nodes', 'Nodes'), [])
-  t.same(await offered('/managers', 'Managers'), [])
-  t.same(await offered('/people', 'Users'), [])
-  t.same(await offered('/volumes', 'Volumes'), ['Create volume', 'Create volume'])
-  t.same(await offered('/stacks/demo', 'demo'), [
+  await offers('/nodes', 'Nodes', [])
+  await offers('/managers', 'Managers', [])
+  await offers('/people', 'Users', [])
+  await offers('/volumes', 'Volumes', ['Create volume', 'Create volume'])
+  await offers('/stacks/demo', 'demo', [
     'Edit',
     'Restart…',
     'Stop…',
@@ -177,7 +181,7 @@ t.test('a deployer can change their own stack and cannot see other stacks', asyn
     'Remove…',
     'Roll back…',
   ])
-  t.same(await offered('/services', 'Services'), ['Create service'])
+  await offers('/services', 'Services', ['Create service'])
   t.equal(await bobs.getByText('bank').count(), 0)
 
   await bobs.evaluate("location.hash = '/stacks/new'")
