@@ -2,7 +2,9 @@
 // rollback does before it starts one.
 // Method: deploy four revisions to simulated nodes, and then drive Chromium.
 import { join } from 'node:path'
+import type { Page } from 'playwright-core'
 import t from 'tap'
+import { STACK_LABEL } from '../../services/model/compose-project.ts'
 import { SimulatedCluster } from '../histories/cluster.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'
@@ -37,6 +39,12 @@ const user = new ConsoleUser(page)
 const go = (path: string): Promise<unknown> => page.goto(`http://${host}/#${path}`)
 const image = (): string | undefined =>
   cluster.store.view(tx => tx.resolve('service', 'app_web')).spec?.task?.container?.image
+
+/** Waits for a page's first request for its revisions, and for the refetch that follows it. */
+function historyResponses(page: Page): Promise<unknown> {
+  let count = 0
+  return page.waitForResponse(response => response.url().includes('/api/history/') && ++count > 1)
+}
 
 t.test('the service page starts with the problem, and each tab has an address', async t => {
   const tabs = page.getByRole('navigation', { name: 'Tabs' })
@@ -95,6 +103,22 @@ t.test('the editor shows the file that was deployed, without its environment val
   t.notMatch(await page.content(), 'hunter2')
 })
 
+t.test('revisions that fail to load show the cause, and can be loaded again', async t => {
+  const history = '**/api/history/**'
+  const json = { code: 'Unavailable', message: 'the cluster has no leader' }
+  const failure = page.getByText('Failed to load the revisions: the cluster has no leader')
+  t.teardown(() => page.unroute(history))
+  for (const path of ['/stacks/app', '/services/app_web?tab=revisions']) {
+    await page.route(history, route => route.fulfill({ status: 503, json }))
+    await Promise.all([historyResponses(page), go(path)])
+    await failure.waitFor()
+    await page.unroute(history)
+    await user.press('Try again')
+    await page.getByRole('table', { name: 'Revisions' }).waitFor()
+    t.equal(await failure.count(), 0)
+  }
+})
+
 t.test('the stack rollback shows its plan, and brings back the file of its revision', async t => {
   await go('/stacks/app')
   await user.press(
@@ -140,9 +164,14 @@ t.test('rollouts that hold a revision back, and files that are not stored', asyn
   // No node can run the hook, so the rollout stays open.
   const nowhere = 'deploy: { placement: { constraints: [node.hostname == none] } }'
   await deploy('first', `image: first:1, x-skein: { before: migrate }, ${nowhere}`)
+  const labelled = ['--name', 'loose_web', '--label', `${STACK_LABEL}=loose`, 'loose:1']
+  t.match(await cluster.skein('service', 'create', ...labelled), { exit: 0 })
   const host = await servedSimulation(t, cluster)
   const { page, faults } = await watchedPage(await browserFor(t), [host])
   const user = new ConsoleUser(page)
+
+  await Promise.all([historyResponses(page), page.goto(`http://${host}/#/stacks/loose`)])
+  t.notMatch(await page.getByRole('main').innerText(), /revisions/i, 'no history is no failure')
 
   await page.goto(`http://${host}/#/services/till_web`)
   await user.press('Roll back…')

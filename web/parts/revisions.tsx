@@ -1,12 +1,15 @@
 // The revision history of a service or stack, with authors, messages and rollback actions.
 import { useEffect } from 'preact/hooks'
 import type { PastRevision } from '../../proto/console.ts'
+import { ignoreCodes } from '../../runtime/errors.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
 import { get } from '../live/call.ts'
 import { useCall } from '../live/query.ts'
 import { may } from '../live/permissions.ts'
 import { tables } from '../live/store.ts'
 import { DialogButton } from './action.tsx'
+import { Alert } from './alert.tsx'
+import { Button } from './button.tsx'
 import { Changes } from './changes.tsx'
 import { ServiceRollbackDialog } from './roll-back.tsx'
 import { Section } from './section.tsx'
@@ -37,9 +40,11 @@ export interface RevisionsProps {
 
 export function Revisions(props: RevisionsProps) {
   const { of, id, stack, at } = props
-  const { data: revisions = [], run } = useCall(() =>
-    get(`/api/history/${of}/${encodeURIComponent(id)}`).catch(() => []),
+  // A stack that exists only as labels on services has no history.
+  const history = useCall(() =>
+    get(`/api/history/${of}/${encodeURIComponent(id)}`).catch(ignoreCodes('NotFound')),
   )
+  const { data: revisions = [], error, run } = history
   useEffect(() => {
     run()
     const timer = setTimeout(run, WRITTEN_MS)
@@ -50,17 +55,26 @@ export function Revisions(props: RevisionsProps) {
     return () => clearTimeout(timer)
   }, [revisions])
   // A service's revisions have a tab of their own, which must not be empty.
-  if (revisions.length < (of === 'stack' ? 2 : 1)) return null
+  const isListed = revisions.length >= (of === 'stack' ? 2 : 1)
+  if (!isListed && error === '') return null
   const present = revisions[0]?.number
+  const retry = (
+    <Button disabled={history.isBusy} onClick={run}>
+      Try again
+    </Button>
+  )
   return (
-    <Section title="Revisions">
-      <Table
-        label="Revisions"
-        columns={may('deploy', stack) ? [...COLUMNS, rollbackColumn(props, present)] : COLUMNS}
-        rows={revisions}
-        firstRows={props.firstRows}
-        keyOf={revision => String(revision.number)}
-      />
+    <Section title="Revisions" actions={error !== '' && retry}>
+      {error !== '' && <Alert text={`Failed to load the revisions: ${error}`} />}
+      {isListed && (
+        <Table
+          label="Revisions"
+          columns={may('deploy', stack) ? [...COLUMNS, rollbackColumn(props, present)] : COLUMNS}
+          rows={revisions}
+          firstRows={props.firstRows}
+          keyOf={revision => String(revision.number)}
+        />
+      )}
     </Section>
   )
 }
