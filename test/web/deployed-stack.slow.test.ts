@@ -177,6 +177,7 @@ t.test('rollouts that hold a revision back, and files that are not stored', asyn
   await user.press('Roll back…')
   await user.sees('Roll back till_web to revision 1', user.dialog)
   await user.sees('image: till:3 → till:1', user.dialog)
+  t.notMatch(await user.dialog.innerText(), 'atomic')
   await user.confirm('Roll back')
   const { spec } = cluster.store.view(tx => tx.resolve('service', 'till_web'))
   t.equal(spec?.task?.container?.image, 'till:1')
@@ -191,5 +192,32 @@ t.test('rollouts that hold a revision back, and files that are not stored', asyn
   await user.sees('left without tasks', user.dialog)
   await user.confirm('Roll back')
   await user.sees('The service was not started')
+  t.same(faults, [])
+})
+
+t.test('the canary of an atomic deploy warns that the whole stack is rolled back', async t => {
+  const cluster = await SimulatedCluster.start()
+  for (const release of [1, 2]) {
+    const services = {
+      web: { image: `web:${release}`, 'x-skein': { canary: { tasks: 1, bake: 'manual' } } },
+      api: { image: `api:${release}` },
+    }
+    await cluster.deploy({ 'compose.yml': JSON.stringify({ services }) }, '--atomic')
+    await cluster.run(90_000)
+  }
+  const apiImage = (): string | undefined =>
+    cluster.store.view(tx => tx.resolve('service', 'app_api')).spec?.task?.container?.image
+  const host = await servedSimulation(t, cluster)
+  const { page, faults } = await watchedPage(await browserFor(t), [host])
+  const user = new ConsoleUser(page)
+
+  await page.goto(`http://${host}/#/services/app_web`)
+  await user.press('Roll back…')
+  await user.sees('image: web:2 → web:1', user.dialog)
+  t.match(await user.dialog.innerText(), /atomic, so the whole stack app .* to revision 1/)
+  t.equal(apiImage(), 'api:2')
+  await user.confirm('Roll back')
+  await cluster.run(30_000)
+  t.equal(apiImage(), 'api:1')
   t.same(faults, [])
 })

@@ -1,13 +1,16 @@
 import { Undo2 } from 'lucide-preact'
+import type { Revision } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
+import { isUndecided, isUnfinished, rollbackTarget } from '../../services/model/deploy-outcome.ts'
 import { control, get } from '../live/call.ts'
 import { useQuery } from '../live/query.ts'
+import { stackOf } from '../model/rights.ts'
 import type { ServiceView } from '../model/service.ts'
 import { ConfirmDialog, DialogButton } from './action.tsx'
 import { Alert } from './alert.tsx'
 import { Changes } from './changes.tsx'
 import { Loading } from './loading.tsx'
-import { DeployNotice } from './deploy-notice.tsx'
+import { DeployNotice, isDeployed } from './deploy-notice.tsx'
 import { rollbackCommand } from '../../services/model/rollback-command.ts'
 import { STACK_LABEL } from '../../services/model/compose-project.ts'
 import { useCheckpoints } from '../live/checkpoints.ts'
@@ -105,8 +108,13 @@ export function ServiceRollbackDialog({ service, name, revision, close }: Rollba
 /** Rolls back a revision that a rollout still holds back, for example as a canary. */
 export function RolloutRollbackDialog({ service, name, close }: RollbackDialogProps) {
   const { id, meta } = service
-  const { data, error } = useQuery(() => get(`/api/history/service/${id}`), [meta?.version])
-  const target = data?.[0]?.backFromRollout
+  const stack = stackOf(service)
+  const { data, error } = useQuery(
+    () => Promise.all([get(`/api/history/service/${id}`), atomicRollbackTarget(stack, name)]),
+    [meta?.version],
+  )
+  const [revisions, stackTarget] = data ?? []
+  const target = revisions?.[0]?.backFromRollout
   const to = target?.number ? ` to revision ${target.number}` : ''
   return (
     <ConfirmDialog
@@ -129,9 +137,25 @@ export function RolloutRollbackDialog({ service, name, close }: RollbackDialogPr
       {target && (
         <RollbackPlan changes={target.changes} effect="The new revision’s tasks are stopped." />
       )}
+      {stackTarget && (
+        <p class="notice wait">
+          The deploy is atomic, so the whole stack {stack} is then rolled back to revision{' '}
+          {stackTarget.number}, unless one of its services has been updated since the deploy.
+        </p>
+      )}
       <DeployNotice objects={[service]} />
     </ConfirmDialog>
   )
+}
+
+/** Returns the revision to which the stack is rolled back if the service's rollout fails. */
+async function atomicRollbackTarget(stack: string, service: string): Promise<Revision | undefined> {
+  if (!isDeployed(stack)) return undefined
+  const { revisions } = await control.listStackRevisions({ name: stack })
+  const { number = 0, outcome } = revisions.at(-1) ?? {}
+  if (!outcome?.atomic || !isUndecided(outcome)) return undefined
+  const isAwaited = outcome.services.some(each => each.name === service && isUnfinished(each))
+  return isAwaited ? rollbackTarget(revisions, number) : undefined
 }
 
 function RollbackPlan({
