@@ -38,7 +38,7 @@ const DEPLOY: FlagGroups = {
 const INIT: FlagGroups = {
   [DEFAULT_HEADING]: 'advertise-addr cluster-name availability',
   'Network options': 'data-path-addr default-addr-pool*',
-  'Security options': 'autolock cert-expiry external-ca',
+  'Security options': 'autolock cert-expiry encrypt-networks external-ca',
   'Advanced options': 'task-history-limit dispatcher-heartbeat force-new-cluster',
 }
 

@@ -129,6 +129,7 @@ export function initialObjects(params: ClusterInitParams): { cluster: Cluster; n
       defaultAddressPools: request.defaultAddressPools,
       defaultSubnetSize: request.defaultSubnetSize,
       autolock: request.autolock,
+      encryptNetworks: request.unencrypted !== true,
       raft: request.raft,
       forceRotate: request.forceRotate,
       dataPathPort: request.dataPathPort,

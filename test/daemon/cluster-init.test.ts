@@ -34,6 +34,7 @@ t.test(
         defaultAddressPools: { length: 0 },
         defaultSubnetSize: 0,
         autolock: false,
+        encryptNetworks: true,
       },
     })
     t.match(node, {
@@ -63,6 +64,7 @@ t.test('the operator’s settings are stored', async t => {
       heartbeatMs: 2_000,
       defaultAddressPools: ['172.30.0.0/16', '10.77.0.0/16'],
       defaultSubnetSize: 26,
+      unencrypted: true,
     }),
   )
   t.match(cluster.spec, {
@@ -71,6 +73,7 @@ t.test('the operator’s settings are stored', async t => {
     certificateValidityMs: 7 * DAY_MS,
     heartbeatMs: 2_000,
     defaultSubnetSize: 26,
+    encryptNetworks: false,
   })
   t.same(cluster.spec?.defaultAddressPools, ['172.30.0.0/16', '10.77.0.0/16'])
   t.equal(node.spec?.availability, NodeAvailability.DRAIN)

@@ -24,7 +24,7 @@ export const clock = systemClock
 /** An audit log that discards all entries. */
 export const noAudit: Audit = { around: (_call, work) => work() }
 export const init = (asked: object = {}) =>
-  make(v1.InitRequest, { advertiseAddress: '127.0.0.1', ...asked })
+  make(v1.InitRequest, { advertiseAddress: '127.0.0.1', unencrypted: true, ...asked })
 
 /**
  * This range is below the ephemeral ports, so a port that is free now is still free when the daemon

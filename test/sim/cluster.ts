@@ -335,7 +335,7 @@ export class World {
       raftId: 1,
       address: '10.0.0.1:2377',
       rootCa: make(v1.RootCa, { certificatePem: 'PEM', digest: 'digest' }),
-      request: make(v1.InitRequest, { taskHistoryLimit: this.pick([1, 3]) }),
+      request: make(v1.InitRequest, { taskHistoryLimit: this.pick([1, 3]), unencrypted: true }),
       nowMs: this.timeline.now(),
       release: 'simulated',
       certificateExpiresAtMs: this.timeline.now() + YEAR_MS,

@@ -21,6 +21,11 @@ export interface ClusterOptions {
   readonly members?: number
   /** Number of managers; the other hosts are workers. Default: all. */
   readonly managers?: number
+  /**
+   * Whether the cluster encrypts traffic between nodes, as a user's cluster does. Default: false,
+   * because wireguard-go costs CPU time on machines whose kernel has no WireGuard.
+   */
+  readonly encrypted?: boolean
   /** Arguments added to every daemon. */
   readonly daemonArgs?: readonly string[]
   /** Additional environment variables for a host's daemon. */
@@ -74,7 +79,8 @@ export class Cluster {
     const [first, ...others] = members
     if (!first) throw new Error('the lab has no hosts')
     await Promise.all(members.map(host => cluster.startDaemon(host)))
-    log(await cluster.run(first, 'swarm', 'init', '--advertise-addr', first.address))
+    const optOut = options.encrypted ? [] : ['--encrypt-networks=false']
+    log(await cluster.run(first, 'swarm', 'init', '--advertise-addr', first.address, ...optOut))
     for (const [index, host] of others.entries()) {
       const role = index + 1 < (options.managers ?? members.length) ? 'manager' : 'worker'
       log(await cluster.join(host, role))

@@ -5,6 +5,7 @@ import { EXTERNAL_CA, externalCas } from '../../flags/external-ca.ts'
 import { type PlaceFlags, SKIP_CHECKS, placeOf, withPlace } from '../../flags/place.ts'
 import { availabilityOf, taskHistoryLimit } from '../../flags/swarm.ts'
 import { durationMs, wholeNumber } from '../../flags/values.ts'
+import { Flags } from '../../spec/flags.ts'
 
 const TASK_HISTORY_LIMIT = '5'
 
@@ -19,6 +20,7 @@ interface InitFlags extends PlaceFlags {
   readonly forceNewCluster?: boolean
   readonly autolock?: boolean
   readonly clusterName?: string
+  readonly encryptNetworks?: string | true
   readonly externalCa?: readonly string[]
 }
 
@@ -43,6 +45,10 @@ export function command(context: CommandContext): Command {
       'prefix length of the subnets allocated from the pool (default: 20)',
     )
     .option('--dispatcher-heartbeat <duration>', 'interval between agent heartbeats')
+    .option(
+      '--encrypt-networks [on]',
+      'encrypt the traffic of containers, published ports and routes between nodes: true or false (default: true)',
+    )
     .option(
       '--external-ca <fields>',
       `${EXTERNAL_CA}; cacert is the path to the root CA certificate`,
@@ -71,6 +77,7 @@ export function command(context: CommandContext): Command {
         heartbeatMs: durationMs('--dispatcher-heartbeat', flags.dispatcherHeartbeat) ?? 0,
         forceNewCluster: flags.forceNewCluster ?? false,
         autolock: flags.autolock ?? false,
+        unencrypted: new Flags({ ...flags }).toggle('encryptNetworks') === false,
         clusterName: flags.clusterName ?? '',
         externalCas: await externalCas(context, flags.externalCa ?? []),
       })
