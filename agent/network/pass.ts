@@ -22,7 +22,13 @@ import type { NetworkMetrics, SyncKind } from './metrics.ts'
 import type { Firewall } from './nft/firewall.ts'
 import { nftTables } from './nft/tables.ts'
 import type { PassResult, ReadyNetwork } from './pass-result.ts'
-import { type DataPlanePlan, isSkeinDevice, type NetworkPlan, planNetworks } from './plan/plan.ts'
+import {
+  type DataPlanePlan,
+  isSkeinDevice,
+  type NetworkPlan,
+  planNetworks,
+  withoutTunnel,
+} from './plan/plan.ts'
 import { occupiedSubnets } from './plan/subnets.ts'
 import { holdPorts, type PortHolder } from './ports/hold.ts'
 import type { CommandOutputCache } from './readings.ts'
@@ -169,8 +175,11 @@ export class NetworkPass {
     const isDrift = equal(wanted, this.#programmed())
     const { unsealed, isCalling } = await ensureTunnel(this.#deps, state, plan, devices, isDrift)
 
+    // Running tasks keep their DNS server and local traffic while the tunnel cannot be created.
+    const lacksTunnel = unsealed.size > 0 && devices.links.get(WIREGUARD_DEVICE)?.up !== true
+    const possible = lacksTunnel ? withoutTunnel(plan).networks : networks
     const kernel = await this.#timed('fdb', () =>
-      convergeKernel(this.#deps, networks, devices, held, isDrift),
+      convergeKernel(this.#deps, possible, devices, held, isDrift),
     )
     metrics.observeKernel(networks, kernel.state)
     const filtering = this.#timed('firewall', async () => {

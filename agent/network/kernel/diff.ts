@@ -215,8 +215,8 @@ function diffVxlan(have: KernelState, want: NetworkPlan, out: Batches): LinkStat
  * Binds the VXLAN device of an encrypted network to the tunnel, so that it cannot send if the
  * tunnel is missing.
  */
-function boundTo({ encrypted }: NetworkPlan): string {
-  return encrypted ? ` dev ${WIREGUARD_DEVICE}` : ''
+function boundTo({ bound }: NetworkPlan): string {
+  return bound ? ` dev ${WIREGUARD_DEVICE}` : ''
 }
 
 /**
@@ -228,8 +228,8 @@ export function remoteOf({ encrypted }: NetworkPlan, via: string): string {
   return encrypted && via !== '' ? `${via} via ${WIREGUARD_DEVICE}` : via
 }
 
-function tunnelOf({ vni, local, port, encrypted }: NetworkPlan): VxlanState {
-  const device = encrypted ? WIREGUARD_DEVICE : ''
+function tunnelOf({ vni, local, port, bound }: NetworkPlan): VxlanState {
+  const device = bound ? WIREGUARD_DEVICE : ''
   return { vni, local, port, learning: false, ttl: VXLAN_TTL, device }
 }
 

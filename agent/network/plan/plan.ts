@@ -91,6 +91,8 @@ export interface NetworkPlan extends SubnetPlans {
    * directly into the tunnel.
    */
   readonly routed: boolean
+  /** Whether the network uses the tunnel device. See withoutTunnel() for when it does not. */
+  readonly bound: boolean
   readonly internal: boolean
   /**
    * Whether the network has load-balanced services. Bridge filtering and hairpin mode are only
@@ -120,7 +122,7 @@ export interface DataPlanePlan {
    * node.
    */
   readonly peers: readonly string[]
-  /** This node's WireGuard configuration. Undefined if the node has no encrypted network. */
+  /** This node's WireGuard configuration. Undefined without an encrypted network or a peer. */
   readonly tunnel: TunnelPlan | undefined
   /** Networks that this node must not configure, each mapped to the error that explains why. */
   readonly refused: ReadonlyMap<string, StatusError>
@@ -190,7 +192,7 @@ export function planNetworks(
     }
   }
   const peers = [...state.peers.values()].filter(peer => peer.nodeId !== state.nodeId)
-  return {
+  const plan = {
     networks: networks.sort((a, b) => a.vni - b.vni),
     tunnel: networks.some(network => network.encrypted)
       ? {
@@ -203,6 +205,20 @@ export function planNetworks(
     refused: rejected,
     warnings: [...unknownPeers.values()],
   }
+  return peers.length === 0 ? withoutTunnel(plan) : plan
+}
+
+/**
+ * Confines the encrypted networks to this node, where they work without WireGuard. They have no
+ * route or forwarding entry to another node, so nothing can be sent unencrypted.
+ */
+export function withoutTunnel(plan: DataPlanePlan): DataPlanePlan {
+  const networks = plan.networks.map(network =>
+    network.bound
+      ? { ...network, bound: false, stations: network.stations.filter(({ via }) => via === '') }
+      : network,
+  )
+  return { ...plan, networks, tunnel: undefined }
 }
 
 function tunnelPeers(
@@ -257,6 +273,7 @@ function planNetwork(
     port: table.encrypted ? ENCRYPTED_VXLAN_PORT : VXLAN_PORT,
     encrypted: table.encrypted,
     routed: table.routed,
+    bound: table.encrypted,
     internal: table.internal,
     balanced: table.ingress || virtual.length > 0,
     virtual,
@@ -347,7 +364,10 @@ function dataPathOf(
     void unknownPeers.set(key, `node ${nodeId} has ${what} cannot be reached`)
   if (peer === undefined || peer.address === '')
     return warnMissing('no data-path address yet, so its tasks', nodeId)
-  if (table.encrypted && !isKey(peer.wireguardPublicKey))
+  const lacksKey = table.encrypted && !isKey(peer.wireguardPublicKey)
+  // A joining node is on the ingress network before it has connected, and has no tasks yet.
+  if (lacksKey && table.ingress) return undefined
+  if (lacksKey)
     return warnMissing(
       'not announced a WireGuard key yet, so its tasks on encrypted networks',
       `${nodeId} key`,

@@ -66,10 +66,38 @@ t.test('if the tools are missing, the task waits with a reason and nothing is se
     /network n5: cannot send encrypted traffic because the WireGuard tunnel is unavailable: the kernel does not support WireGuard .* install wireguard-go/
   t.match(await w.during(3_000, w.networks.prepare(onN5, 1_000)), { message: says })
   t.match(w.networks.applied().problems.join(), says)
-  t.notOk(w.kernel.links.has('ovx1005'))
+  t.equal(w.kernel.fdbSelf.size, 0)
   w.kernel.missing.clear()
   t.match(await w.during(3_000, w.networks.prepare(onN5, 10_000)), { dns: ['10.5.0.254'] })
 })
+
+for (const routed of [false, true])
+  t.test(`a node needs WireGuard only once it has a peer (routed: ${routed})`, async t => {
+    const w = new World()
+    t.teardown(() => w.networks.stop())
+    w.kernel.wireguard = 'userspace'
+    w.kernel.missing.add('wireguard-go').add('wg')
+    const own = await w.keys.announced()
+    const lone = stateOf(aTable(5, ['h1'], { encrypted: true, routed }), own)
+    w.networks.update({ ...lone, peers: new Map([...lone.peers].filter(([id]) => id === 'h1')) })
+    t.match(await w.during(1_000, w.networks.prepare(onN5, 1_000)), { dns: ['10.5.0.254'] })
+    t.strictSame(w.networks.applied(), { revision: 1, problems: [] })
+    const bridge = w.kernel.links.get('ovb1005')
+
+    w.networks.update(stateOf(secret({ routed }), own))
+    await w.pass(1_000)
+    t.match(w.networks.applied().problems, { length: 1, 0: /install wireguard-go/ })
+    t.ok(w.bound.has('10.5.0.254'), 'running tasks keep their DNS server')
+    t.equal(w.kernel.fdbSelf.size, 0)
+
+    w.kernel.missing.clear()
+    await w.pass(10_000)
+    t.strictSame(w.networks.applied().problems, [])
+    t.equal(w.kernel.tunnel.peers.size, 2)
+    if (routed) t.match(w.kernel.ownRoutes.get('main 10.5.0.253'), { dev: 'ovwg0' })
+    else t.match(w.kernel.links.get('ovx1005'), { vxlan: { link: 'ovwg0' } })
+    t.equal(w.kernel.links.get('ovb1005'), bridge, 'the containers stay on their bridge')
+  })
 
 t.test('behind NAT, only packets inside the tunnel carry the outer address', async t => {
   const w = await world(t)
