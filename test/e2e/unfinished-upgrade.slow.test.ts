@@ -2,14 +2,20 @@
 // build and downgraded again, without a replaced container or a lost write.
 // Method: three managers start on the original build of 0.2, then run that of 0.3 without `upgrade
 // --finish`. Two are upgraded, and one of them leads the third. After a downgrade, they are
-// upgraded through 0.4 to the previous release. The same is repeated from there, and this build
-// finishes the upgrade.
+// upgraded through each release to the previous one. The same is repeated from there, and this
+// build finishes the upgrade.
 import { resolve } from 'node:path'
 import t from 'tap'
 import type { Host } from '../lab/host.ts'
 import { containersOf, untilReady } from '../load/upgrade.ts'
 import { unpackProgram } from '../released/program.ts'
-import { PREVIOUS_RELEASE, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4 } from '../released/releases.ts'
+import {
+  PREVIOUS_RELEASE,
+  RELEASE_0_2,
+  RELEASE_0_3,
+  RELEASE_0_4,
+  RELEASE_0_5,
+} from '../released/releases.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 
@@ -21,7 +27,10 @@ t.test('an unfinished upgrade is converted, and can still be downgraded', async 
   const { dir } = lab.host('h1')
   const oldest = await unpackProgram(RELEASE_0_2, dir)
   const older = await unpackProgram(RELEASE_0_3, dir)
-  const intermediate = await unpackProgram(RELEASE_0_4, dir)
+  const intermediate = [
+    await unpackProgram(RELEASE_0_4, dir),
+    await unpackProgram(RELEASE_0_5, dir),
+  ]
   const previous = await unpackProgram(PREVIOUS_RELEASE, dir)
   const cluster = await Cluster.up(lab, { managers: 3, launcher: oldest })
   const install = async (host: Host, launcher: string): Promise<void> => {
@@ -62,7 +71,7 @@ t.test('an unfinished upgrade is converted, and can still be downgraded', async 
     t.match(await cluster.run(host, 'service', 'inspect', 'web'), '"mixed": "yes"')
   }
 
-  for (const launcher of [intermediate, previous])
+  for (const launcher of [...intermediate, previous])
     for (const host of hosts) await install(host, launcher)
   const last = await leader()
   for (const host of hosts) if (host !== last) await install(host, CURRENT)

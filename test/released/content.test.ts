@@ -23,6 +23,7 @@ import { directory, unpackState } from './state.ts'
 const RECORDS = [
   { release: '40e7ca2e', loggedAtMs: 1_798_706_212_460 },
   { release: '40a0f388', loggedAtMs: 1_799_067_906_420 },
+  { release: '67b0da4b', loggedAtMs: 1_799_440_961_113 },
 ]
 const PAGES = Object.fromEntries(Array.from({ length: 150 }, (_, n) => [n + 1, `page${n + 1}\n`]))
 const { signal } = new AbortController()

@@ -106,6 +106,7 @@ for (const [commit, user, ...fallback] of [
   ['cc283915', 'ada:$apr1$hqFFioTc$j/JLen1P9DEaeApCm21KJ/'],
   ['40e7ca2e', 'ada:$apr1$kwwoGDZh$Hk1vQAKkXM66mLJ/wcxX81', 'fallback.skein.invalid'],
   ['40a0f388', 'ada:$apr1$eYvY/TH/$VOHBc2Bqme36htrb7fEy/0', 'fallback.skein.invalid'],
+  ['67b0da4b', 'ada:$apr1$LoI7AMjy$hNcazMG0A/A9FQTX7e/nP1', 'fallback.skein.invalid'],
 ] as const)
   t.test(`the routes of ${commit} reach the proxies with their certificates and users`, async t => {
     const backup = readFileSync(releaseFile(commit, 'cluster.backup'))

@@ -12,11 +12,12 @@ export const FIRST_RELEASE: RecordedRelease = { version: '0.1.0', commit: '3f04f
 export const RELEASE_0_2: RecordedRelease = { version: '0.2.0', commit: '4986d8ef', logFormat: 4 }
 export const RELEASE_0_3: RecordedRelease = { version: '0.3.0', commit: 'cc283915', logFormat: 5 }
 export const RELEASE_0_4: RecordedRelease = { version: '0.4.0', commit: '40e7ca2e', logFormat: 6 }
+export const RELEASE_0_5: RecordedRelease = { version: '0.5.0', commit: '40a0f388', logFormat: 6 }
 
 /** The only release that can run in the same cluster as this build. */
 export const PREVIOUS_RELEASE: RecordedRelease = {
-  version: '0.5.0',
-  commit: '40a0f388',
+  version: '0.6.0',
+  commit: '67b0da4b',
   logFormat: 6,
 }
 
@@ -26,6 +27,7 @@ export const RELEASES: readonly RecordedRelease[] = [
   RELEASE_0_2,
   RELEASE_0_3,
   RELEASE_0_4,
+  RELEASE_0_5,
   PREVIOUS_RELEASE,
 ]
 

@@ -5,22 +5,16 @@
 import { readFileSync } from 'node:fs'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
-import { readRestorable } from '../../manager/data/cluster-restore/state.ts'
-import type { CapturedState } from '../../manager/state/store/snapshot.ts'
-import { readBackup } from '../../proto/backup-file.ts'
-import { type Service, type StackStep, TaskState, UpdateState } from '../../proto/index.ts'
+import { type Service, type StackStep, UpdateState } from '../../proto/index.ts'
 import { groupsOf } from '../../services/model/group.ts'
 import { nameOf } from '../../services/model/object-names.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
 import { pauseFinding } from '../../services/status/updates.ts'
-import { FakeAgent } from '../manager/fake-agent.ts'
 import { apiOf, ROOT } from '../manager/isolation/fixture.ts'
-import { aWorld, SECOND } from '../manager/world.ts'
+import { SECOND } from '../manager/world.ts'
 import { readDataDir, readRestored } from './open.ts'
 import { releaseFile } from './releases.ts'
 import { directory, unpackState } from './state.ts'
-
-type Objects = CapturedState['objects']
+import { anUpgradedCluster, checkNoRestart, liveTasks, type Objects } from './upgraded-cluster.ts'
 
 const RELEASE = '40a0f388'
 const backup = readFileSync(releaseFile(RELEASE, 'cluster.backup'))
@@ -30,8 +24,6 @@ function requireService(objects: Objects, name: string): Service {
   if (!service) throw new Error(`no service ${name}`)
   return service
 }
-
-const liveTasks = ({ task }: Objects) => task.filter(each => !isTerminal(observedState(each)))
 
 function checkObjects(t: Test, objects: Objects): void {
   const tasksOf = (name: string) => liveTasks(objects).filter(task => task.serviceName === name)
@@ -83,49 +75,18 @@ t.test('a restored backup has the group, the kept network and the fallback', asy
   checkObjects(t, (restored as { readonly store: Objects }).store)
 })
 
-/** Runs this build's control loops on the backup's state. */
-async function anUpgradedCluster(t: Test) {
-  const { header, body } = readBackup(backup)
-  const state = readRestorable(body)
-  const world = await aWorld(t, [])
-  await world.stop()
-  world.clock.advance(header.createdAtMs - world.clock.now())
-  world.store.restore(state, state.version)
-  const before = world.store.captureSnapshot().objects
-  const [node] = before.node
-  if (!node?.description) throw new Error('the backup has no node')
-  t.equal(liveTasks(before).length, 13)
-
-  for (const loop of world.parts.loops) loop.start()
-  const agent = new FakeAgent(world, node.id)
-  // An update waits until the old task's anonymous volumes have been reported.
-  agent.details = ({ id }) => {
-    const anonymousVolumes = before.task.find(task => task.id === id)?.status?.anonymousVolumes
-    return anonymousVolumes ? { anonymousVolumes } : {}
-  }
-  agent.connect({ description: node.description })
-  // Longer than the minute for which the latest revision of post_worker is watched.
-  await world.run(90 * SECOND)
-  return { world, agent, before, node }
-}
-
 t.test("this build's control loops keep them, and restart no task", async t => {
-  const { world, agent, before } = await anUpgradedCluster(t)
+  const cluster = await anUpgradedCluster(t, RELEASE)
+  const { world, before } = cluster
   const after = world.store.captureSnapshot().objects
-  const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) => id).toSorted()
-  const assigned = [...agent.tasks.values()].filter(task => task.desiredState === TaskState.RUNNING)
-  t.strictSame(ids(assigned), ids(liveTasks(before)), 'the agent is told to run the same tasks')
-  t.strictSame(
-    ids(after.task).filter(id => !ids(before.task).includes(id)),
-    [],
-    'no task is created',
-  )
+  t.equal(liveTasks(before).length, 13)
+  checkNoRestart(t, cluster)
   t.equal(requireService(after, 'post_worker').watch, null, 'the watch has ended')
   checkObjects(t, after)
 })
 
 t.test('the next deploy of the unchanged file removes the kept network, and says so', async t => {
-  const { world, before, node } = await anUpgradedCluster(t)
+  const { world, before, node } = await anUpgradedCluster(t, RELEASE)
   const { sourceId } = before.stack.find(each => nameOf(each) === 'post') ?? {}
   const file = before.source.find(({ id }) => id === sourceId)?.content?.text ?? ''
   const api = await apiOf({ ...world.deps, registry: new Registry(), nodeId: () => node.id })
