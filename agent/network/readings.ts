@@ -119,7 +119,7 @@ function isReading(argv: readonly string[]): boolean {
   if (tool === 'ip' || tool === 'bridge') return option === '-j'
   if (tool === 'sysctl') return option === '-e'
   if (tool === 'nft') return option === '-s'
-  if (tool === 'iptables') return argv.includes('-S') || argv.includes('-C')
+  if (tool === 'iptables') return argv.includes('-S')
   return tool === 'wg' && option === 'show'
 }
 

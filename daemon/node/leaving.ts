@@ -1,5 +1,5 @@
 import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts'
-import { Firewall } from '../../agent/network/nft/firewall.ts'
+import { removeBlocks } from '../../agent/network/nft/engine-chains.ts'
 import { type Identity, loadIdentity } from '../../agent/identity/identity.ts'
 import { saveReturnKey } from '../../agent/identity/return-key.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
@@ -51,7 +51,7 @@ async function stopProxy({ deps }: CurrentMembership): Promise<void> {
 
 /** Removes the rules that Skein has added to the host's firewall and to the engine's chains. */
 async function removeFirewallRules({ deps }: CurrentMembership): Promise<void> {
-  const removals = [new HostFirewall(deps).remove(), new Firewall(deps.commands).removeExceptions()]
+  const removals = [new HostFirewall(deps).remove(), removeBlocks(deps.commands)]
   for (const result of await Promise.allSettled(removals))
     if (result.status === 'rejected')
       deps.log.warn('failed to remove firewall rules after leaving the cluster', {

@@ -82,6 +82,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'wp-local': '10.80.83',
   tutorial: '10.80.220',
   firewall: '10.80.190',
+  'docker-user': '10.80.191',
   hosts: '10.80.200',
   tomcat: '10.80.82',
   nat: '10.80.115',

@@ -148,7 +148,7 @@ function rulesFor({ tool, name }: FilterTable, { hook }: FilterChain): readonly 
 }
 
 function needsRules(table: FilterTable, chain: FilterChain): boolean {
-  // The engine's iptables rules, with Skein's rules in DOCKER-USER, already accept this traffic.
+  // The engine's iptables rules, with those of nft/engine-chains.ts, accept this traffic.
   if (table.tool === 'iptables' && chain.hook === 'forward' && table.chains.has('DOCKER'))
     return false
   return chain.hook !== undefined && deniesByDefault(table, chain)

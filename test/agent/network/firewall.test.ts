@@ -2,6 +2,7 @@
 // and the connections of removed tasks are dropped exactly once.
 // Method: use a model of nft, iptables and conntrack.
 import t from 'tap'
+import { removeBlocks } from '../../../agent/network/nft/engine-chains.ts'
 import { Firewall } from '../../../agent/network/nft/firewall.ts'
 import { nftTables, type NftTables } from '../../../agent/network/nft/tables.ts'
 import { planNetworks } from '../../../agent/network/plan/plan.ts'
@@ -16,7 +17,7 @@ t.test('loads the table once, and reloads it when the table or the plan changes'
   const kernel = new KernelModel()
   const firewall = new Firewall(kernel)
   t.match(await firewall.apply(tableOf(1)), {
-    changed: ['table', 'docker-user', 'docker-user'],
+    changed: ['table', 'forward', 'docker-user'],
     problems: { length: 0 },
   })
   t.match(kernel.table, '10.1.0.0/24')
@@ -41,19 +42,60 @@ t.test('the table is removed with the last overlay, and not examined afterwards'
   t.equal(kernel.ran.length, ran)
 })
 
-t.test('inserts both rules at the start of the engine’s chain, if the chain exists', async t => {
+const MARKED = '-m connmark --mark 0x4f540000/0xfffc0000'
+const BRIDGED = '-i ovb+ -m physdev --physdev-is-bridged'
+const fromOutside = (copy: number): string =>
+  `-A FORWARD ${MARKED} -m comment --comment skein-${copy} -j ACCEPT`
+const withinCluster = (copy: number): string[] =>
+  [BRIDGED, `-i ovb+ ${MARKED}`, `-i ovwg0 ${MARKED}`, `-i docker0 ${MARKED}`].map(
+    match => `-A DOCKER-USER ${match} -m comment --comment skein-${copy} -j ACCEPT`,
+  )
+
+t.test('only traffic inside the cluster is accepted before the user’s rules', async t => {
   const kernel = new KernelModel()
   const firewall = new Firewall(kernel)
   await firewall.apply(tableOf(1))
-  t.strictSame(kernel.dockerUser, [
-    '-A DOCKER-USER -i ovb+ -m physdev --physdev-is-bridged -j ACCEPT',
-    '-A DOCKER-USER -m connmark --mark 0x4f540000/0xfffc0000 -j ACCEPT',
-    '-A DOCKER-USER -j RETURN',
+  t.strictSame(kernel.dockerUser, [...withinCluster(1), '-A DOCKER-USER -j RETURN'])
+  t.strictSame(kernel.forward, [
+    '-A FORWARD -j DOCKER-USER',
+    fromOutside(1),
+    '-A FORWARD -j DOCKER-FORWARD',
   ])
   kernel.dockerUser = []
-  t.strictSame((await firewall.apply(tableOf(1))).changed, ['docker-user', 'docker-user'])
+  t.strictSame((await firewall.apply(tableOf(1))).changed, ['docker-user'])
   kernel.dockerUser = undefined
+  kernel.forward = []
   t.strictSame(await firewall.apply(tableOf(1)), { changed: [], problems: [] })
+  t.strictSame(kernel.forward, [], 'nothing is added without the engine’s chains')
+})
+
+t.test('displaced rules are moved back, without a moment in which they are missing', async t => {
+  const kernel = new KernelModel()
+  const firewall = new Firewall(kernel)
+  await firewall.apply(tableOf(1))
+  const [engines, users] = [
+    '-A FORWARD -j DOCKER-ISOLATION-STAGE-1',
+    '-A DOCKER-USER -i ovb+ -j DROP',
+  ]
+  kernel.forward.splice(1, 0, engines)
+  kernel.dockerUser?.unshift(users)
+  kernel.ran.length = 0
+  t.strictSame(await firewall.apply(tableOf(1)), { changed: [], problems: [] })
+  t.strictSame(kernel.forward.slice(1, 3), [fromOutside(2), engines])
+  t.equal(kernel.forward.length, 4)
+  t.strictSame(kernel.dockerUser, [...withinCluster(2), users, '-A DOCKER-USER -j RETURN'])
+  t.equal(kernel.ran.flatMap(line => / -([ID]) /.exec(line)?.[1] ?? []).join(''), 'IDIIIIDDDD')
+})
+
+t.test('a rule of Skein’s that would bypass the user’s rules is deleted', async t => {
+  const kernel = new KernelModel()
+  const users = '-A DOCKER-USER -i eth0 -j DROP'
+  kernel.dockerUser = [BRIDGED, MARKED].map(match => `-A DOCKER-USER ${match} -j ACCEPT`)
+  kernel.dockerUser.push(users)
+  await new Firewall(kernel).apply(tableOf(1))
+  t.strictSame(kernel.dockerUser, [...withinCluster(1), users])
+  await removeBlocks(kernel)
+  t.strictSame([kernel.dockerUser, kernel.forward.length], [[users], 2], 'after leaving')
 })
 
 t.test('tunnel packets bypass the engine’s rules that drop external packets', async t => {
@@ -65,7 +107,7 @@ t.test('tunnel packets bypass the engine’s rules that drop external packets', 
   const tables = nftTables(planNetworks(aState([routed]), 1500))
   kernel.raw = ['-A PREROUTING -d 10.1.0.2/32 ! -i ovb1001 -j DROP']
   t.match((await firewall.apply(tables)).changed, ['table', 'table', 'prerouting'])
-  t.equal(kernel.raw[0], '-A PREROUTING -i ovwg0 -j ACCEPT')
+  t.equal(kernel.raw[0], '-A PREROUTING -i ovwg0 -m comment --comment skein-1 -j ACCEPT')
   t.equal(kernel.raw.length, 2)
   t.strictSame((await firewall.apply(tables)).changed, [])
   kernel.raw = []
@@ -77,7 +119,7 @@ t.test('reports a missing tool by name and still applies the other changes', asy
   kernel.missing.add('nft')
   const result = await new Firewall(kernel).apply(tableOf(1))
   t.strictSame(result.problems, ['firewall: nft is not installed on this host'])
-  t.strictSame(result.changed, ['docker-user', 'docker-user'])
+  t.strictSame(result.changed, ['forward', 'docker-user'])
 })
 
 t.test('drops the connections of an address once, unless the address is reused', async t => {

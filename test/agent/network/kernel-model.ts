@@ -52,6 +52,7 @@ export class KernelModel implements Commands {
   readonly bridge = new NftModel()
   /** Rules in the PREROUTING chain of the `raw` table. */
   raw: string[] = []
+  forward = ['-A FORWARD -j DOCKER-USER', '-A FORWARD -j DOCKER-FORWARD']
   dockerUser: string[] | undefined = ['-A DOCKER-USER -j RETURN']
   readonly ran: string[] = []
   /** All batch lines that were run, in order. */
@@ -396,13 +397,17 @@ export class KernelModel implements Commands {
   }
 
   #iptables(args: readonly string[]): CommandResult {
-    const [, , , table, verb, ...words] = args
-    const rule = ['-A', ...words].join(' ')
-    const rules = table === 'raw' ? this.raw : this.dockerUser
+    const [, , , , verb, chain = '', ...words] = args
+    const rules = { PREROUTING: this.raw, FORWARD: this.forward, 'DOCKER-USER': this.dockerUser }[
+      chain
+    ]
     if (rules === undefined) return { code: 1, stdout: '', stderr: 'No chain' }
-    if (verb === '-S') return { ...OK, stdout: `-N ${words[0]}\n${rules.join('\n')}\n` }
-    if (verb === '-C') return { ...OK, code: rules.includes(rule) ? 0 : 1 }
-    rules.unshift(rule)
+    if (verb === '-S') return { ...OK, stdout: `-N ${chain}\n${rules.join('\n')}\n` }
+    const position = verb === '-I' ? Number(words.shift()) : 0
+    const rule = ['-A', chain, ...words].join(' ')
+    if (verb === '-I') rules.splice(position - 1, 0, rule)
+    else if (rules.includes(rule)) rules.splice(rules.indexOf(rule), 1)
+    else return { code: 1, stdout: '', stderr: 'Bad rule' }
     return OK
   }
 }
