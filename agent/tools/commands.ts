@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { MISSING_PROGRAM } from '../../runtime/shell-script.ts'
 import { atLowPriority, dropOomProtection } from './priority.ts'
 
 /** A tool is killed if its output exceeds this size. */
@@ -68,7 +69,7 @@ export interface Commands {
   /**
    * Runs `argv` without a shell, writes `input` to its stdin, and kills it after `timeoutMs`.
    * @throws StatusError NotFound if the program is not installed, DeadlineExceeded on timeout,
-   * ResourceExhausted if its output is too large
+   * ResourceExhausted if its output is too large, FailedPrecondition if a script lacks a program
    */
   run(
     argv: readonly string[],
@@ -170,12 +171,18 @@ export const hostCommands: Commands = {
         release()
         if (failure) reject(failure)
         else if (code === null) reject(killedBy(name, signal))
+        else if (code === MISSING_PROGRAM) reject(missingProgram(textOf(stderr)))
         else if (job && code === NOT_FOUND)
           reject(new StatusError('NotFound', `${name} is not installed on this host`))
         else resolve({ code, stdout: textOf(stdout), stderr: textOf(stderr) })
       })
       child.stdin.end(input ?? '')
     }),
+}
+
+/** The error of a script that did not start, because it lacks a program. */
+export function missingProgram(stderr: string): StatusError {
+  return new StatusError('FailedPrecondition', stderr.trim())
 }
 
 function killedBy(name: string, signal: NodeJS.Signals | null): StatusError {

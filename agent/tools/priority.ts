@@ -1,6 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { getPriority } from 'node:os'
 import { OOM_SCORE_MAX, setOomScore } from '../../runtime/oom-killer.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 
 /**
  * Niceness at which a tool gets a third of the CPU weight of a container (containers run at
@@ -13,7 +14,7 @@ const WEIGHT = 33
  * Niceness only affects scheduling within one cgroup or, without cgroups, one session (see
  * autogroup in sched(7)). This script therefore moves the tool out of the daemon's systemd unit and
  * session, which both have a higher priority than containers. Any step is allowed to fail, because
- * hosts differ.
+ * hosts differ. Only hosts with systemd have busctl.
  */
 const LOWER = `{
   grep -q '/skein[^/]*\\.service$' /proc/self/cgroup &&
@@ -32,7 +33,7 @@ exec "$@"`
  * is missing, the exit code is 127.
  */
 export function atLowPriority(argv: readonly string[]): readonly [string, ...string[]] {
-  return atLowNiceness(['sh', '-c', LOWER, 'sh', ...argv])
+  return atLowNiceness(shellCommand(LOWER, ...argv))
 }
 
 /** Like atLowPriority(), but the tool stays in the daemon's systemd unit. */

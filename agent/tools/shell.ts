@@ -1,9 +1,11 @@
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { MISSING_PROGRAM } from '../../runtime/shell-script.ts'
 import {
   type CommandResult,
   type Commands,
   type BulkCommandOptions,
+  missingProgram,
   NOT_FOUND,
 } from './commands.ts'
 import { type ProcessOutput, PersistentProcess } from './persistent-process.ts'
@@ -62,6 +64,7 @@ export class ShellCommands implements Commands {
     const result = await shell.request(text, resultOf, this.#clock, timeoutMs)
     if (this.#idle.length < IDLE_MAX) this.#idle.push(shell)
     else shell.end()
+    if (result.code === MISSING_PROGRAM) throw missingProgram(result.stderr)
     if (result.code === NOT_FOUND)
       throw new StatusError('NotFound', `${argv[0]} is not installed on this host`)
     if (result.code > SIGNALLED)

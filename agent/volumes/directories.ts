@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { BackupDeps } from './backup.ts'
 import type { EngineVolumes, LocalEngineVolume } from './engine-volumes.ts'
 import { LONG_MS, QUICK_MS, runTool } from './workspace.ts'
@@ -42,7 +43,7 @@ export async function withDirectories<Deps extends BackupDeps, T>(
     const staging = `${deps.stateDir}/staged-files/${name}-${suffix}`
     staged.add(staging)
     const refresh = async (): Promise<void> => {
-      await runTool(commands, LONG_MS, ['sh', '-c', STAGE, 'sh', path, staging, basename(given)])
+      await runTool(commands, LONG_MS, shellCommand(STAGE, path, staging, basename(given)))
     }
     return { ...volume, path: `${staging}/data`, refresh, original: path }
   }

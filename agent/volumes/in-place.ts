@@ -1,5 +1,6 @@
 // rsync normally writes a new copy of a changed file next to the old one. If the disk might not
 // have room for both, files are overwritten in place instead.
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { Commands } from '../tools/commands.ts'
 import { runTool, LONG_MS } from './workspace.ts'
 
@@ -45,5 +46,5 @@ export async function removeOutdatedLinks(
   )
   if (names.length === 0) return
   const input = `${names.join('\n')}\n`
-  await runTool(commands, LONG_MS, ['sh', '-c', REMOVE_LINKED, 'sh', path], input)
+  await runTool(commands, LONG_MS, shellCommand(REMOVE_LINKED, path), input)
 }

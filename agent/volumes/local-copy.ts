@@ -3,6 +3,7 @@
 // copies the files that have changed since, and lets rsync add everything that has no content.
 import { basename, dirname } from 'node:path'
 import { messageOf, StatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import {
   type Changes,
   changesOf,
@@ -58,7 +59,7 @@ export async function supportsReflinks(
   source: string,
   destination: string,
 ): Promise<boolean> {
-  const argv = ['sh', '-c', TRY_REFLINK, 'sh', source, destination]
+  const argv = shellCommand(TRY_REFLINK, source, destination)
   return (await runTool(commands, LONG_MS, argv)) === 'yes\n'
 }
 

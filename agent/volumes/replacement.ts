@@ -3,6 +3,7 @@
 import { dirname } from 'node:path'
 import type { VolumeSpec } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
 import { WORKSPACE_PREFIX } from '../../services/model/workspace-volume.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
@@ -196,7 +197,7 @@ export class Replacement {
   }
 
   async #mark(workspace: LocalEngineVolume, name: string, text = ''): Promise<void> {
-    await this.#run('sh', '-c', MARK, 'sh', marker(workspace, name), text)
+    await this.#run(...shellCommand(MARK, marker(workspace, name), text))
   }
 
   async #has(workspace: LocalEngineVolume, name: string): Promise<boolean> {
@@ -224,7 +225,7 @@ export async function moveData(
   { path: to }: LocalEngineVolume,
 ): Promise<void> {
   const paths = [from, to, recordPath(from), recordPath(to)]
-  await runTool(commands, LONG_MS, ['sh', '-c', MOVE, 'sh', ...paths])
+  await runTool(commands, LONG_MS, shellCommand(MOVE, ...paths))
 }
 
 /**

@@ -1,5 +1,6 @@
 import { type RestoreOrder, v1, type VolumeReport } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { type BackupDeps, SEEDED_TAG } from './backup.ts'
 import { Replacement } from './replacement.ts'
 import { Restic } from './restic/restic.ts'
@@ -68,7 +69,7 @@ async function restoreInto(
   })
   if (snapshot.tags.includes(SEEDED_TAG)) {
     const places = [`${path}/${RECORD_DIRECTORY}`, recordPath(path)]
-    await runTool(deps.commands, QUICK_MS, ['sh', '-c', TAKE_RECORD, 'sh', ...places])
+    await runTool(deps.commands, QUICK_MS, shellCommand(TAKE_RECORD, ...places))
   }
   if (signal.aborted) throw new StatusError('Cancelled', 'the restore was cancelled')
   await runTool(deps.commands, LONG_MS, ['sync', '-f', path])

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Duplex, Readable, Writable } from 'node:stream'
 import { StatusError } from '../../runtime/errors.ts'
+import { withProgramCheck } from '../../runtime/shell-script.ts'
 import { toolEnv } from '../tools/commands.ts'
 import { atLowPriority, dropOomProtection } from '../tools/priority.ts'
 import { recordPath } from './seed/record.ts'
@@ -20,9 +21,9 @@ const UNWRITTEN_MAX_BYTES = 512 * 1024
 
 /**
  * Acts as rsync's remote shell. It connects rsync's pipes to two pipes held by the agent, and exits
- * when the remote rsync exits.
+ * when the remote rsync exits. rsync reads two quotes in a quoted word as one.
  */
-const THROUGH_AGENT = "sh -c 'exec 5<&0; cat <&5 >&4 & cat <&3; kill $!'"
+const THROUGH_AGENT = `sh -c '${withProgramCheck('exec 5<&0; cat <&5 >&4 & cat <&3; kill $!').replaceAll("'", "''")}'`
 
 /**
  * rsync flags that preserve owners, modes, timestamps, links, devices, ACLs and extended

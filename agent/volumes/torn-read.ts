@@ -1,6 +1,7 @@
 // Detects that a backup which ran beside its containers may mix a database's older and newer data.
 import { basename, relative } from 'node:path'
 import type { PinDirectory } from '../../runtime/pinned-file.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { DATABASE_FILE } from '../../services/model/databases.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
 import { findDatabases } from './find-databases.ts'
@@ -36,7 +37,7 @@ export async function mayBeTorn(
 ): Promise<boolean> {
   if (!(await volumes.running(name)).some(({ isWriter }) => isWriter)) return false
   const since = ((startedAtMs - TICK_MS) / 1_000).toFixed(3)
-  const output = await runTool(commands, LONG_MS, ['sh', '-c', WRITTEN, 'sh', original, since])
+  const output = await runTool(commands, LONG_MS, shellCommand(WRITTEN, original, since))
   const entries = output.split('\0').slice(0, -1)
   const fileOf = (entry: string): string => entry.slice(entry.indexOf(' ') + 1)
   // A volume that is a single file has no relative path.
@@ -64,6 +65,6 @@ export async function rereadMs(
   firstMs: number,
 ): Promise<number> {
   const since = tagValue(first.tags, FLUSHED_TAG) ?? '0'
-  const bytes = await runTool(commands, LONG_MS, ['sh', '-c', CHANGED_BYTES, 'sh', original, since])
+  const bytes = await runTool(commands, LONG_MS, shellCommand(CHANGED_BYTES, original, since))
   return Number(bytes) / Math.min(RATE_MAX, Math.max(RATE_MIN, first.totalBytes / firstMs))
 }

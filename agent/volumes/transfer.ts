@@ -3,6 +3,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import type { PinDirectory } from '../../runtime/pinned-file.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { atLowPriority } from '../tools/priority.ts'
 import type { LocalEngineVolume, EngineVolumes } from './engine-volumes.ts'
 import { isSpaceShort, removeOutdatedLinks } from './in-place.ts'
@@ -125,7 +126,7 @@ export async function fetchVolume(
   } else {
     const isListed = fromDirectory && (await listMovedFiles(deps.pinDirectory, path))
     for (const each of offer.seeded || isListed ? [path, recordPath(path)] : [path])
-      await runTool(deps.commands, LONG_MS, ['sh', '-c', SYNC_NEW, 'sh', each, seconds(beganMs)])
+      await runTool(deps.commands, LONG_MS, shellCommand(SYNC_NEW, each, seconds(beganMs)))
     await workspace.putInPlace(offer)
   }
 }
@@ -186,7 +187,7 @@ export async function requireRsync({ commands }: TransferDeps): Promise<void> {
 const FIND_HOLES = String.raw`find "$1" -type f -printf '%b %s\n' | awk '$1 * 512 < $2 { print "holes"; exit }'`
 
 async function hasNoSparseFiles({ commands }: TransferDeps, path: string): Promise<boolean> {
-  const argv = atLowPriority(['sh', '-c', FIND_HOLES, 'sh', path])
+  const argv = atLowPriority(shellCommand(FIND_HOLES, path))
   const { code, stdout } = await commands.run(argv, undefined, LONG_MS)
   return code === 0 && stdout === ''
 }

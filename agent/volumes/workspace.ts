@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { Commands } from '../tools/commands.ts'
 import { WORKSPACE_PREFIX } from '../../services/model/workspace-volume.ts'
 import type { LocalEngineVolume, EngineVolumes } from './engine-volumes.ts'
@@ -91,7 +92,7 @@ export class Workspace {
     const target = existing ?? (await this.#deps.volumes.create({ ...volume, name: this.#name }))
     const paths = [this.#reservation(target), found.path, target.path, dirname(target.path)]
     const records = [recordPath(found.path), recordPath(target.path)]
-    await this.#run(LONG_MS, 'sh', '-c', PUT_IN_PLACE, 'sh', ...paths, ...records)
+    await this.#run(LONG_MS, ...shellCommand(PUT_IN_PLACE, ...paths, ...records))
   }
 
   /** Removes the data that a failed move copied into the workspace or the volume. */

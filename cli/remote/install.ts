@@ -1,4 +1,5 @@
 // Installs this release, and its dependencies, on a host.
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import type { ProbedHost } from './probe.ts'
@@ -52,8 +53,12 @@ export async function install(
 ): Promise<void> {
   const [read, installer] = TRANSFERS[source.kind]
   const remote = asRoot(host, `${STAGE}\n${installer}`)
-  const args = ['-c', `source=$1; shift; ${read} | "$@"`, 'sh', source.path, ...remote]
-  await context.showProgram('sh', args).catch((cause: unknown) => {
+  const [program, ...args] = shellCommand(
+    `source=$1; shift; ${read} | "$@"`,
+    source.path,
+    ...remote,
+  )
+  await context.showProgram(program, args).catch((cause: unknown) => {
     throw new Failure(`failed to install Skein ${context.version} on ${host.name}`, {
       why: ['see the output above for details'],
       next: [`fix the problem on ${host.name}, then run the command again`],
@@ -64,6 +69,8 @@ export async function install(
 
 /** Waits for the lock, because a new machine is often still running unattended upgrades. */
 const APT = 'DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o DPkg::Lock::Timeout=300'
+/** One unreachable repository fails the update, although the installation may still succeed. */
+const APT_INSTALL = `${APT} update; ${APT} install $names`
 
 /**
  * Installs the missing libraries and tools. With apt, also installs the distribution's Docker
@@ -80,11 +87,9 @@ export async function installDependencies(
   const names = [...packagesFor(missing, manager), ...engine].join(' ')
   if (names === '') return
   context.stdout.write(`Installing dependencies on ${host.name}: ${names}\n`)
-  // One unreachable repository fails the update, although the installation may still succeed.
-  const script =
-    manager === 'apt' ? `${APT} update; ${APT} install ${names}` : `dnf -q -y install ${names}`
+  const script = manager === 'apt' ? APT_INSTALL : 'dnf -q -y install $names'
   const failure = `failed to install the dependencies on ${host.name}: ${names}`
-  await runRemoteScript(context, host, script, failure)
+  await runRemoteScript(context, host, script, failure, { variables: { names } })
 }
 
 /** Installs the recommended packages with apt. A node works without them, so this only warns. */
@@ -96,10 +101,11 @@ export async function installRecommended(
   const names = missingRecommended.flatMap(tool => RECOMMENDED[tool] ?? []).join(' ')
   if (packageManager !== 'apt' || names === '') return
   context.stdout.write(`Installing recommended packages on ${host.name}: ${names}\n`)
-  const script = `${APT} update; ${APT} install ${names}`
-  await runRemoteScript(context, host, script, `failed to install ${names}`).catch(() =>
-    context.stderr.write(
-      `Warning: failed to install the recommended packages; on ${host.name}, run: apt install ${names}\n`,
-    ),
+  const options = { variables: { names } }
+  await runRemoteScript(context, host, APT_INSTALL, `failed to install ${names}`, options).catch(
+    () =>
+      context.stderr.write(
+        `Warning: failed to install the recommended packages; on ${host.name}, run: apt install ${names}\n`,
+      ),
   )
 }

@@ -5,7 +5,7 @@ import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import type { ReleaseId } from '../release.ts'
 import { type PackageManager, RECOMMENDED, REQUIREMENTS } from './requirements.ts'
-import { asRoot, quoted, type Shell } from './shell.ts'
+import { asRoot, type Shell } from './shell.ts'
 
 export interface ProbedHost {
   /** The CPU architecture in Debian's terms, such as amd64. */
@@ -50,8 +50,8 @@ timeout 10 docker container inspect skein >/dev/null 2>&1 && echo container
 systemctl is-active --quiet skein.service 2>/dev/null && echo active
 { has dockerd || [ -S /var/run/docker.sock ]; } && echo engine
 if has apt-get; then echo manager apt; elif has dnf; then echo manager dnf; fi
-for name in ${Object.keys(RECOMMENDED).join(' ')}; do has "$name" || echo "recommended $name"; done
-for name in ${Object.keys(REQUIREMENTS).join(' ')}; do
+for name in $recommended; do has "$name" || echo "recommended $name"; done
+for name in $required; do
   case $name in
     *.so.*) [ -z "$(env LD_PRELOAD="$name" true 2>&1)" ] ;;
     *) has "$name" ;;
@@ -73,7 +73,11 @@ export async function probeHost(
   host: Shell,
   depends: readonly string[],
 ): Promise<ProbedHost> {
-  const [program, ...args] = asRoot(host, `depends=${quoted(depends.join(' '))}\n${PROBE}`)
+  const [program, ...args] = asRoot(host, PROBE, {
+    depends: depends.join(' '),
+    recommended: Object.keys(RECOMMENDED).join(' '),
+    required: Object.keys(REQUIREMENTS).join(' '),
+  })
   const output = await context.runProgram(program, args, '').catch((cause: unknown) => {
     context.interrupt.throwIfAborted()
     const reason = messageOf(cause).trim().split('\n').at(-1)

@@ -1,4 +1,5 @@
 // The libraries and tools that a host needs, and the packages that provide them.
+import { BASE_PROGRAMS } from '../../runtime/shell-script.ts'
 
 /** The packages that provide each requirement: on Debian and Ubuntu, and on Fedora and RHEL. */
 export const REQUIREMENTS: Readonly<Record<string, readonly [apt: string, dnf: string]>> = {
@@ -15,7 +16,9 @@ export const REQUIREMENTS: Readonly<Record<string, readonly [apt: string, dnf: s
   nsenter: ['util-linux', 'util-linux'],
   modprobe: ['kmod', 'kmod'],
   groupadd: ['passwd', 'shadow-utils'],
-  tar: ['tar', 'tar'],
+  ...Object.fromEntries(
+    BASE_PROGRAMS.map(({ name, debian, rpm }) => [name, [debian, rpm] as const]),
+  ),
 }
 
 /** The Debian packages of the tools that routes, volume moves, backups and Git links need. */

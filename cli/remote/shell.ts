@@ -1,4 +1,5 @@
 // Runs shell scripts as root on this host or, over SSH, on another one.
+import { withProgramCheck } from '../../runtime/shell-script.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 
@@ -35,13 +36,22 @@ export PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"`
 /** Makes `skein` use the host's own daemon, even if the user has selected another one. */
 const OWN_DAEMON = 'unset SKEIN_HOST; export SKEIN_CONTEXT=default'
 
+/** The values of a script's variables, by name. */
+type ScriptVariables = Readonly<Record<string, string>>
+
 /** Returns the command line that runs `script` as root on a host. */
-export function asRoot({ argv }: Shell, script: string): readonly [string, ...string[]] {
+export function asRoot(
+  { argv }: Shell,
+  script: string,
+  variables: ScriptVariables = {},
+): readonly [string, ...string[]] {
+  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}`)
+  const lines = [PATH, OWN_DAEMON, ...assignments, withProgramCheck(script)]
   const [program = 'ssh', ...args] = argv
   return [
     program,
     ...args,
-    `sh -c ${quoted(AS_ROOT)} ${quoted(`${PATH}\n${OWN_DAEMON}\n${script}`)}`,
+    `sh -c ${quoted(withProgramCheck(AS_ROOT))} ${quoted(lines.join('\n'))}`,
   ]
 }
 
@@ -54,9 +64,9 @@ export async function runRemoteScript(
   host: Shell,
   script: string,
   failure: string,
-  input = '',
+  { input = '', variables }: { readonly input?: string; readonly variables?: ScriptVariables } = {},
 ): Promise<void> {
-  const [program, ...args] = asRoot(host, script)
+  const [program, ...args] = asRoot(host, script, variables)
   try {
     await context.showProgram(program, args, { input })
   } catch (cause) {

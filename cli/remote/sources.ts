@@ -2,6 +2,7 @@
 // and the files given with --package.
 import { Option } from 'commander'
 import { messageOf } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { isSameRelease, ownRelease, type ReleaseId, releaseIn, releaseText } from '../release.ts'
@@ -78,7 +79,8 @@ async function readDeb(
   context: CommandContext,
   path: string,
 ): Promise<readonly [InstallSource, ReleaseId]> {
-  const control = await context.runProgram('sh', ['-c', CONTROL_FILE, 'sh', path], '')
+  const [program, ...args] = shellCommand(CONTROL_FILE, path)
+  const control = await context.runProgram(program, args, '')
   const field = (name: string): string =>
     new RegExp(`^${name}: (.*)$`, 'm').exec(control)?.[1] ?? ''
   const depends = field('Depends').split(', ').filter(Boolean)

@@ -1,5 +1,6 @@
 // Checks that the host's tools are installed and recent enough.
 import { RESTIC_MINIMUM, RESTIC_UPGRADE } from '../../agent/volumes/restic/errors.ts'
+import { BASE_PROGRAMS, type ScriptProgram, shellCommand } from '../../runtime/shell-script.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 
 interface HostTool {
@@ -46,7 +47,8 @@ const LIST_ABSENT = 'for name; do command -v "$name" >/dev/null || echo "$name";
 const part = 'programs'
 
 export async function checkPrograms(run: RunProgram): Promise<readonly HostFinding[]> {
-  const { output } = await run(['sh', '-c', LIST_ABSENT, 'sh', ...TOOLS.map(({ name }) => name)])
+  const names = [...TOOLS, ...BASE_PROGRAMS].map(({ name }) => name)
+  const { output } = await run(shellCommand(LIST_ABSENT, ...names))
   const absent = new Set(output.split('\n'))
   const required = TOOLS.filter(({ purpose }) => !purpose).map(({ name }) => name)
   const missing = required.filter(name => absent.has(name))
@@ -63,8 +65,18 @@ export async function checkPrograms(run: RunProgram): Promise<readonly HostFindi
       text: `missing: ${missing.join(' ')}`,
       next: PACKAGES,
     })
+  findings.push(...scriptFaults(BASE_PROGRAMS.filter(({ name }) => absent.has(name))))
   if (findings.some(({ verdict }) => verdict === 'fault')) return findings
   return [{ part, verdict: 'ok', text: required.join(' ') }, ...findings]
+}
+
+/** Reports the missing programs that Skein's shell scripts call. */
+function scriptFaults(missing: readonly ScriptProgram[]): readonly HostFinding[] {
+  if (missing.length === 0) return []
+  const list = (key: keyof ScriptProgram): string =>
+    [...new Set(missing.map(program => program[key]))].join(' ')
+  const next = `apt install ${list('debian')}, or: dnf install ${list('rpm')}`
+  return [{ part, verdict: 'fault', text: `missing: ${list('name')}`, next }]
 }
 
 async function checkVersion(

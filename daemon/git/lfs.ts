@@ -4,6 +4,7 @@ import { stat } from 'node:fs/promises'
 import { onAbort } from '../../runtime/abort.ts'
 import { sleep } from '../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { parseGitUrl } from '../../services/git/url.ts'
 import { removeTree, treeBytes } from './directory.ts'
 import { requirePrograms } from './mounts.ts'
@@ -11,7 +12,7 @@ import { relatedRemotes, withPublicRoots } from './related-remotes.ts'
 import { type GitWorkspace, type WorkRepository, configEntries } from './workspace.ts'
 
 const FIND_USE = `git grep --cached -l -F filter=lfs -- ':/*.gitattributes' || test $? = 1`
-const READ_CONFIG = 'test ! -e "$0" || git config --file="$0" --no-includes --list -z'
+const READ_CONFIG = 'test ! -e "$1" || git config --file="$1" --no-includes --list -z'
 const URL_KEY = /^(?:lfs\.url|remote\..+\.lfsurl)$/
 /**
  * Unlike `git lfs checkout`, this fails if a file is incomplete. A pointer with an extension stays,
@@ -40,12 +41,12 @@ export async function fetchLfsFiles(
   repository: WorkRepository,
 ): Promise<StatusError | undefined> {
   const { home, root } = repository
-  if ((await workspace.run(home, ['sh', '-c', FIND_USE])) === '') return undefined
+  if ((await workspace.run(home, shellCommand(FIND_USE))) === '') return undefined
   let files: readonly LfsFile[] = []
   let failure: StatusError | undefined
   try {
     requirePrograms('git-lfs')
-    const listing = await workspace.run(home, ['sh', '-c', READ_CONFIG, `${root}/.lfsconfig`])
+    const listing = await workspace.run(home, shellCommand(READ_CONFIG, `${root}/.lfsconfig`))
     const config = configEntries(listing)
     files = await reserveFiles(workspace, repository, config)
     if (files.length > 0) await download(workspace, repository, config, files)
@@ -60,7 +61,7 @@ export async function fetchLfsFiles(
     const stored = await stat(workspace.hostPath(object)).catch(() => undefined)
     if (stored?.size === size) pairs += `${object}\0${root}/${name}\0`
   }
-  await workspace.run(home, ['xargs', '-0', '-x', '-n', '32', 'sh', '-c', COPY, 'sh'], pairs)
+  await workspace.run(home, ['xargs', '-0', '-x', '-n', '32', ...shellCommand(COPY)], pairs)
   await removeTree(workspace.hostPath(`${home}/.git/lfs`))
   return failure
 }

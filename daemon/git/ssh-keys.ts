@@ -2,6 +2,7 @@
 import type { GitRunner } from '../../manager/git/runner.ts'
 import { joinAddress } from '../../runtime/address.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { requirePrograms } from './mounts.ts'
 import { type SandboxDeps, runSandboxed } from './sandbox.ts'
 
@@ -34,8 +35,12 @@ export async function keyPair(deps: SandboxDeps, given: string): ReturnType<GitR
     limitMs: deps.limits.queryMs,
     programs: requirePrograms('ssh-keygen'),
   }
-  const text =
-    given || (await runSandboxed(deps, { ...common, argv: ['sh', '-c', GENERATE] })).stdout
+  const generate = async (): Promise<string> => {
+    const result = await runSandboxed(deps, { ...common, argv: shellCommand(GENERATE) })
+    if (result.isSuccess) return result.stdout
+    throw new StatusError('Internal', `cannot generate an SSH key: ${result.stderr.trim()}`)
+  }
+  const text = given || (await generate())
   const privateKey = `${text.trim().replaceAll('\r\n', '\n')}\n`
   const { isSuccess, stdout, stderr } = await runSandboxed(deps, {
     ...common,

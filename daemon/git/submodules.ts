@@ -3,6 +3,7 @@
 import { join, relative } from 'node:path'
 import type { GitRemote } from '../../manager/git/runner.ts'
 import { StatusError, hasCode, messageOf } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { UnfetchedContent } from '../../services/git/attempt.ts'
 import { fetchLfsFiles } from './lfs.ts'
 import { relatedRemotes } from './related-remotes.ts'
@@ -48,7 +49,7 @@ export async function fetchReferenced(
         await workspace.init(first, commit)
         const fetched = await fetchFromAny(workspace, first, others, commit)
         const written = await workspace.write(fetched, commit)
-        await workspace.run(top.home, ['sh', '-c', TRACK, 'sh', path, fetched.home, commit])
+        await workspace.run(top.home, shellCommand(TRACK, path, fetched.home, commit))
         queue.push({ parent: fetched, tree: written })
       } catch (error) {
         if (workspace.signal.aborted) throw error

@@ -4,6 +4,7 @@ import { readdir, stat, statfs } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import type { GitRemote } from '../../manager/git/runner.ts'
 import { StatusError, hasCode } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { mebibytes } from './limits.ts'
 import { type GitRun, gitSandbox, runRemote } from './remote.ts'
@@ -55,7 +56,7 @@ export class GitWorkspace {
   /** @param id any object ID of the repository, whose length identifies the hash function */
   async init({ home, root }: WorkRepository, id: string): Promise<void> {
     const format = id.length === SHA256_DIGITS ? 'sha256' : 'sha1'
-    await this.run(CHECKOUT_MOUNT, ['sh', '-c', INIT, 'sh', home, root, format])
+    await this.run(CHECKOUT_MOUNT, shellCommand(INIT, home, root, format))
   }
 
   /** Runs a command without credentials, and returns its output. */

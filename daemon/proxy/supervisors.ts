@@ -10,6 +10,7 @@ import { CONFIG_FILE, MASTER_SOCKET } from '../../agent/proxy/haproxy/types.ts'
 import type { CommandResult, Commands } from '../../agent/tools/commands.ts'
 import { type Clock, sleep } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import type { HostPrograms } from '../process/host-programs.ts'
 import { startFailure } from './failure.ts'
 
@@ -128,7 +129,7 @@ class UnitSupervisor implements HaproxySupervisor {
 const PLAIN = 'exec env -i PATH="$PATH" "$@"'
 
 function niceArguments(argv: readonly string[]): readonly string[] {
-  return ['-n', String(Math.max(0, -getPriority())), 'sh', '-c', PLAIN, 'sh', ...argv]
+  return ['-n', String(Math.max(0, -getPriority())), ...shellCommand(PLAIN, ...argv)]
 }
 
 class DetachedSupervisor implements HaproxySupervisor {
@@ -176,8 +177,8 @@ class DetachedSupervisor implements HaproxySupervisor {
     const { hostPrograms } = this.#deps
     // The shell exits once it is released, so that the checker is not a child of the daemon.
     const command = niceArguments(hostPrograms?.command(argv) ?? argv)
-    const args = ['-c', 'read -r _; nice "$@" &', 'sh', ...command]
-    const shell = spawn('sh', args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
+    const [program, ...args] = shellCommand('read -r _; nice "$@" &', ...command)
+    const shell = spawn(program, args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
     await once(shell, 'spawn')
     if (shell.pid) hostPrograms?.release(shell.pid)
     shell.stdin.destroy()

@@ -2,12 +2,13 @@
 // packages installed on this machine.
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { shellCommand } from '../../runtime/shell-script.ts'
 import { run } from './run.ts'
 import { write } from './shared-files.ts'
 import { type Architecture, cacheDir, ownArchitecture } from './tree.ts'
 
 /** Packages that only Debian maintainer scripts and unused Git commands need. */
-const LEFT_OUT = /^(?:adduser|debconf|dpkg|git-man|init-system-helpers|passwd|tar)$|perl/
+export const LEFT_OUT = /^(?:adduser|debconf|dpkg|git-man|init-system-helpers|passwd)$|perl/
 /** The directories under /usr/share to keep. */
 const SHARED = ['ca-certificates', 'doc', 'iproute2']
 const CERTIFICATES = 'etc/ssl/certs/ca-certificates.crt'
@@ -46,7 +47,7 @@ export function debianFiles(names: readonly string[], target: Architecture, to: 
     if (LEFT_OUT.test(name)) continue
     const file = join(archives, `${name}_${version.replaceAll(':', '%3a')}_${architecture}.deb`)
     const unpack = 'dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"'
-    run(['sh', '-ec', unpack, 'sh', file, to])
+    run(shellCommand(unpack, file, to))
     // Vulnerability scanners read this directory to find the package versions in an image.
     write(join(to, 'var/lib/dpkg/status.d', name), run(['dpkg-deb', '--field', file]))
   }

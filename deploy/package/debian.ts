@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { withProgramCheck } from '../../runtime/shell-script.ts'
 import { run } from './run.ts'
 import { copy, link, write } from './shared-files.ts'
 import type { Program } from './tree.ts'
@@ -21,6 +22,8 @@ export const DEPENDS = [
   'procps',
   'kmod',
   'passwd',
+  'e2fsprogs',
+  'mount',
 ]
 /**
  * Recommended packages: Docker Engine, rsync for volume moves, restic for volume backups, HAProxy
@@ -80,7 +83,11 @@ export function debianPackage(program: Program, stage: string, out: string): voi
   write(join(stage, 'DEBIAN/control'), lines.join(''))
   write(join(stage, 'DEBIAN/conffiles'), CONFFILES.map(path => `${path}\n`).join(''))
   for (const name of SCRIPTS)
-    write(join(stage, 'DEBIAN', name), readFileSync(join(here, 'debian', name)), 0o755)
+    write(
+      join(stage, 'DEBIAN', name),
+      withProgramCheck(readFileSync(join(here, 'debian', name), 'utf8')),
+      0o755,
+    )
   const packing = isFast ? ['-Znone'] : ['-Zxz', '-z6']
   run(['dpkg-deb', '--root-owner-group', ...packing, '--build', stage, out])
 }

@@ -1,22 +1,22 @@
 // Builds a container image that contains Skein and the tools it runs. The tools are installed from
 // Debian packages.
 import { createHash } from 'node:crypto'
-import { createReadStream, mkdirSync, renameSync, statSync, symlinkSync } from 'node:fs'
+import { createReadStream, existsSync, mkdirSync, renameSync, statSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
+import { BASE_PROGRAMS } from '../../runtime/shell-script.ts'
 import { debianFiles } from './debian-files.ts'
 import { run } from './run.ts'
 import { link, write } from './shared-files.ts'
 import type { Program } from './tree.ts'
 
 /** Debian packages that provide Node's shared libraries and the tools that the daemon runs. */
-const TOOLS = [
+export const TOOLS = [
+  ...new Set(BASE_PROGRAMS.map(({ debian }) => debian)),
   'bubblewrap',
   'ca-certificates',
   'conntrack',
-  'coreutils',
   'dash',
-  'findutils',
   'git',
   'git-lfs',
   'haproxy',
@@ -26,14 +26,12 @@ const TOOLS = [
   'iputils-ping',
   'libatomic1',
   'libstdc++6',
-  'mawk',
   'nftables',
   'openssh-client',
   'openssl',
   'procps',
   'restic',
   'rsync',
-  'util-linux',
   'wireguard-tools',
 ]
 /**
@@ -82,6 +80,7 @@ export async function image(program: Program, stage: string, out: string): Promi
   symlinkSync('/run', join(tools, 'var/run'))
   // Debian normally creates this link when the package is installed.
   symlinkSync('mawk', join(tools, 'usr/bin/awk'))
+  requireBasePrograms(tools)
   link(tree, join(files, 'usr/lib/skein'))
   mkdirSync(join(files, 'usr/bin'), { recursive: true })
   symlinkSync('../lib/skein/deploy/skein', join(files, 'usr/bin/skein'))
@@ -134,6 +133,13 @@ export async function image(program: Program, stage: string, out: string): Promi
     write(join(layout, name), JSON.stringify(content))
   const file = join(out, `skein-${version}-image-${architecture}.tar`)
   run(['tar', '-C', layout, '-cf', file, ...Object.keys(parts), 'blobs'])
+}
+
+/** A program may have moved to another package, or be a link that only an installation creates. */
+function requireBasePrograms(root: string): void {
+  for (const { name, debian } of BASE_PROGRAMS)
+    if (!PATH.split(':').some(dir => existsSync(join(root, dir, name))))
+      throw new Error(`the image lacks ${name}, which the ${debian} package should provide`)
 }
 
 /** Packs a directory. @returns the blob, and the digest of its content before compression */

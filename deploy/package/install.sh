@@ -15,7 +15,14 @@ UFW=/etc/ufw/applications.d
 FIREWALLD=/etc/firewalld/services
 NEEDRESTART=/etc/needrestart/conf.d
 LIBRARIES='libatomic.so.1 libstdc++.so.6'
-PROGRAMS='ip bridge nft iptables conntrack ping flock sysctl nsenter modprobe groupadd'
+PROGRAMS='ip bridge nft iptables conntrack ping flock sysctl nsenter modprobe groupadd base64 basename cat chmod chown comm cp cut date dd df dirname du env head id ln ls mkdir mktemp mv nice readlink rm rmdir seq sha256sum sleep sort stat sync tail timeout touch tr uname chattr find xargs grep gzip awk mount umount tar fallocate ionice setpriv unshare'
+
+# These are the lines of programCheck() in runtime/shell-script.ts. A test keeps them up to date.
+for needed in cat:coreutils cp:coreutils dirname:coreutils env:coreutils 'getent:libc-bin (Fedora, RHEL: glibc-common)' grep:grep id:coreutils ln:coreutils mkdir:coreutils mv:coreutils readlink:coreutils rm:coreutils sed:sed sync:coreutils uname:coreutils; do
+  command -v "${needed%%:*}" >/dev/null && continue
+  echo "${needed%%:*} is not installed on this host; install the package ${needed#*:}" >&2
+  exit 97
+done
 
 main() {
   dry= start=yes action=install purge=
@@ -46,8 +53,8 @@ install() {
   esac
   for program in $PROGRAMS; do has "$program" || missing="$missing $program"; done
   [ -z "$missing" ] || fail "required libraries or commands not found:$missing
-Debian, Ubuntu: apt install libatomic1 libstdc++6 iproute2 nftables iptables conntrack iputils-ping util-linux procps kmod passwd
-Fedora, RHEL:   dnf install libatomic libstdc++ iproute nftables iptables-nft conntrack-tools iputils util-linux procps-ng kmod shadow-utils"
+Debian, Ubuntu: apt install libatomic1 libstdc++6 iproute2 nftables iptables conntrack iputils-ping util-linux procps kmod passwd coreutils e2fsprogs findutils grep gzip mawk mount tar
+Fedora, RHEL:   dnf install libatomic libstdc++ iproute nftables iptables-nft conntrack-tools iputils util-linux procps-ng kmod shadow-utils coreutils e2fsprogs findutils grep gzip gawk tar"
   has dockerd || say 'Docker Engine is not installed. Install it before this host joins a cluster.'
   has haproxy || say 'HAProxy is not installed. Install version 2.6 or newer if this host will serve routes.'
   { has git && has git-lfs && has ssh && has bwrap; } ||

@@ -117,9 +117,12 @@ t.test('host add installs the dependencies, or lists all problems', async t => {
     await prepareHost(context, sshTo('ssh', 'a'), sources)
     return changes
   }
-  t.match(await add(`${fresh}\nmanager apt`), [/install libatomic1 conntrack docker.io'$/, /own/])
+  t.match(await add(`${fresh}\nmanager apt`), [
+    /^names=\S+libatomic1 conntrack docker.io\S+\n.*apt-get .* install \$names'$/m,
+    /own/,
+  ])
   t.match(await add(`${fresh}\nmanager dnf\nengine`), [
-    /install libatomic conntrack-tools'$/,
+    /^names=\S+libatomic conntrack-tools\S+\ndnf .* install \$names'$/m,
     /own/,
   ])
   t.match(await add(fresh).catch((error: unknown) => error), {
@@ -181,9 +184,12 @@ t.test('checks the managers again before each of them', async t => {
 })
 
 t.test('the CLI, the Debian package and install.sh require the same packages', async t => {
-  // Debian always has tar and libc6, and install.sh has already been unpacked.
-  const names = Object.keys(REQUIREMENTS).filter(name => name !== 'tar')
-  t.strictSame(['libc6', ...packagesFor(names, 'apt')].toSorted(), DEPENDS.toSorted())
+  const names = Object.keys(REQUIREMENTS)
+  // Every Debian system has these, or another awk.
+  const essential = ['coreutils', 'findutils', 'grep', 'gzip', 'mawk', 'tar']
+  const packages = packagesFor(names, 'apt')
+  const others = packages.filter(name => !essential.includes(name))
+  t.strictSame(['libc6', ...others].toSorted(), DEPENDS.toSorted())
   const script = readFileSync(new URL('../../deploy/package/install.sh', import.meta.url), 'utf8')
   const lists = [...script.matchAll(/^(?:LIBRARIES|PROGRAMS)='(.*)'$/gm)]
   t.strictSame(

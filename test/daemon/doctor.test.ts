@@ -35,6 +35,17 @@ t.test('reports missing tools with their packages, and optional tools only as no
   ])
 })
 
+t.test("reports the missing programs of Skein's scripts", async t => {
+  t.match(await programs({ sh: 'awk\nchattr\nfind\nxargs\n' }), {
+    length: 1,
+    0: {
+      verdict: 'fault',
+      text: 'missing: chattr find xargs awk',
+      next: 'apt install e2fsprogs findutils mawk, or: dnf install e2fsprogs findutils gawk',
+    },
+  })
+})
+
 t.test('the remedy for an old tool does not install the same version again', async t => {
   t.match(await programs({ restic: 'restic 0.12.1 compiled with go1.18.1' }), [
     { verdict: 'ok' },

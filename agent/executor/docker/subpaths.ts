@@ -6,6 +6,7 @@ import { type Mount, MountType } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import { atLeast } from '../../../services/docker/api-compat.ts'
 import { isSeedPath, pathKey } from '../../../services/model/seed.ts'
 import type { Commands } from '../../tools/commands.ts'
@@ -90,7 +91,7 @@ export class Subpaths {
       const file = await openSubpath(() => this.#deps.pinDirectory(path), mount)
       try {
         if (!isNative)
-          await this.#run('sh', '-c', MOUNT, 'sh', file.path, this.#point(taskId, index))
+          await this.#run(...shellCommand(MOUNT, file.path, this.#point(taskId, index)))
       } finally {
         await file.close()
       }
@@ -122,7 +123,7 @@ export class Subpaths {
     const { fs, directory } = this.#deps
     const names = (await fs.list(directory)).filter(name => isUnused(posix.parse(name).name))
     if (names.length > 0)
-      await this.#run('sh', '-c', UNMOUNT, 'sh', ...names.map(name => `${directory}/${name}`))
+      await this.#run(...shellCommand(UNMOUNT, ...names.map(name => `${directory}/${name}`)))
   }
 
   #point(taskId: string, index: number): string {

@@ -1,4 +1,5 @@
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import type { Commands } from '../../tools/commands.ts'
 import type { LinkState } from '../kernel/kernel.ts'
 import {
@@ -188,15 +189,20 @@ export class Tunnel {
    * which cannot be opened by path, so the input is piped through `cat`.
    */
   async #configure(verb: 'setconf' | 'syncconf', config: string): Promise<void> {
-    await this.#run(['sh', '-c', `cat | wg ${verb} ${WIREGUARD_DEVICE} /dev/stdin`], config)
+    await this.#run(
+      shellCommand(`cat | wg ${verb} ${WIREGUARD_DEVICE} /dev/stdin`),
+      config,
+      `wg ${verb}`,
+    )
   }
 
-  async #run(argv: readonly string[], input?: string): Promise<string> {
+  async #run(
+    argv: readonly string[],
+    input?: string,
+    name = argv.slice(0, 4).join(' '),
+  ): Promise<string> {
     const { code, stdout, stderr } = await this.#commands.run(argv, input, TIMEOUT_MS)
     if (code === 0) return stdout
-    throw new StatusError(
-      'Internal',
-      `${argv.slice(0, 4).join(' ')}: ${stderr.trim().slice(0, 300)}`,
-    )
+    throw new StatusError('Internal', `${name}: ${stderr.trim().slice(0, 300)}`)
   }
 }

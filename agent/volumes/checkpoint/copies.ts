@@ -2,6 +2,7 @@
 import { dirname } from 'node:path'
 import type { CheckpointSource } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import { isCopyName } from '../../../services/model/checkpoint.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
 import { COMPLETE, removeVolume } from '../replacement.ts'
@@ -31,7 +32,7 @@ export async function setMarker(
   isSet: boolean,
 ): Promise<void> {
   const script = `${isSet ? 'touch "$1" && sync' : 'rm -f'} "$1" && sync "$(dirname "$1")"`
-  await runTool(commands, LONG_MS, ['sh', '-c', script, 'sh', besideData(volume, name)])
+  await runTool(commands, LONG_MS, shellCommand(script, besideData(volume, name)))
 }
 
 /** @throws StatusError FailedPrecondition if the copy is missing or incomplete */

@@ -4,6 +4,7 @@
 import { basename, dirname } from 'node:path'
 import type { CheckpointSource } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import { humanSize } from '../../../services/format/size.ts'
 import { isCopyName } from '../../../services/model/checkpoint.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
@@ -167,7 +168,7 @@ export class Exchange {
 
   async #enter(aside: LocalEngineVolume, from: Phase, to: Phase): Promise<void> {
     const files = [besideData(aside, from), besideData(aside, to), dirname(aside.path)]
-    await this.#run('sh', '-c', 'mv -T "$1" "$2" && sync "$3"', 'sh', ...files)
+    await this.#run(...shellCommand('mv -T "$1" "$2" && sync "$3"', ...files))
   }
 
   /** A missing path is not created, because its disk may not be mounted. */

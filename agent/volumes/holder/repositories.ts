@@ -5,6 +5,7 @@ import { LatestWork } from '../latest-work.ts'
 import type { ServeRepository, SweepRepositories, VolumeReport } from '../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import type { VolumeLinks } from '../links.ts'
 import type { ResticCacheDeps } from '../restic/cache.ts'
@@ -107,7 +108,7 @@ export class Repositories {
     if (!(await this.#exists(directory)))
       throw new StatusError('NotFound', 'the node no longer has the backups of this volume')
     return this.#withScratch(async view => {
-      const argv = ['sh', '-c', LINK_FILES, 'sh', directory, view]
+      const argv = shellCommand(LINK_FILES, directory, view)
       await runTool(commands, LINK_MS, argv).catch((cause: unknown) => {
         throw new StatusError('Aborted', `cannot read the backups: ${messageOf(cause)}`, { cause })
       })
@@ -257,8 +258,6 @@ export class Repositories {
    * A node that stores backups needs restic, because it lists, copies and restores them locally.
    */
   async #requireRestic(): Promise<void> {
-    const argv = ['sh', '-c', 'command -v restic']
-    const { code } = await this.#deps.commands.run(argv, undefined, QUICK_MS)
-    if (code !== 0) throw new StatusError('FailedPrecondition', 'restic is not installed')
+    await runTool(this.#deps.commands, QUICK_MS, shellCommand('command -v restic'))
   }
 }

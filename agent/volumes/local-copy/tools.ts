@@ -1,6 +1,7 @@
 // Runs the host tools that list and copy files for a local copy.
 import { StatusError } from '../../../runtime/errors.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import type { Commands } from '../../tools/commands.ts'
 
 /** Timeout for one tool, which may have to copy a file of several terabytes. */
@@ -28,7 +29,7 @@ export async function runScript(
   onOutput?: (chunk: Buffer) => void,
 ): Promise<string> {
   // A cancellation reaches the script's children only if they are in their own process group.
-  const argv = [...(isInUse ? [] : ['setsid', '--wait']), 'sh', '-c', script, 'sh', ...args]
+  const argv = [...(isInUse ? [] : ['setsid', '--wait']), ...shellCommand(script, ...args)]
   const job = { signal, isUrgent: !isInUse, name: 'copying files', onOutput }
   const { code, stdout, stderr } = await commands.run(argv, undefined, TOOL_MS, job)
   if (code === 0) return stdout

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { shellCommand } from '../../../runtime/shell-script.ts'
 import {
   type CommandResult,
   type Commands,
@@ -33,8 +34,7 @@ export const LONG_MS = 24 * 3_600_000
  * command lines are visible to every user on the host. $1 is the working directory. setpriv
  * interrupts restic if the daemon is killed.
  */
-const START = `command -v restic >/dev/null || exit 127
-eval "$(cat)"; cd "$1" && shift || exit 1
+const START = `eval "$(cat)"; cd "$1" && shift && set -- restic "$@" || exit 1
 setpriv --pdeathsig INT true 2>/dev/null && set -- setpriv --pdeathsig INT "$@"`
 /** Runs restic in a separate UTS namespace with its own hostname, if the host permits that. */
 const asLockOwner = (owner: string): string => `name=$(printf %.63s "${owner}$(uname -n)")
@@ -155,7 +155,7 @@ export class ResticProcess {
       exec,
     ].join('\n')
     const cache = options.skipsCache === true ? undefined : this.cache
-    const restic = ['restic', cache ? `--cache-dir=${cache.metadata}` : '--no-cache', ...args]
+    const flags = [cache ? `--cache-dir=${cache.metadata}` : '--no-cache', ...args]
     const exports = Object.entries({ ...this.#environment, ...options.environment })
       .map(([name, value]) => `export ${name}='${value.replaceAll("'", String.raw`'\''`)}'`)
       .join('\n')
@@ -163,7 +163,7 @@ export class ResticProcess {
     // missing files itself.
     const local = this.repository.startsWith('/') && args[0] !== 'restore'
     const giveUpOn = options.giveUpOn ?? (local ? RETRYING_DAMAGE : undefined)
-    const argv = ['sh', '-c', script, 'sh', options.directory ?? '/', ...restic]
+    const argv = shellCommand(script, options.directory ?? '/', ...flags)
     try {
       return await this.#start('restic', argv, exports, { ...options, giveUpOn })
     } catch (cause) {
@@ -172,9 +172,7 @@ export class ResticProcess {
         const message = `${this.name} is not responding: ${cause.message}`
         throw new StatusError('FailedPrecondition', message, { cause })
       }
-      if (!(cause instanceof StatusError) || cause.code !== 'NotFound') throw cause
-      const message = 'restic is not installed on this node; install the restic package'
-      throw new StatusError('FailedPrecondition', message, { cause })
+      throw cause
     }
   }
 
@@ -207,7 +205,7 @@ export class ResticProcess {
     args: readonly string[],
     options: RunOptions & { readonly input?: string } = {},
   ): Promise<string> {
-    const argv = ['sh', '-c', script, 'sh', ...args]
+    const argv = shellCommand(script, ...args)
     const { code, stdout, stderr } = await this.#start(name, argv, options.input, options)
     if (code === 0) return stdout
     const reason = stderr.trim().split('\n')[0] || `exit code ${code}`

@@ -70,7 +70,9 @@ export function command(context: CommandContext): Command {
       const token = flags.manager === true ? tokens.manager : tokens.worker
       const join = `skein swarm join --token-file - ${where.join(' ')}`
       const script = `${UNTIL_UP}; ${join}`
-      await runRemoteScript(context, host, script, `${target} failed to join the cluster`, token)
+      await runRemoteScript(context, host, script, `${target} failed to join the cluster`, {
+        input: token,
+      })
       if (flags.detach === true) return
       const node = await untilReady(context, api, {
         matches: ({ id }) => !before.has(id),

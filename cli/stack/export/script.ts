@@ -1,5 +1,6 @@
 // The script that prepares the node for an exported project. It does what a Compose file cannot.
 import type { FileOwner } from '../../../runtime/private-files.ts'
+import { withProgramCheck } from '../../../runtime/shell-script.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import type { StandaloneProject } from '../../../services/compose/standalone/project.ts'
@@ -17,7 +18,8 @@ export function prepareScript(
     '#!/bin/sh',
     '# Run this as root on the node, before "docker compose up". It is safe to repeat.',
     'set -eu',
-    'cd "$(dirname "$0")"',
+    // `set -e` covers the other lines, and their data could be mistaken for programs.
+    withProgramCheck('cd "$(dirname "$0")"'),
     'fail() { printf "%s\\n" "$*" >&2; exit 1; }',
     '',
     `running=$(docker ps -q --filter ${filter})`,

@@ -10,7 +10,7 @@ function open(repository: string, SKEIN_HOST_ROOT: string): Promise<unknown> {
   const options = { env: { ...process.env, SKEIN_HOST_ROOT }, encoding: 'utf8' } as const
   const commands: Commands = {
     async run(argv) {
-      const isProbe = argv[2]?.startsWith('uname')
+      const isProbe = argv[2]?.includes('uname -n; d=')
       const stdout = isProbe ? spawnSync('sh', argv.slice(1), options).stdout : '{"id":"a"}'
       return { code: 0, stdout, stderr: '' }
     },

@@ -28,7 +28,8 @@ async function step(tool: string): Promise<void> {
  * attributes, or "" otherwise.
  */
 function toolOf(argv: readonly string[]): string {
-  if (argv.includes('restic')) return argv[argv.indexOf('restic') + 2] ?? ''
+  const cacheFlag = argv.findIndex(each => /^--(no-cache|cache-dir=)/.test(each))
+  if (cacheFlag >= 0) return argv[cacheFlag + 1] ?? ''
   return argv.some(each => each.includes(ROOT_TAG)) ? 'describe' : ''
 }
 
