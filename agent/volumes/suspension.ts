@@ -34,6 +34,8 @@ export interface SuspensionDeps {
 }
 
 export interface PauseWatch {
+  /** Rejects if the watchdog could not resume the containers, so that none may be suspended. */
+  readonly ready: Promise<void>
   /** Whether the daemon has hung for so long that the watchdog may have ended the pause. */
   hasLapsed(): boolean
   end(): void
@@ -84,6 +86,7 @@ export async function whileSuspended<T>(
   const hasLapsed = (): boolean => watch?.hasLapsed() ?? false
   let isWatched = false
   try {
+    if (watch) await withTimeout(clock, ENGINE_MS, 'starting the pause watchdog', watch.ready)
     const suspend = (id: string): Promise<void> =>
       mode === 'paused'
         ? withTimeout(clock, ENGINE_MS, 'pausing a container', volumes.pause(id))

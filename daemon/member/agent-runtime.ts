@@ -182,6 +182,7 @@ export class AgentRuntime {
       ...config,
       log,
       isInContainer: config.hostRoot !== '/',
+      hostPrograms: options.hostPrograms,
       changed: () => this.agent.describe(),
     })
     this.agent = new Agent({
@@ -326,7 +327,14 @@ export class AgentRuntime {
     this.#cacheLoop = new Loop({ ...cleanup, clock, random, log })
     this.#cacheLoop.trigger()
     const isFenced = (id: string): boolean => this.#watchdog.fences(id)
-    const host = { ...config, clock, log, isInContainer: config.hostRoot !== '/', isFenced }
+    const host = {
+      ...config,
+      clock,
+      log,
+      isInContainer: config.hostRoot !== '/',
+      hostPrograms: this.#options.hostPrograms,
+      isFenced,
+    }
     const orders = new VolumeOrders({
       ...storage,
       clusterId: currentIdentity().clusterId,

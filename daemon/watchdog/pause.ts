@@ -2,12 +2,13 @@
 // hangs. The process exists only during the pause.
 import type { ChildProcess } from 'node:child_process'
 import { resolve } from 'node:path'
+import { GRACE_MAX_MS } from '../../agent/executor/docker/adapter.ts'
 import type { PauseWatch, SuspendMode } from '../../agent/volumes/suspension.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { messageOf } from '../../runtime/errors.ts'
+import { messageOf, StatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { leaveCgroups } from './cgroup.ts'
-import { NODE, startScript } from './shell.ts'
+import { NODE, onScriptEnd, REQUIRE_NODE, startScript, type WatchdogHost } from './shell.ts'
 
 const NAME = 'pause-watchdog'
 const HEARTBEAT_MS = 1_000
@@ -18,7 +19,8 @@ const SILENCE_MS = 10_000
  * Each step checks the container's state, because the engine also responds with 500 if it is not
  * paused, and because a stop may still be in progress. Steps are retried until the next daemon has
  * resumed the containers and removed the record. Removing the record here keeps that daemon from
- * ending a pause or stop that a user makes in the meantime.
+ * ending a pause or stop that a user makes in the meantime. A stop may take as long as
+ * graceMsOf() allows.
  */
 const RESUME = `const { SOCKET: socketPath, RECORD, IDS, MODE } = process.env
 const call = (method, path) => new Promise((done, fail) =>
@@ -30,8 +32,8 @@ const unpause = id => call("POST", id + "/unpause").then(() => inspect(id))
 const start = async id => {
   const { State, Config } = await inspect(id)
   if (!State?.Running) return !State || (await call("POST", id + "/start")) === ""
-  const graceS = Config.StopTimeout ?? 10
-  return process.uptime() > (graceS < 0 ? 3600 : graceS) + 15
+  const graceS = Config.StopTimeout ?? -1
+  return process.uptime() > (graceS < 0 ? ${GRACE_MAX_MS / 1_000} : graceS) + 15
 }
 const resume = id => (MODE === "paused" ? unpause : start)(id).catch(() => false)
   .then(isDone => isDone || require("timers/promises").setTimeout(1000)
@@ -44,26 +46,27 @@ Promise.all(ids.map(resume)).then(() => {
 
 /**
  * Standard input has a line for each heartbeat, the first once the process is in its cgroup, and
- * closes when the daemon exits. The `sleep` lets the engine finish a pause that is in progress.
+ * closes when the daemon exits. The script prints a line once it has found everything that it
+ * needs. The `sleep` lets the engine finish a pause that is in progress.
  */
 const SCRIPT = `trap '' HUP INT TERM
 read -r _
-command -v timeout >/dev/null || exit 127
+${REQUIRE_NODE}
+echo
 while timeout -s KILL ${SILENCE_MS / 1_000} sh -c 'read -r _'; do :; done
 sleep 1
 exec ${NODE} -e '${RESUME}'`
 
-export interface PauseWatchdogDeps {
+export interface PauseWatchdogDeps extends WatchdogHost {
   readonly engineSocket: string
   readonly hostRoot: string
-  readonly isInContainer: boolean
   readonly clock: Clock
   readonly log: Log
   /** Whether the fencing watchdog stops this container if the daemon dies. */
   isFenced(containerId: string): boolean
 }
 
-/** Never throws, because a backup without a watchdog is better than no backup. */
+/** Never throws. A watchdog that cannot start rejects `ready`. */
 export function watchPause(
   deps: PauseWatchdogDeps,
   containerIds: readonly string[],
@@ -73,7 +76,18 @@ export function watchPause(
   const { clock } = deps
   // Starting a container that has been fenced could give its volume a second writer.
   const ids = containerIds.filter(id => mode === 'paused' || !deps.isFenced(id))
-  const child = ids.length > 0 ? start(deps, ids, record, mode) : undefined
+  const { promise: ready, resolve: confirm, reject } = Promise.withResolvers<void>()
+  const refuse = (cause: string): void => {
+    const message = `no container was ${mode}, because the watchdog that resumes them if the daemon dies cannot start: ${cause}`
+    reject(new StatusError('FailedPrecondition', message))
+  }
+  let child: ChildProcess | undefined
+  try {
+    if (ids.length === 0) confirm()
+    else child = start(deps, ids, record, mode, { confirm, refuse })
+  } catch (error) {
+    refuse(messageOf(error))
+  }
   let lastBeatMs = clock.monotonic()
   let wasSilent = false
   let cancel: () => void
@@ -86,6 +100,7 @@ export function watchPause(
   }
   beat()
   return {
+    ready,
     hasLapsed,
     end() {
       cancel()
@@ -96,30 +111,37 @@ export function watchPause(
 }
 
 function start(
-  { engineSocket, hostRoot, isInContainer, log }: PauseWatchdogDeps,
+  deps: PauseWatchdogDeps,
   containerIds: readonly string[],
   record: string,
   mode: SuspendMode,
-): ChildProcess | undefined {
-  const failed = (error: unknown): void =>
-    log.warn(`the pause watchdog failed; containers stay ${mode} if the daemon dies now`, {
-      error: messageOf(error),
+  { confirm, refuse }: { readonly confirm: () => void; readonly refuse: (cause: string) => void },
+): ChildProcess {
+  const warn = (error: string): void =>
+    deps.log.warn(`the pause watchdog failed; containers may stay ${mode} if the daemon dies now`, {
+      error,
     })
   const variables = {
-    SOCKET: resolve(engineSocket),
+    SOCKET: resolve(deps.engineSocket),
     RECORD: resolve(record),
     IDS: containerIds.join(' '),
     MODE: mode,
   }
-  let child: ChildProcess | undefined
+  const child = startScript(NAME, SCRIPT, variables, deps)
+  let hasStarted = false
+  child.stdout?.once('data', () => {
+    hasStarted = true
+    confirm()
+  })
+  onScriptEnd(NAME, child, cause => {
+    if (!hasStarted) refuse(cause)
+    else if (!child.killed && child.exitCode !== 0) warn(cause)
+  })
   try {
-    child = startScript(NAME, SCRIPT, variables, isInContainer)
-    child.on('error', failed)
-    child.on('exit', code => code && failed(`${NAME} exited with code ${code}`))
-    child.stdin?.on('error', () => undefined)
-    if (child.pid) leaveCgroups(child.pid, isInContainer, hostRoot)
+    if (child.pid) leaveCgroups(child.pid, deps.isInContainer, deps.hostRoot)
   } catch (error) {
-    failed(error)
+    // It still acts if the daemon hangs, or dies without its cgroup being killed.
+    warn(messageOf(error))
   }
   return child
 }

@@ -9,19 +9,18 @@ import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { leaveCgroups } from './cgroup.ts'
 import { WATCHDOG_SCRIPT } from './script.ts'
-import { startScript } from './shell.ts'
+import { onScriptEnd, startScript, type WatchdogHost } from './shell.ts'
 
 /** The command line does not contain "skein", so that `pkill -f skein` leaves the fence intact. */
 const NAME = 'volume-watchdog'
 /** The script kills every process whose cgroup contains the ID, so it must be complete. */
 const CONTAINER_ID = /^[0-9a-f]{64}$/
 
-export interface ProcessWatchdogDeps {
+export interface ProcessWatchdogDeps extends WatchdogHost {
   readonly runDir: string
   readonly engineSocket: string
   readonly volumeListen: string
   readonly hostRoot: string
-  readonly isInContainer: boolean
   readonly log: Log
   /** Called when `isWorking` has changed. */
   changed(): void
@@ -93,8 +92,7 @@ export class ProcessWatchdog implements Watchdog {
       this.#failed(error)
     }
     this.#child = child
-    child.on('error', error => lost(error.message))
-    child.on('exit', (code, signal) => lost(`${NAME} exited with ${signal ?? `code ${code}`}`))
+    onScriptEnd(NAME, child, lost)
     child.unref()
     child.stdout?.once('data', () => child.stdout?.destroy())
     try {
@@ -104,11 +102,11 @@ export class ProcessWatchdog implements Watchdog {
       // The process is still useful, but the managers must not count on it.
       this.#failed(`it would be killed together with the daemon: ${messageOf(error)}`)
     }
-    child.stdin?.on('error', error => lost(error.message)).write('\n')
+    child.stdin?.write('\n')
   }
 
   #startScript(): ChildProcess {
-    const { engineSocket, isInContainer, runDir, volumeListen } = this.#deps
+    const { engineSocket, runDir, volumeListen } = this.#deps
     const { host, port } = splitAddress(volumeListen)
     const variables = {
       FILE: this.#file,
@@ -118,7 +116,7 @@ export class ProcessWatchdog implements Watchdog {
       HOST: host,
       PORT: String(port),
     }
-    return startScript(NAME, WATCHDOG_SCRIPT, variables, isInContainer)
+    return startScript(NAME, WATCHDOG_SCRIPT, variables, this.#deps)
   }
 
   #ready(child: ChildProcess): void {

@@ -1,7 +1,7 @@
 // The watchdog's program. It is a shell script, because a second Node.js process would use 40 MB.
 import { LEASE_FILE } from '../../agent/containers/lease-file.ts'
 import { FENCE_GRACE_MS, FENCE_RECEIPT } from '../../services/model/fencing.ts'
-import { NODE } from './shell.ts'
+import { NODE, REQUIRE_NODE } from './shell.ts'
 
 const GRACE_S = FENCE_GRACE_MS / 1_000
 /**
@@ -69,8 +69,7 @@ enforce() {
   return 0
 }
 read -r _
-for tool in timeout cat sleep grep cut rm; do command -v $tool >/dev/null || exit 127; done
-${NODE} --version >/dev/null || exit 126
+${REQUIRE_NODE}
 [ -r "$FILE" ] && echo
 exec >/dev/null
 until (enforce); do sleep 1; done`

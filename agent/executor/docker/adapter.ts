@@ -52,7 +52,7 @@ export type ContainerInspectData = Dockerode.ContainerInspectInfo & {
 }
 
 /** The longest wait for a container whose grace period is unknown or unlimited. */
-const GRACE_MAX_MS = 3_600_000
+export const GRACE_MAX_MS = 3_600_000
 
 /**
  * Returns how long the container may take to stop. A negative `StopTimeout` means no limit. Without

@@ -120,7 +120,11 @@ t.test('a pause that the watchdog ended does not count, and a later one is left 
   const watchPause: SuspensionDeps['watchPause'] = (ids, record) => {
     const watch: (typeof watches)[number] = { ids, record, lapsed: false }
     watches.push(watch)
-    return { hasLapsed: () => watch.lapsed, end: () => void (watch.endedAt = all()) }
+    return {
+      ready: Promise.resolve(),
+      hasLapsed: () => watch.lapsed,
+      end: () => void (watch.endedAt = all()),
+    }
   }
   const plan = { pause: ['db'], stop: [], limitMs: 60_000, signal: order.signal, onPhase() {} }
   states['a'] = 'paused'
@@ -141,7 +145,7 @@ t.test('containers resume if the watchdog acted before they were paused', async 
   const { deps, all, order } = engine()
   const watchPause: SuspensionDeps['watchPause'] = (_, record) => {
     void deps.fs.remove(record)
-    return { hasLapsed: () => true, end() {} }
+    return { ready: Promise.resolve(), hasLapsed: () => true, end() {} }
   }
   const plan = { pause: ['db'], stop: [], limitMs: 60_000, signal: order.signal, onPhase() {} }
   await t.rejects(whileQuiesced({ ...deps, watchPause }, plan, never), /the daemon hung/)
