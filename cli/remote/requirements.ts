@@ -21,7 +21,7 @@ export const REQUIREMENTS: Readonly<Record<string, readonly [apt: string, dnf: s
   ),
 }
 
-/** The Debian packages of the tools that routes, volume moves, backups and Git links need. */
+/** The Debian packages of the tools for encryption, routes, volume moves, backups and Git links. */
 export const RECOMMENDED: Readonly<Record<string, string>> = {
   haproxy: 'haproxy',
   arping: 'iputils-arping',
@@ -31,6 +31,8 @@ export const RECOMMENDED: Readonly<Record<string, string>> = {
   'git-lfs': 'git-lfs',
   ssh: 'openssh-client',
   bwrap: 'bubblewrap',
+  wg: 'wireguard-tools',
+  'wireguard-go': 'wireguard-go',
 }
 
 /** The oldest C library on which the bundled Node.js runs. */

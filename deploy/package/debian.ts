@@ -27,8 +27,9 @@ export const DEPENDS = [
 ]
 /**
  * Recommended packages: Docker Engine, rsync for volume moves, restic for volume backups, HAProxy
- * for routes, arping for the floating address, openssl for SHA-crypt password hashes, and git,
- * git-lfs, ssh and bubblewrap for Git links.
+ * for routes, arping for the floating address, openssl for SHA-crypt password hashes, git,
+ * git-lfs, ssh and bubblewrap for Git links, and WireGuard for traffic between nodes. wireguard-go
+ * runs only if the kernel has no WireGuard.
  */
 export const RECOMMENDS = [
   'docker-ce | docker.io | moby-engine',
@@ -41,6 +42,8 @@ export const RECOMMENDS = [
   'git-lfs',
   'openssh-client',
   'bubblewrap',
+  'wireguard-tools',
+  'wireguard-go',
 ]
 
 const CONFFILES = [

@@ -32,6 +32,7 @@ export const TOOLS = [
   'procps',
   'restic',
   'rsync',
+  'wireguard-go',
   'wireguard-tools',
 ]
 /**

@@ -4,7 +4,8 @@
 #   ./install.sh               # --dry-run shows what it would do, --no-start leaves the daemon stopped
 #   ./install.sh --uninstall   # --purge removes the node's state as well
 #
-# This script never modifies the Docker Engine or its containers.
+# A first installation also installs WireGuard's tools with apt or dnf. This script never modifies the Docker Engine or
+# its containers.
 set -eu
 
 PREFIX=/usr/local
@@ -64,6 +65,7 @@ Fedora, RHEL:   dnf install libatomic libstdc++ iproute nftables iptables-nft co
   # directories is not in use, then switch the symlink atomically.
   new=skein old=skein.2 upgrade=
   [ ! -e "$PREFIX/bin/skein" ] || upgrade=yes
+  [ -n "$upgrade" ] || install_wireguard
   case $(readlink "$PREFIX/bin/skein" || true) in ../lib/skein/*) new=skein.2 old=skein ;; esac
   run rm -rf "$PREFIX/lib/$new"
   run mkdir -p "$PREFIX/lib" "$PREFIX/bin" /etc/skein
@@ -94,6 +96,23 @@ Fedora, RHEL:   dnf install libatomic libstdc++ iproute nftables iptables-nft co
   fi
   if [ -n "$upgrade" ]; then say 'Installed. The existing configuration and data are unchanged.'
   else say 'Installed. Run "skein swarm init" to create a cluster, or "skein swarm join" to join one.'; fi
+}
+
+# Clusters encrypt traffic between nodes by default. A single node works without the tools, so a failure only warns.
+install_wireguard() {
+  packages=
+  has wg || packages=wireguard-tools
+  has wireguard-go || [ -d /sys/module/wireguard ] || modprobe -qn wireguard || packages="${packages:+$packages }wireguard-go"
+  [ -n "$packages" ] || return 0
+  if has apt-get; then
+    apt='timeout 600 env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o DPkg::Lock::Timeout=300'
+    # One unreachable repository fails the update. Debian 12's wireguard-tools recommends a kernel.
+    run $apt update || true
+    run $apt install --no-install-recommends $packages && return
+  elif has dnf; then
+    run timeout 600 dnf -q -y install $packages && return
+  fi </dev/null
+  say "Install $packages before this cluster has a second host, to encrypt the traffic between them."
 }
 
 # The profiles only name Skein's ports; they open nothing. An operator may have changed the ports in them.

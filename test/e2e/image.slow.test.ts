@@ -70,6 +70,7 @@ t.test('a node that runs the image joins a cluster', async t => {
     'restic',
     'rsync',
     'wg',
+    'wireguard-go',
   ])
     await run(`docker exec skein ${tool} ${tool === 'restic' ? 'version' : '--version'}`)
   await run(`${skein} swarm join --token ${await cluster.token('worker')} ${h1.address}:2377`)

@@ -61,7 +61,7 @@ async function checkInstallation(t: Test, host: DebianHost): Promise<void> {
   const page = new ManualPage(PAGE)
   await host.run('echo \'APT::Install-Recommends "true";\' > /etc/apt/apt.conf.d/zz-default')
   await host.run(page.typed('apt install ./skein_*.deb'))
-  for (const program of ['dockerd', 'docker', 'haproxy', 'rsync', 'restic'])
+  for (const program of ['dockerd', 'docker', 'haproxy', 'rsync', 'restic', 'wg', 'wireguard-go'])
     t.match(await host.run(`command -v ${program}`), program)
   await host.untilUp()
   const findings = await host.run('skein doctor || true')
