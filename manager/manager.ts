@@ -15,6 +15,7 @@ import type { Log } from '../runtime/log.ts'
 import { type AccessHandlers, accessHandlers } from './access/handlers.ts'
 import { OutageLoop } from './alerts/outage-loop.ts'
 import type { ListSavedStates } from './api/deps.ts'
+import type { TunnelChecks } from './nodes/ca/joining-tunnel.ts'
 import { caHandlers } from './nodes/ca/server.ts'
 import { controlHandlers } from './api/control.ts'
 import type { ControlDeps } from './api/deps.ts'
@@ -53,6 +54,7 @@ export interface ManagerOptions extends RaftMemberOptions, OutboundClients {
   readonly disk: () => Promise<ManagerDisk>
   /** Queries the status of the manager at an address. */
   readonly ask: (address: string) => Promise<ManagerFacts>
+  readonly tunnelChecks?: TunnelChecks | undefined
   /** Checks whether the host at an address is reachable. */
   readonly isReachable: (address: string) => Promise<boolean>
   /** Returns what the server at an address sends first, or ''. */
@@ -206,6 +208,7 @@ export class Manager {
       Access: accessHandlers({ ...deps, current: control.current }),
       CA: caHandlers({
         ...deps,
+        tunnelChecks: this.#options.tunnelChecks,
         absentForMs: id => this.#leadingTerm().dispatcher.absentForMs(id),
       }),
       Control: controlHandlers(control),

@@ -13,6 +13,7 @@ import { checkNetworking } from './network.ts'
 import { checkPortOwners, checkPorts } from './ports.ts'
 import { checkPrograms } from './programs.ts'
 import { checkProxy } from './proxy.ts'
+import { checkWireguard } from './wireguard.ts'
 
 /** The host to check. */
 export interface CheckedHost {
@@ -34,6 +35,7 @@ const CHECKS: readonly HostCheck[] = [
   ({ config }) => checkEngine(config.engineSocket),
   ({ run }) => checkPrograms(run),
   ({ isRoot }) => (isRoot ? checkNetworking() : []),
+  ({ isRoot, run, managers }) => (isRoot ? checkWireguard(run, managers.length > 0) : []),
   ({ config }) => checkDisk(config.dataDir),
   ({ config }) => checkEngineDisks(config),
   ({ config, isDaemonRunning, run }) => {

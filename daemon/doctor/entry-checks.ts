@@ -6,6 +6,7 @@ import { checkHost } from './checks.ts'
 import type { EntryChecks } from './finding.ts'
 import { checkPath } from './managers.ts'
 import { runProgram as run } from './run-program.ts'
+import { missingWireguardTools } from './wireguard.ts'
 
 /** Returns the doctor's checks, for the running daemon. */
 export function entryChecks(config: DaemonConfig): EntryChecks {
@@ -13,6 +14,7 @@ export function entryChecks(config: DaemonConfig): EntryChecks {
   return {
     host: () => checkHost({ config, run, isRoot, isDaemonRunning: true, managers: [] }),
     path: manager => checkPath(splitAddress(manager).host, run),
+    missingWireguardTools: () => missingWireguardTools(run),
     swarmSubnets: () => swarmSubnets(config.engineSocket, systemClock),
   }
 }

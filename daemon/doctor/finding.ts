@@ -19,6 +19,8 @@ export interface EntryChecks {
   host(): Promise<readonly HostFinding[]>
   /** Checks the path to a manager (`host:port`) that has just responded. */
   path(manager: string): Promise<readonly HostFinding[]>
+  /** Returns the tools that the host lacks to encrypt traffic between nodes. */
+  missingWireguardTools(): Promise<readonly string[]>
   /** Returns the subnets of a Docker Swarm that runs on the host's engine. */
   swarmSubnets(): Promise<readonly string[]>
 }

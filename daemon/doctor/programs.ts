@@ -38,7 +38,6 @@ const TOOLS: readonly HostTool[] = [
     ...since(RESTIC_MINIMUM, /restic (\d[\d.]*)/, 'version'),
     upgrade: RESTIC_UPGRADE,
   },
-  { name: 'wg', purpose: 'for encrypted networks', ...since('1.0') },
 ]
 const PACKAGES =
   'apt install iproute2 nftables iptables conntrack iputils-ping util-linux procps, or: dnf install iproute nftables iptables-nft conntrack-tools iputils util-linux procps-ng'

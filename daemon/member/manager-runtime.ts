@@ -47,6 +47,7 @@ import { addService, createRpcServer, type RpcOptions } from '../api/rpc/server.
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import type { NodeDeps } from './options.ts'
 import { backupOf } from '../api/local/backup.ts'
+import { probeTunnelPort } from '../host/tunnel-port.ts'
 import { exportContent } from './backup-content.ts'
 import { type BackupStreams, removeStaleBackups, stateSaver } from './save-state.ts'
 import { internetClient } from './internet.ts'
@@ -345,6 +346,10 @@ function managerOptions(options: ManagerRuntimeOptions): Omit<ManagerOptions, 'o
     disk: () => managerDisk(dir),
     rateLimits: options.rateLimits,
     signers: httpsSigners(options.identity),
+    tunnelChecks: {
+      missingTools: () => options.checks.missingWireguardTools(),
+      probe: (address, nonce) => probeTunnelPort(clock, address, nonce),
+    },
     internet: internetClient,
     alerts: {
       send: notificationSender({ clock, internet: internetClient, rootPem: '' }),

@@ -55,13 +55,14 @@ export async function join(
   const { token, availability } = request
   const volumes = await volumeNames(current.deps)
   const work = member?.working?.agent.work()
+  await using probed = new AsyncDisposableStack()
   const { identity, address, leader, returned, notice, warnings } = await joinCluster({
     addresses,
     token,
     availability,
     activates: request.activates === true,
     log,
-    network: await preflight.network(place),
+    network: await preflight.network(place, probed),
     onReached: (manager, seenAs) => {
       const hasDataPath = request.dataPathAddress !== ''
       const view = { manager, seenAs, hasDataPath }
@@ -69,6 +70,8 @@ export async function join(
     },
     host: { clock, former, hostname: config.hostname, rejoin: member !== undefined, volumes, work },
   })
+  // The tunnel needs the port on which the host responded to the probe.
+  await probed.disposeAsync()
   const { nodeId, clusterId } = identity
   // Save the return key (used to rejoin as the same node) now, because the new certificate has
   // invalidated the previous key and the following steps may fail.

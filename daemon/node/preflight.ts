@@ -1,11 +1,15 @@
 // Runs the checks that precede `swarm init` and `swarm join`. A fault stops the command before the
 // node or the cluster changes, and a note becomes a warning.
+import { networkInterfaces } from 'node:os'
 import { readHostRoutes } from '../../agent/network/kernel/facts.ts'
-import type { JoiningNetwork } from '../../proto/index.ts'
+import { WIREGUARD_DEVICE } from '../../agent/network/wireguard/config.ts'
+import type { JoiningNetwork, JoiningTunnel } from '../../proto/index.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { newId } from '../../runtime/random.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { HostFinding } from '../doctor/finding.ts'
-import type { StoredAddresses } from '../host/stored-addresses.ts'
+import { sourceAddress, type StoredAddresses } from '../host/stored-addresses.ts'
+import { echoOnTunnelPort } from '../host/tunnel-port.ts'
 import type { NodeDeps } from '../member/options.ts'
 import { allRoutes } from '../../services/net/overlaps.ts'
 
@@ -54,13 +58,35 @@ export class Preflight {
     })
   }
 
-  /** Describes the host's network, so that the managers can check it against the cluster. */
-  async network(place: StoredAddresses): Promise<JoiningNetwork | undefined> {
+  /**
+   * Describes the host's network, so that the managers can check it against the cluster.
+   * @param resources receives the socket that responds to the leader's probe
+   */
+  async network(
+    place: StoredAddresses,
+    resources: AsyncDisposableStack,
+  ): Promise<JoiningNetwork | undefined> {
     if (this.#isSkipped) return undefined
     return {
       routes: [...(await this.routes())],
       natAddress: place.localAddress === undefined ? '' : place.dataPathAddress,
       warnOnly: this.#deps.config.hostChecks === 'warn',
+      tunnel: await this.#tunnel(place, resources),
+    }
+  }
+
+  async #tunnel(place: StoredAddresses, resources: AsyncDisposableStack): Promise<JoiningTunnel> {
+    const { checks, random } = this.#deps
+    const missingTools = [...(await checks.missingWireguardTools())]
+    const tunnel = { missingTools, address: place.dataPathAddress, nonce: '', isPortInUse: false }
+    const nonce = newId(random)
+    try {
+      resources.use(await echoOnTunnelPort(sourceAddress(place), nonce))
+      return { ...tunnel, nonce }
+    } catch (error) {
+      // A host that was a node before may still have its tunnel.
+      const isOwn = WIREGUARD_DEVICE in networkInterfaces()
+      return { ...tunnel, isPortInUse: !isOwn && messageOf(error).includes('EADDRINUSE') }
     }
   }
 

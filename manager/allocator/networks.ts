@@ -79,13 +79,21 @@ function allocate(tx: Tx, network: Network): void {
   // Only VXLAN preserves MAC addresses. The ingress network needs them to route replies, and IPv6
   // needs them for neighbour discovery.
   const routed = encrypted && network.spec?.ingress !== true && network.spec?.ipv6 !== true
-  const mtu = network.spec?.mtu || mtuForLinks(tx, { encrypted, routed })
+  const linksMtu = mtuForLinks(tx, { encrypted, routed })
+  const mtu = network.spec?.mtu || linksMtu
+  // The kernel rejects such an MTU for a VXLAN device inside the tunnel, which a single node would
+  // notice only when the next one joins.
+  if (encrypted && !routed && linksMtu > 0 && mtu > linksMtu)
+    throw new StatusError(
+      'FailedPrecondition',
+      `network ${displayName(network)}: MTU ${mtu} is too large, because the nodes' links only allow ${linksMtu} with encryption; remove the MTU option, or set the option encrypted=false`,
+    )
   const { vni } = taken
   const ipv6 = chooseIpv6(tx, { ...network, vni })
   if (ipv6.ipv6Subnet !== '' && mtu > 0 && mtu < IPV6_MTU_MIN)
     throw new StatusError(
       'FailedPrecondition',
-      `network ${displayName(network)}: IPv6 requires an MTU of at least ${IPV6_MTU_MIN}, but the nodes' links only allow ${mtu}; create the network without IPv6${encrypted ? ' or without encryption' : ''}`,
+      `network ${displayName(network)}: IPv6 requires an MTU of at least ${IPV6_MTU_MIN}, but the nodes' links only allow ${mtu}; create the network without IPv6${encrypted ? ' or with the option encrypted=false' : ''}`,
     )
   const given = { vni, subnet, gateway, mtu, encrypted, routed, ...ipv6 }
   tx.update('network', { ...network, ...given, blockedBy: '' })

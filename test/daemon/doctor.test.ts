@@ -22,7 +22,6 @@ const VERSIONS: Readonly<Record<string, string>> = {
   conntrack: 'conntrack v1.4.6 (conntrack-tools)',
   rsync: 'rsync  version 3.2.7  protocol version 31',
   restic: 'restic 0.14.0 compiled with go1.19.8 on linux/amd64',
-  wg: 'wireguard-tools v1.0.20210914 - https://git.zx2c4.com/wireguard-tools/',
 }
 const programs = (outputs: typeof VERSIONS) =>
   checkPrograms(async ([name = '']) => ({ code: 0, output: outputs[name] ?? VERSIONS[name] ?? '' }))

@@ -23,6 +23,12 @@ export const clock = systemClock
 
 /** An audit log that discards all entries. */
 export const noAudit: Audit = { around: (_call, work) => work() }
+export const passingChecks: NodeDeps['checks'] = {
+  host: async () => [],
+  path: async () => [],
+  missingWireguardTools: async () => [],
+  swarmSubnets: async () => [],
+}
 export const init = (asked: object = {}) =>
   make(v1.InitRequest, { advertiseAddress: '127.0.0.1', unencrypted: true, ...asked })
 
@@ -93,7 +99,7 @@ export function aDaemon(t: Test, config: DaemonConfig, deps: Partial<NodeDeps> =
         throw new StatusError('NotFound', `${argv[0]} is not installed on this host`)
       },
     },
-    checks: { host: async () => [], path: async () => [], swarmSubnets: async () => [] },
+    checks: passingChecks,
     onFatal: error => t.fail(error.message),
     ...deps,
   })

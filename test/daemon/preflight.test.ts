@@ -10,7 +10,14 @@ import { checkJoiningNetwork } from '../../manager/nodes/ca/joining-network.ts'
 import { joinTokens } from '../../manager/nodes/ca/token.ts'
 import { make } from '../../proto/codec.ts'
 import { NodeState, v1 } from '../../proto/index.ts'
-import { aConfig, aDaemon, filesOf, init, startFirstManager } from './node-fixture.ts'
+import {
+  aConfig,
+  aDaemon,
+  filesOf,
+  init,
+  passingChecks,
+  startFirstManager,
+} from './node-fixture.ts'
 
 const on = (cidr: string): NetworkInterfaceInfo[] => [
   { address: cidr.split('/')[0], cidr, internal: false } as NetworkInterfaceInfo,
@@ -97,7 +104,7 @@ async function aHost(
 ) {
   const config = { ...(await aConfig(t)), ...more }
   const { node } = aDaemon(t, config, {
-    checks: { host: async () => host, path: async () => path, swarmSubnets: async () => [] },
+    checks: { ...passingChecks, host: async () => host, path: async () => path },
   })
   await node.start()
   return { node, config }

@@ -26,7 +26,7 @@ function expect(holds: boolean, otherwise: string): asserts holds {
 
 async function demo(lab: Lab): Promise<void> {
   done('started three hosts, each with its own Docker Engine')
-  const cluster = await Cluster.up(lab)
+  const cluster = await Cluster.up(lab, { encrypted: true })
   const [h1] = lab.hosts
   expect(h1 !== undefined, 'the lab has no hosts')
   const nodes = await until(

@@ -18,7 +18,7 @@ if (!h1 || !h2 || !h3 || !h4) throw new Error('the lab has too few hosts')
 const cluster = new Cluster(lab)
 const managers = [h1, h2, h3]
 await Promise.all(lab.hosts.map(host => cluster.startDaemon(host)))
-await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address)
+await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address, '--encrypt-networks=false')
 for (const host of [h2, h3]) await cluster.join(host, 'manager')
 const file = join(h4.dir, 'cluster.bak')
 

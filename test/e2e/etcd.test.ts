@@ -46,7 +46,7 @@ const cluster = new Cluster(lab, {
         },
 })
 await Promise.all(lab.hosts.map(host => cluster.startDaemon(host)))
-await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address)
+await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address, '--encrypt-networks=false')
 
 t.test('another cluster cannot use the same prefix in etcd', async t => {
   const { code, stderr } = await cluster.skein(h2, 'swarm', 'init', '--advertise-addr', h2.address)

@@ -29,7 +29,7 @@ CMD ["httpd", "-f", "-p", "80", "-h", "/site"]
 
 await ensurePackages(['openssh-client', 'openssh-server'])
 const page = new ManualPage('docs/operations/remote.md')
-const cluster = await clusterFor(t, 'laptop', { hosts: 1 })
+const cluster = await clusterFor(t, 'laptop', { hosts: 1, encrypted: true })
 const h1 = cluster.lab.host('h1')
 const { client } = cluster.lab
 const path = (...parts: readonly string[]): string => join(h1.dir, 'laptop', ...parts)

@@ -15,7 +15,7 @@ t.test('init, join and promote succeed on slow disks', { timeout: 600_000 }, asy
     await cluster.startDaemon(host)
     await host.slowDisk(2_000)
   }
-  await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address)
+  await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address, '--encrypt-networks=false')
   await Promise.all([
     cluster.join(lab.host('h2'), 'manager'),
     cluster.join(lab.host('h3'), 'worker').then(() => cluster.run(h1, 'node', 'promote', 'h3')),

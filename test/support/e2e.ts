@@ -22,6 +22,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   manual: '10.80.9',
   backup: '10.80.10',
   wireguard: '10.80.224',
+  encryption: '10.80.107',
   maintain: '10.80.223',
   chaos: '10.80.11',
   production: '10.80.230',

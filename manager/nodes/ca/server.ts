@@ -24,6 +24,7 @@ import { authorityOf, certify, type CertifyDeps } from './authority.ts'
 import { authenticateExpiredCertificate, requestDigest } from './expired.ts'
 import type { IssuedCertificate } from './issue.ts'
 import { checkJoiningNetwork } from './joining-network.ts'
+import { checkJoiningTunnel, type TunnelChecks } from './joining-tunnel.ts'
 import { type JoinAdmission, type NodeConnectivity, admit } from './returning.ts'
 import { rootsOf } from './rotation.ts'
 import { asSurvivor, withoutRestoreHold } from '../../../services/model/restore-hold.ts'
@@ -40,6 +41,8 @@ export interface CaDeps extends CertifyDeps {
   readonly registry: Registry
   /** If omitted, every node is treated as never having connected. */
   readonly absentForMs?: NodeConnectivity['absentForMs']
+  /** If omitted, the tunnel to a joining host is not checked. */
+  readonly tunnelChecks?: TunnelChecks | undefined
 }
 
 export function caHandlers(deps: CaDeps): HandlersOf<'CA'> {
@@ -100,6 +103,7 @@ async function join(
   const { cluster, role, former, notice } = store.view(tx => admitJoin(deps, tx, request))
   if (former && request.rejoin) await requireNoRestoreHold(store, former.id, request.work)
   const warnings = [...store.view(tx => checkJoiningNetwork(tx, request.network, former?.id))]
+  warnings.push(...(await checkJoiningTunnel(store, deps.tunnelChecks, request.network)))
   const kept = keptAvailability(former, request)
   if (kept)
     warnings.push(

@@ -59,7 +59,7 @@ const INJECTORS: Readonly<Record<FaultName, (context: FaultContext) => Promise<R
   'link-cut': ({ site, host, peer }) => partition(site, host, peer),
 
   async 'overlay-blocked'({ site, host }) {
-    const chain = 'chain input { type filter hook input priority -300; udp dport 4790 drop; }'
+    const chain = 'chain input { type filter hook input priority -300; udp dport 51840 drop; }'
     await site.run(host, `nft 'table inet fault { ${chain}; }'`)
     return () => site.run(host, 'nft delete table inet fault')
   },

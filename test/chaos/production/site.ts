@@ -43,7 +43,10 @@ export class Site {
   static async up(lab: Lab, postgresBin: string): Promise<Site> {
     const registry = await startRegistry(lab.client)
     await pushBaseImages(lab.host('h4'), registry, postgresBin)
-    const site = new Site(await Cluster.up(lab, { members: NODES.length }), registry)
+    const site = new Site(
+      await Cluster.up(lab, { members: NODES.length, encrypted: true }),
+      registry,
+    )
     await site.#createUsers()
     return site
   }

@@ -18,7 +18,7 @@ const SUBNET = subnetOf('new-addresses')
 t.setTimeout(LIMIT_MS)
 
 t.test('a cluster recovers from new addresses', { timeout: LIMIT_MS }, async t => {
-  const cluster = await clusterFor(t, 'new-addresses', { hosts: 4, managers: 3 })
+  const cluster = await clusterFor(t, 'new-addresses', { hosts: 4, managers: 3, encrypted: true })
   const { lab } = cluster
   const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
   const managers = [h1, h2, h3]

@@ -13,7 +13,7 @@ const DEPLOY = resolve(import.meta.dirname, '../../../deploy')
 t.setTimeout(LIMIT_MS)
 
 t.test('etcd is maintained as the manual describes', { timeout: LIMIT_MS }, async t => {
-  const stack = await LabStack.up(t, 'clustered', 'kv', { hosts: 5, managers: 1 })
+  const stack = await LabStack.up(t, 'clustered', 'kv', { hosts: 5, managers: 1, encrypted: true })
   const h1 = stack.cluster.firstHost()
   // The reader's host must survive, so it runs no member.
   await stack.skein('node update --availability pause h1')

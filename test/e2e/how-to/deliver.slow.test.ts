@@ -127,7 +127,7 @@ async function startMonitoring(): Promise<void> {
 }
 
 const registry = await startRegistry()
-const cluster = await Cluster.up(lab)
+const cluster = await Cluster.up(lab, { encrypted: true })
 await startMonitoring()
 
 async function runningTask(): Promise<{ readonly id: string; readonly host: Host }> {

@@ -15,7 +15,7 @@ import { webhookIn } from '../../support/webhook.ts'
 
 const SERVER = 'git.example.com'
 
-const cluster = await clusterFor(t, 'git-how-to', { hosts: 1 })
+const cluster = await clusterFor(t, 'git-how-to', { hosts: 1, encrypted: true })
 const [h1, client] = [cluster.firstHost(), cluster.lab.client]
 for (const host of [h1, client])
   appendFileSync(join(host.dir, 'etc/hosts'), `${client.address} ${SERVER}\n`)

@@ -74,7 +74,7 @@ t.test('a stack leaves Skein as the manual describes', { timeout: LIMIT_MS }, as
     await condaPackage('docker-compose=5', line => t.comment(line)),
     'bin/docker-compose',
   )
-  const cluster = await clusterFor(t, 'leave', { hosts: 2, managers: 1 })
+  const cluster = await clusterFor(t, 'leave', { hosts: 2, managers: 1, encrypted: true })
   const [h1, h2] = [cluster.lab.host('h1'), cluster.lab.host('h2')]
   const terminalOn = (host: Host): Terminal =>
     new Terminal(

@@ -49,7 +49,7 @@ t.test('hosts are maintained as the manual describes', { timeout: LIMIT_MS }, as
   let clock = {}
   let unlockKey = ''
   const options = { hosts: 4, members: 3, liveRestore: false, daemonEnv: () => clock }
-  const cluster = await clusterFor(t, 'maintain', options)
+  const cluster = await clusterFor(t, 'maintain', { ...options, encrypted: true })
   const { lab } = cluster
   const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
 

@@ -28,7 +28,7 @@ class Migration(migrations.Migration):
 }
 
 const { archive } = await standIns(line => t.comment(line), DJANGO_APPLICATION)
-const cluster = await clusterFor(t, 'staging', { hosts: 2, managers: 1, archive })
+const cluster = await clusterFor(t, 'staging', { hosts: 2, managers: 1, archive, encrypted: true })
 const [h1, client] = [cluster.firstHost(), cluster.lab.client]
 for (const host of [h1, client])
   appendFileSync(join(host.dir, 'etc/hosts'), `${client.address} ${SERVER}\n`)

@@ -136,6 +136,17 @@ t.test('IPv6 requires VXLAN, even on encrypted networks, and a large enough link
   })
 })
 
+t.test('rejects an MTU that VXLAN inside the tunnel cannot carry', async t => {
+  const { made } = await world([1_500], true)
+  t.match(await made('wide', { ipv6: true, mtu: 1_450 }), {
+    vni: 0,
+    blockedBy: /MTU 1450 is too large, .* only allow 1370 with encryption; .* encrypted=false/,
+  })
+  const driverOptions = { encrypted: 'false' }
+  t.match(await made('plain', { ipv6: true, mtu: 1_450, driverOptions }), { mtu: 1_450 })
+  t.match(await made('routed', { mtu: 1_450 }), { mtu: 1_450, routed: true })
+})
+
 t.test('a service keeps publishing its old ports until the new ones are allocated', async t => {
   const ports = [{ published: 8080, target: 80 }]
   const spec = { endpoint: {} }

@@ -1,0 +1,16 @@
+// Explains which of WireGuard's tools a host lacks, and how to install them.
+
+/** `wireguard-go` counts as missing only if the kernel has no WireGuard. */
+export const WIREGUARD_TOOLS = ['wg', 'wireguard-go'] as const
+
+export function missingToolsText(missing: readonly string[]): string {
+  const text = `${missing.join(' and ')} ${missing.length > 1 ? 'are' : 'is'} missing`
+  return missing.includes('wireguard-go') ? `the kernel has no WireGuard, and ${text}` : text
+}
+
+export function installToolsAdvice(missing: readonly string[]): string {
+  // Fedora and RHEL have no package for wireguard-go, and their kernels have the module.
+  return missing.includes('wireguard-go')
+    ? 'apt install wireguard-tools wireguard-go, or boot a kernel with the wireguard module'
+    : 'apt install wireguard-tools, or: dnf install wireguard-tools'
+}
