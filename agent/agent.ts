@@ -311,6 +311,7 @@ export class Agent {
 
   /** Schedules a report of the node's network problems. Call it after they have changed. */
   networksChanged(): void {
+    this.#describer.set({ encryptionSteps: this.#deps.networks.encryptionSteps() })
     this.#ackLoop.trigger()
   }
 

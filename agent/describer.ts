@@ -22,6 +22,7 @@ const FIRST_MS = 5_000
 /** The parts of the node's description that the agent itself determines. */
 type AgentDescription = Pick<
   NodeDescription,
+  | 'encryptionSteps'
   | 'leaseReleased'
   | 'leaseSuspended'
   | 'newerContainers'
@@ -51,7 +52,12 @@ export class Describer {
   readonly #sources: readonly Source[]
   #engine: NodeDescription = make(v1.NodeDescription, {})
   #host: Partial<HostDescription> = {}
-  #own: AgentDescription = { problems: [], volumeLeaseIds: [], unreachablePeers: [] }
+  #own: AgentDescription = {
+    encryptionSteps: {},
+    problems: [],
+    volumeLeaseIds: [],
+    unreachablePeers: [],
+  }
   #description = this.#engine
 
   constructor(deps: DescriberDeps) {

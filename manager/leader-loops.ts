@@ -6,6 +6,7 @@ import { containerReconciler } from './workloads/containers/loop.ts'
 import { recreateContainer } from './workloads/containers/recreate.ts'
 import { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import { staleHostWatcher } from './nodes/dispatcher/stale-hosts.ts'
+import { networkEncryption } from './workloads/networks/encryption.ts'
 import { drainFinisher } from './workloads/drain/loop.ts'
 import { floatingAssigner } from './nodes/floating/loop.ts'
 import { volumeFailovers } from './workloads/failover/loop.ts'
@@ -97,6 +98,7 @@ export function leaderLoops(given: LeaderDeps): {
       dataMarker(nodeDeps),
       groupHealth(deps),
       rootRotation(deps),
+      networkEncryption(deps),
       ...unlessDrill(floatingAssigner(deps)),
       certificateKeeper(deps),
       new VolumeMover(nodeDeps, recreateContainer, recordReplacedData).loop,

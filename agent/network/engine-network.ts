@@ -150,7 +150,8 @@ export function engineNetworkDrift(
     ['subnet', have.subnet, subnet],
     ['gateway', have.gateway, gateway],
     ['range', have.range, `${gateway}/32`],
-    ['MTU', have.options[MTU_OPTION] ?? '', String(want.mtu)],
+    // Encryption lowers the MTU of a network that has containers (see containers/mtu.ts).
+    ['MTU', have.options[MTU_OPTION] ?? '', String(Math.max(want.mtu, mtuOf(have)))],
     ['internal', String(have.internal), String(want.internal)],
     ['IPv6 subnet', have.ipv6Subnet, want.ipv6?.subnet ?? ''],
     ['IPv6 gateway', have.ipv6Gateway, want.ipv6?.gateway ?? ''],
@@ -160,6 +161,15 @@ export function engineNetworkDrift(
   return wrong
     .map(([what, is, should]) => `${what} ${is || 'none'} instead of ${should || 'none'}`)
     .join(', ')
+}
+
+/** Whether the engine gives the network's containers a larger MTU than the network has. */
+export function isOversized(present: readonly EngineNetwork[], { id, mtu }: NetworkPlan): boolean {
+  return present.some(have => have.labels[NETWORK_ID_LABEL] === id && mtuOf(have) > mtu)
+}
+
+function mtuOf({ options }: EngineNetwork): number {
+  return Number(options[MTU_OPTION]) || 0
 }
 
 /**

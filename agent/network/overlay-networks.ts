@@ -1,7 +1,15 @@
 import pLimit from 'p-limit'
 import { Notifier } from '../../runtime/listeners.ts'
 import { nextEvent } from '../../runtime/deadline.ts'
-import type { NetworkAnswer, NetworkAttachment, NetworkQuestion, Task } from '../../proto/index.ts'
+import type {
+  EncryptionStep,
+  NetworkAnswer,
+  NetworkAttachment,
+  NetworkQuestion,
+  Task,
+  TunnelCheck,
+} from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
@@ -11,6 +19,7 @@ import { relayedPorts } from './plan/balance.ts'
 import { AliasKeeper } from './containers/alias-keeper.ts'
 import { type ResolvConf, taskResolvConf } from './dns/resolv-conf.ts'
 import { handleNetworkRequest } from './doctor/doctor.ts'
+import { checkTunnel, withCheckedPeers } from './doctor/tunnel.ts'
 import { type EngineNetwork, NETWORK_ID_LABEL } from './engine-network.ts'
 import type { HostFirewall } from './host-firewall/host-firewall.ts'
 import { DRIFT_CHECK_MS, NetworkPass, type PassDeps } from './pass.ts'
@@ -38,12 +47,14 @@ const RETRY_MS = 1_000
  */
 const LINKS_MS = 60_000
 const STARTED_TIMEOUT_MS = 5_000
+/** How long the tunnel stays after a check, for slower peers and the encryption that follows. */
+const TUNNEL_CHECK_MS = 30_000
 
 export interface OverlayNetworksDeps extends Omit<PassDeps, 'repairs'> {
   readonly random: Random
   readonly hostFirewall: HostFirewall
   readonly sendSyn: SendSyn
-  /** Called when the problems in `applied()` have changed. */
+  /** Called when the problems in `applied()`, or `encryptionSteps()`, have changed. */
   readonly problemsChanged?: () => void
 }
 
@@ -84,6 +95,7 @@ export class OverlayNetworks implements NodeNetworks {
   /** Errors from deleting conntrack entries of removed endpoints. */
   #conntrackErrors: readonly string[] = []
   #loggedProblems = ''
+  #tunnelCheck: { readonly check: TunnelCheck; readonly untilMs: number } | undefined
   #stopped = false
   /** Serializes changes to the host's firewall, so that no rule is added twice. */
   readonly #amendQueue = pLimit(1)
@@ -180,6 +192,7 @@ export class OverlayNetworks implements NodeNetworks {
 
   observed(taskId: string, container: RunningContainer | undefined): void {
     this.#aliases.observed(taskId, container)
+    if (this.#pass.observed(taskId, container)) this.#loop.trigger()
   }
 
   async settled(timeoutMs: number): Promise<void> {
@@ -202,6 +215,10 @@ export class OverlayNetworks implements NodeNetworks {
     }
   }
 
+  encryptionSteps(): Readonly<Record<string, EncryptionStep>> {
+    return this.#done?.result.encryptionSteps ?? {}
+  }
+
   async answer(question: NetworkQuestion): Promise<NetworkAnswer> {
     const state = this.#state
     if (state === undefined)
@@ -209,6 +226,7 @@ export class OverlayNetworks implements NodeNetworks {
         'Unavailable',
         `node ${this.#deps.nodeName} has not received its networks from a manager yet`,
       )
+    if (question.kind === 'tunnel') return this.#checkTunnel(state, question.tunnel)
     const ask = (): Promise<NetworkAnswer> => {
       const view = { state, result: this.#done?.result, problems: this.applied().problems }
       return handleNetworkRequest({ ...this.#deps, repairs: this.#repairs }, view, question)
@@ -240,15 +258,27 @@ export class OverlayNetworks implements NodeNetworks {
     this.#loop.trigger()
   }
 
+  async #checkTunnel(state: NetworkState, check: TunnelCheck): Promise<NetworkAnswer> {
+    this.#tunnelCheck = { check, untilMs: this.#deps.clock.monotonic() + TUNNEL_CHECK_MS }
+    this.#requestFullPass()
+    const problem = (): string | undefined => this.#failure ?? this.#done?.result.tunnelProblem
+    return { kind: 'report', report: await checkTunnel(this.#deps, state, check, problem) }
+  }
+
   async #runPass(): Promise<void> {
     const state = this.#state
     const generation = this.#generation
     if (state === undefined) return
+    if (this.#tunnelCheck && this.#deps.clock.monotonic() >= this.#tunnelCheck.untilMs)
+      this.#tunnelCheck = undefined
+    const check = this.#tunnelCheck?.check
     try {
-      const result = await this.#pass.run(state)
+      const result = await this.#pass.run(check ? withCheckedPeers(state, check) : state)
+      const hasStepped = !equal(result.encryptionSteps, this.encryptionSteps())
       this.#failure = undefined
       if (this.#done?.generation !== generation) this.#linkLoop.trigger()
       this.#done = { generation, result }
+      if (hasStepped) this.#deps.problemsChanged?.()
       if (result.programmed) this.#appliedRevision = state.revision
       if (result.retry) this.#loop.triggerIn(RETRY_MS)
       // Notify waiters before deleting conntrack entries, because removed endpoints have already

@@ -1,3 +1,4 @@
+import type { EncryptionStep } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'
 import type { NetworkPlan } from './plan/plan.ts'
 
@@ -18,6 +19,10 @@ export interface PassResult {
   readonly problems: readonly string[]
   /** Whether the kernel state matches the tables for every network that was not rejected. */
   readonly programmed: boolean
+  /** Why the WireGuard tunnel could not be set up. */
+  readonly tunnelProblem?: string | undefined
+  /** See NodeNetworks.encryptionSteps(). */
+  readonly encryptionSteps: Readonly<Record<string, EncryptionStep>>
   readonly hostAddresses: readonly string[]
   /** Increases whenever a full pass rewrites the packet filter, as after it was flushed. */
   readonly filterRevision: number

@@ -4,12 +4,14 @@ import { messageOf, StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { amend, type ReconciledState } from './amend.ts'
 import { ContainerRoutes } from './container-routes.ts'
+import { ContainerMtus } from './containers/mtu.ts'
 import { DeferringEngine } from './deferring-engine.ts'
 import type { DnsServer } from './dns/server.ts'
 import {
   type EngineNetwork,
   type EnsuredNetworks,
   ensureEngineNetworks,
+  isOversized,
   type NetworkEngine,
   removeStaleEngineNetworks,
 } from './engine-network.ts'
@@ -33,10 +35,11 @@ import { occupiedSubnets } from './plan/subnets.ts'
 import { holdPorts, type PortHolder } from './ports/hold.ts'
 import type { CommandOutputCache } from './readings.ts'
 import type { Repairs } from './repairs.ts'
-import type { NetworkState } from './types.ts'
+import type { NetworkState, RunningContainer } from './types.ts'
 import { usablePlan, type UsablePlanDeps } from './usable-plan.ts'
 import { WIREGUARD_DEVICE } from './wireguard/config.ts'
 import { ensureTunnel } from './wireguard/seal.ts'
+import { stepsInEffect } from './wireguard/steps.ts'
 import type { Tunnel } from './wireguard/tunnel.ts'
 
 /**
@@ -76,6 +79,7 @@ const NOTHING: PassResult = {
   failed: new Map(),
   problems: [],
   programmed: true,
+  encryptionSteps: {},
   hostAddresses: [],
   filterRevision: 0,
   retry: false,
@@ -89,6 +93,7 @@ const NOTHING: PassResult = {
 export class NetworkPass {
   readonly #deps: PassDeps
   readonly #routes: ContainerRoutes
+  readonly #mtus: ContainerMtus
   readonly #engine: DeferringEngine
   /** The engine's network names after the last pass, which are used while the engine is busy. */
   #engineNames: EnsuredNetworks['names'] = new Map()
@@ -117,12 +122,13 @@ export class NetworkPass {
     this.#engine = new DeferringEngine(deps.engine, deps.clock, () => deps.engineResponded?.())
     this.#deps = { ...deps, engine: this.#engine }
     this.#routes = new ContainerRoutes(this.#deps)
+    this.#mtus = new ContainerMtus(this.#deps)
   }
 
   /** @throws StatusError when the kernel cannot be read at all */
   async run(state: NetworkState): Promise<PassResult> {
     const { clock, commands } = this.#deps
-    if (this.#isBare && state.networks.size === 0) return NOTHING
+    if (this.#isBare && state.networks.size === 0 && !state.checksTunnel) return NOTHING
     this.#engine.begin()
     // Apply changes before the periodic kernel check, so that the check does not delay them.
     const settled = this.#settled && (await amend(this.#deps, this.#settled, state))
@@ -173,7 +179,8 @@ export class NetworkPass {
 
     const wanted = programmedOf(plan, held)
     const isDrift = equal(wanted, this.#programmed())
-    const { unsealed, isCalling } = await ensureTunnel(this.#deps, state, plan, devices, isDrift)
+    const tunnel = await ensureTunnel(this.#deps, state, plan, devices, isDrift)
+    const { unsealed, isCalling } = tunnel
 
     // Running tasks keep their DNS server and local traffic while the tunnel cannot be created.
     const lacksTunnel = unsealed.size > 0 && devices.links.get(WIREGUARD_DEVICE)?.up !== true
@@ -208,6 +215,9 @@ export class NetworkPass {
       for (const { id } of networks) this.#deps.repairs.note(filter.changed.map(() => id))
     }
 
+    if (listed.problem === undefined)
+      this.#mtus.select(programmed.filter(network => isOversized(present, network)))
+    const mtuProblems = await this.#mtus.ensure(state)
     const routes = await this.#routes.ensure(state, programmed)
     metrics.repaired('fdb', routes.repaired.length)
     this.#deps.repairs.note(routes.repaired)
@@ -229,7 +239,7 @@ export class NetworkPass {
     if (!isBusy && listed.problem !== undefined) problems.push(listed.problem)
     for (const [id, error] of failed)
       if (!isBusy || error !== ensured.failures.get(id)) problems.push(messageOf(error))
-    if (!isBusy) problems.push(...routes.problems)
+    if (!isBusy) problems.push(...routes.problems, ...mtuProblems.values())
     for (const network of programmed)
       if (listed.problem !== undefined)
         failed.set(
@@ -255,11 +265,24 @@ export class NetworkPass {
       failed,
       problems,
       programmed: kernel.ok && filter.ok && unsealed.size === 0,
+      tunnelProblem: tunnel.problem,
+      encryptionSteps: stepsInEffect(
+        state,
+        kernel.state,
+        id =>
+          rejected.has(id) ||
+          (filter.ok &&
+            !isCalling &&
+            !failed.has(id) &&
+            !mtuProblems.has(id) &&
+            programmed.some(each => each.id === id)),
+      ),
       hostAddresses: hostAddresses(devices),
       filterRevision: this.#filterRevision,
       retry:
         !(kernel.ok && filter.ok && ensured.ok && names.ok) ||
         unsealed.size > 0 ||
+        mtuProblems.size > 0 ||
         isCalling ||
         isBusy ||
         gone.heldVnis.size > 0,
@@ -308,6 +331,14 @@ export class NetworkPass {
   started(taskId: string): void {
     this.#hasStarted = true
     this.#routes.started(taskId)
+    this.#mtus.started(taskId)
+  }
+
+  /** Returns whether the container needs a pass, because the engine gave it too large an MTU. */
+  observed(taskId: string, container: RunningContainer | undefined): boolean {
+    const isDue = this.#mtus.observed(taskId, container)
+    this.#hasStarted ||= isDue
+    return isDue
   }
 
   /**
@@ -319,6 +350,7 @@ export class NetworkPass {
     if (!this.#hasStarted) return true
     this.#hasStarted = false
     const networks = [...result.ready.values()].map(({ plan }) => plan)
+    if ((await this.#mtus.ensure(state)).size > 0) return false
     const { problems } = await this.#routes.ensure(state, networks)
     return problems.length === 0 && (await flagPorts(this.#deps.commands, networks))
   }

@@ -1,4 +1,5 @@
 import type {
+  EncryptionStep,
   NetworkAnswer,
   NetworkQuestion,
   NetworkTable,
@@ -21,6 +22,8 @@ export interface NetworkState {
   readonly revision: number
   readonly networks: ReadonlyMap<string, NetworkTable>
   readonly peers: ReadonlyMap<string, NodePeer>
+  /** Whether the node needs the WireGuard tunnel to its peers for a check. */
+  readonly checksTunnel?: true
   readonly unreachable?: readonly UnreachableEndpoint[]
   /**
    * The ports on which this node's proxy calls forward authentication services, by workload ID.
@@ -104,6 +107,8 @@ export interface NodeNetworks {
    * task that it withdraws.
    */
   applied(): { readonly revision: number; readonly problems: readonly string[] }
+  /** Returns the step that is in effect for each network that is being encrypted, by its ID. */
+  encryptionSteps(): Readonly<Record<string, EncryptionStep>>
   /**
    * Examines the current state of the networks, which may include sending probe packets.
    * @throws StatusError

@@ -18,7 +18,7 @@ export async function usablePlan(
   state: NetworkState,
   devices: Devices,
 ): Promise<DataPlanePlan> {
-  if (state.networks.size === 0) return planNetworks(state, 0)
+  if (state.networks.size === 0 && !state.checksTunnel) return planNetworks(state, 0)
   const linkMtu = underlayMtu(devices, state.address)
   const plan = planNetworks(state, linkMtu, hostAddresses(devices))
   const fresh = plan.networks.filter(network => !devices.links.has(network.bridge))

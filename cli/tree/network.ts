@@ -27,6 +27,11 @@ export const NETWORK: CommandGroup = {
       load: () => import('../commands/network/update.ts'),
     },
     {
+      name: 'encrypt',
+      summary: 'encrypt the traffic between nodes on all existing networks',
+      load: () => import('../commands/network/encrypt.ts'),
+    },
+    {
       name: 'rm',
       summary: 'remove networks',
       aliases: ['remove'],

@@ -119,7 +119,7 @@ export function isToBeEncrypted({ spec: cluster }: Cluster, { spec }: Network): 
  * Returns the largest MTU that every node's link supports, or 0 if no node has reported its MTU
  * yet.
  */
-function mtuForLinks(tx: ReadTx, encapsulation: Encapsulation): number {
+export function mtuForLinks(tx: ReadTx, encapsulation: Encapsulation): number {
   const links = tx.list('node').flatMap(node => node.description?.underlayMtu || [])
   return links.length === 0 ? 0 : containerMtu(Math.min(...links), encapsulation)
 }

@@ -37,6 +37,7 @@ import type { ControlDeps } from './deps.ts'
 import { getManagerStatus } from './cluster/manager-status.ts'
 import { listProblems } from './cluster/problems.ts'
 import { addSubnets, createNetwork, removeNetwork } from './network/network.ts'
+import { encryptNetworks } from './network/encrypt.ts'
 import { renumberIngress } from './network/renumber.ts'
 import { explainName, explainPath, checkNetworks } from './network/diagnostics.ts'
 import { drainNode, planDrain } from './node/drain.ts'
@@ -182,6 +183,7 @@ function resourceHandlers({ call, serialized, read }: Bindings) {
     listNetworks: read(listObjects('network')),
     addSubnets: serialized(addSubnets),
     renumberIngress: serialized(renumberIngress),
+    encryptNetworks: call(encryptNetworks),
     removeNetwork: serialized(removeNetwork),
 
     checkNetworks: read(checkNetworks),

@@ -175,7 +175,7 @@ export const TASK = message<P.Task>({
 
 export const NETWORK = message<P.Network>({
   ...status('id meta owner vni subnet gateway gateways blockedBy encrypted routed mtu'),
-  ...status('ipv6Subnet ipv6Gateway retiring declaredSubnets'),
+  ...status('ipv6Subnet ipv6Gateway retiring declaredSubnets encryption'),
   spec: NETWORK_SPEC,
 })
 

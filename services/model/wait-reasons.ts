@@ -612,6 +612,15 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     text: w => `waiting for the tasks in the previous subnet of ${w.subject} to stop`,
     override: () => 'to check for nodes that are down, run: skein node ls',
   },
+  [WaitReason.WAIT_ENCRYPTION]: {
+    code: 'encryption',
+    meaning: 'Each step of encrypting a network begins once all its nodes have taken the last one.',
+    subject: 'NODE',
+    isRoutine: true,
+    text: w => `waiting for these nodes to take the next step of the encryption: ${w.subject}`,
+    override: () =>
+      'to see their problems, run: skein net doctor; to remove a node that is permanently down, run: skein node rm NODE',
+  },
   [WaitReason.WAIT_NODE_READY]: {
     code: 'node-ready',
     meaning: 'Adding or upgrading a host ends once its node is ready.',

@@ -45,6 +45,7 @@ export const PROBLEM_CODES = {
   'drain-incomplete': 'warning',
   'proxy-failing': 'critical',
   'path-broken': 'critical',
+  'encryption-waiting': 'warning',
   blocked: 'critical',
   'rollout-stopped': 'critical',
   'crash-loop': 'critical',

@@ -20,6 +20,7 @@ import {
 import { storedRecords } from '../model/databases.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
+import { encryptionFinding } from './encryption.ts'
 import { linkFinding, retryFinding } from './git.ts'
 import { keptPortFinding } from './handovers.ts'
 import { type NewerData, newerDataFinding, newerDataText } from './migrations.ts'
@@ -73,10 +74,11 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       caError !== '' && { ...CA_FAILING, output: [caError] },
       ...backupFindings(backup ? [backup] : [], () => 'skein cluster backup'),
     ])
-  yield* problemsOfKind(state, 'network', ({ blockedBy }) => [
-    blockedBy !== '' && {
+  yield* problemsOfKind(state, 'network', network => [
+    encryptionFinding(network, nodes),
+    network.blockedBy !== '' && {
       code: 'blocked',
-      message: `is stuck: ${blockedBy}`,
+      message: `is stuck: ${network.blockedBy}`,
       remedy: 'remove the network, or a network whose addresses it needs; see: skein network ls',
     },
   ])

@@ -47,6 +47,10 @@ export class FakeNetworks implements NodeNetworks {
 
   async settled(): Promise<void> {}
 
+  encryptionSteps(): Record<string, never> {
+    return {}
+  }
+
   applied(): { readonly revision: number; readonly problems: readonly string[] } {
     return { revision: this.revision, problems: [] }
   }

@@ -76,6 +76,10 @@ export class SimNetworks implements NodeNetworks {
     return { revision: this.#programmed?.revision ?? 0, problems: [] }
   }
 
+  encryptionSteps(): Record<string, never> {
+    return {}
+  }
+
   async answer(): ReturnType<NodeNetworks['answer']> {
     throw new StatusError('Unavailable', 'this network half has no kernel to look at')
   }

@@ -34,6 +34,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   images: '10.80.17',
   ports: '10.80.18',
   subnets: '10.80.19',
+  encrypt: '10.80.168',
   renet: '10.80.133',
   handovers: '10.80.134',
   stores: '10.80.27',

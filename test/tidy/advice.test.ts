@@ -40,6 +40,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'git unlink': 'test/e2e/commands/git.ts',
   'job run': 'test/e2e/commands/jobs.ts',
   login: 'test/e2e/commands/remote.ts',
+  'network encrypt': 'test/e2e/encrypt-in-place.slow.test.ts',
   'network update': 'test/cli/advice.test.ts',
   'node demote': 'test/e2e/operators.slow.test.ts',
   'node promote': 'test/cli/advice.test.ts',

@@ -62,6 +62,7 @@ const ROW_OF_LOOP: Readonly<Record<string, string>> = {
 const LOOPS_WITHOUT_ROW: Readonly<Record<string, string>> = {
   addresses: 'keeps an index in memory',
   allocator: 'assigns the addresses and ports that a spec requests',
+  encryption: 'carries out `network encrypt`',
   'failover-readiness': 'only reports',
   'file-copies': 'only reports',
   paths: 'only records which nodes have a host path',

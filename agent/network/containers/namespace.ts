@@ -8,11 +8,13 @@ export interface ContainerInterface {
   /** The name of the bridge port at the other end. */
   readonly port: string
   readonly hasIpv6: boolean
+  readonly mtu: number
 }
 
 interface ListedLink {
   readonly ifname: string
   readonly ifindex: number
+  readonly mtu: number
   readonly link_index?: number
   readonly addr_info?: readonly { readonly family: string; readonly local: string }[]
 }
@@ -42,7 +44,7 @@ export async function interfaceWith(
   const port = link && parse(outside).find(({ ifindex }) => ifindex === link.link_index)
   if (link === undefined || port === undefined) return undefined
   const hasIpv6 = link.addr_info?.some(({ family }) => family === 'inet6') ?? false
-  return { name: link.ifname, port: port.ifname, hasIpv6 }
+  return { name: link.ifname, port: port.ifname, hasIpv6, mtu: link.mtu }
 }
 
 function parse(json: string): readonly ListedLink[] {

@@ -115,6 +115,7 @@ function diffNetwork(have: KernelState, want: NetworkPlan): Batches {
     const vxlan = diffVxlan(have, want, out)
     diffRemoteEndpoints(entriesOf(have, want, bridge !== undefined, vxlan !== undefined), want, out)
   }
+  if (want.receiver) diffVxlan(have, { ...want, ...want.receiver }, out)
   diffRoutes(bridge === undefined ? [] : have.routes, want, out)
   out.bridge.push(...diffPorts(have.links, want))
   return out
@@ -123,11 +124,11 @@ function diffNetwork(have: KernelState, want: NetworkPlan): Batches {
 /** Returns the commands that set missing hairpin flags on container ports. */
 export function diffPorts(
   links: KernelState['links'],
-  { balanced, bridge, vxlan }: NetworkPlan,
+  { balanced, bridge }: NetworkPlan,
 ): string[] {
   if (!balanced) return []
   return [...links.values()]
-    .filter(({ master, name, port }) => master === bridge && name !== vxlan && !port?.hairpin)
+    .filter(({ master, name, port }) => master === bridge && !isSkeinDevice(name) && !port?.hairpin)
     .map(({ name }) => `link set dev ${name}${HAIRPIN}`)
 }
 

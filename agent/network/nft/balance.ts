@@ -4,7 +4,7 @@ import { isRelayed, type MeshPort, type VirtualService } from '../plan/balance.t
 import { ENTRANCE_MARK, HOP_MAC, MARK, MARK_MASK, MASQUERADE_MARK } from '../plan/mesh.ts'
 import { TO_GATEWAY } from './nat.ts'
 import { chain, backendChain, hex, map, set, type NftChain, type NftObject } from './text.ts'
-import { ingressPlans, type NetworkPlan } from '../plan/plan.ts'
+import { ingressPlans, vxlansOf, type NetworkPlan } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
 
 // Load-balancing rules that select a task for each connection. They only see the first packet;
@@ -152,10 +152,11 @@ function meshRules(networks: readonly NetworkPlan[], ports: readonly MeshPort[])
  * connection entered the cluster.
  */
 export function meshParts(networks: readonly NetworkPlan[]): readonly NftObject[] {
-  const meshes = ingressPlans(networks).map(({ vxlan, ingress }) => ({
-    vxlan,
-    name: ingress.isRetiring ? 'retiring_entrances' : 'entrances',
-    macs: ingress.entrances.map(({ mac, mark }) => `${hex(mark)} : ${mac}`),
+  const meshes = ingressPlans(networks).map(network => ({
+    // Both devices need the rule, because forwarding entries change before the packet filter does.
+    vxlans: vxlansOf(network).toSorted(),
+    name: network.ingress.isRetiring ? 'retiring_entrances' : 'entrances',
+    macs: network.ingress.entrances.map(({ mac, mark }) => `${hex(mark)} : ${mac}`),
   }))
   if (meshes.length === 0) return []
   return [
@@ -165,9 +166,11 @@ export function meshParts(networks: readonly NetworkPlan[]): readonly NftObject[
       'type filter hook postrouting priority 0; policy accept;',
       // Clear the mark, or the tunnel's outer packet would be routed to the dummy next hop again,
       // causing a loop.
-      meshes.map(
-        ({ vxlan, name }) =>
-          `ether daddr ${HOP_MAC} oifname "${vxlan}" ether daddr set meta mark map @${name} meta mark set 0`,
+      meshes.flatMap(({ vxlans, name }) =>
+        vxlans.map(
+          vxlan =>
+            `ether daddr ${HOP_MAC} oifname "${vxlan}" ether daddr set meta mark map @${name} meta mark set 0`,
+        ),
       ),
     ),
   ]

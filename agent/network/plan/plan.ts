@@ -1,5 +1,6 @@
 import { addTo } from '../../../runtime/collections.ts'
 import {
+  EncryptionStep,
   EndpointState,
   type EndpointEntry,
   type NetworkTable,
@@ -63,6 +64,9 @@ export interface Ipv6Plan {
   readonly gateway: string
 }
 
+/** The settings of a VXLAN device that depend on the network's encryption. */
+export type VxlanPlan = Pick<NetworkPlan, 'vxlan' | 'local' | 'port' | 'encrypted' | 'bound'>
+
 /** One overlay on this node. */
 export interface NetworkPlan extends SubnetPlans {
   /** Undefined if the network is IPv4 only. */
@@ -93,6 +97,11 @@ export interface NetworkPlan extends SubnetPlans {
   readonly routed: boolean
   /** Whether the network uses the tunnel device. See withoutTunnel() for when it does not. */
   readonly bound: boolean
+  /**
+   * While the network is being encrypted, a second VXLAN device that only receives, from the nodes
+   * that are one step ahead or behind.
+   */
+  readonly receiver?: VxlanPlan
   readonly internal: boolean
   /**
    * Whether the network has load-balanced services. Bridge filtering and hairpin mode are only
@@ -146,8 +155,18 @@ export function vxlanName(vni: number): string {
 }
 
 /** Names of the devices that a network needs. */
-export function devicesOf({ bridge, vxlan, routed }: NetworkPlan): readonly string[] {
-  return routed ? [bridge] : [bridge, vxlan]
+export function devicesOf(network: NetworkPlan): readonly string[] {
+  return [network.bridge, ...vxlansOf(network)]
+}
+
+export function vxlansOf({ vxlan, routed, receiver }: NetworkPlan): readonly string[] {
+  if (routed) return []
+  return receiver ? [vxlan, receiver.vxlan] : [vxlan]
+}
+
+/** Whether the network sends or receives through WireGuard. */
+export function usesTunnel({ encrypted, receiver }: NetworkPlan): boolean {
+  return encrypted || receiver !== undefined
 }
 
 /**
@@ -194,13 +213,14 @@ export function planNetworks(
   const peers = [...state.peers.values()].filter(peer => peer.nodeId !== state.nodeId)
   const plan = {
     networks: networks.sort((a, b) => a.vni - b.vni),
-    tunnel: networks.some(network => network.encrypted)
-      ? {
-          mtu: underlayMtu - WIREGUARD_OVERHEAD_BYTES,
-          peers: tunnelPeers(peers, state.natAddress ?? state.address, networks),
-          ...(state.natAddress !== undefined && { natAddress: canonicalIp(state.natAddress) }),
-        }
-      : undefined,
+    tunnel:
+      state.checksTunnel || networks.some(usesTunnel)
+        ? {
+            mtu: underlayMtu - WIREGUARD_OVERHEAD_BYTES,
+            peers: tunnelPeers(peers, state.natAddress ?? state.address, networks),
+            ...(state.natAddress !== undefined && { natAddress: canonicalIp(state.natAddress) }),
+          }
+        : undefined,
     peers: [...new Set(peers.map(peer => canonicalIp(peer.address)))].sort(),
     refused: rejected,
     warnings: [...unknownPeers.values()],
@@ -213,11 +233,12 @@ export function planNetworks(
  * route or forwarding entry to another node, so nothing can be sent unencrypted.
  */
 export function withoutTunnel(plan: DataPlanePlan): DataPlanePlan {
-  const networks = plan.networks.map(network =>
-    network.bound
-      ? { ...network, bound: false, stations: network.stations.filter(({ via }) => via === '') }
-      : network,
-  )
+  const networks = plan.networks.map(network => {
+    const { bound, receiver, stations } = network
+    if (bound)
+      return { ...network, bound: false, stations: stations.filter(({ via }) => via === '') }
+    return receiver ? { ...network, receiver: { ...receiver, bound: false } } : network
+  })
   return { ...plan, networks, tunnel: undefined }
 }
 
@@ -259,7 +280,7 @@ function planNetwork(
     name: table.name,
     vni,
     bridge,
-    vxlan: vxlanName(vni),
+    ...planVxlans(table, state),
     ipv6: ipv6Of(table),
     main,
     added,
@@ -268,12 +289,7 @@ function planNetwork(
       table.ingress || table.sharedGateway === '' ? '' : canonicalIp(table.sharedGateway),
     mac: macOf(gateway),
     mtu: table.mtu > 0 ? table.mtu : containerMtu(underlayMtu, table),
-    // A NAT cannot translate packets inside the tunnel, so they carry the address that peers know.
-    local: canonicalIp((table.encrypted ? state.natAddress : undefined) ?? state.address),
-    port: table.encrypted ? ENCRYPTED_VXLAN_PORT : VXLAN_PORT,
-    encrypted: table.encrypted,
     routed: table.routed,
-    bound: table.encrypted,
     internal: table.internal,
     balanced: table.ingress || virtual.length > 0,
     virtual,
@@ -287,6 +303,33 @@ function planNetwork(
       : undefined,
     stations: remoteEndpointsOf(table, state, unknownPeers),
   }
+}
+
+/** @see docs/design/network.md#encrypting-a-network-in-place */
+function planVxlans(
+  { vni, encrypted, encryptionStep: step }: NetworkTable,
+  { address, natAddress }: NetworkState,
+): VxlanPlan & Pick<NetworkPlan, 'receiver'> {
+  const name = vxlanName(vni)
+  const plain = {
+    vxlan: name,
+    local: canonicalIp(address),
+    port: VXLAN_PORT,
+    encrypted: false,
+    bound: false,
+  }
+  const sealed = {
+    // The two devices exist together for a while, and older kernels cannot rename one that is up.
+    vxlan: step ? `${name}_0` : name,
+    // A NAT cannot translate packets inside the tunnel, so they carry the address that peers know.
+    local: canonicalIp(natAddress ?? address),
+    port: ENCRYPTED_VXLAN_PORT,
+    encrypted: true,
+    bound: true,
+  }
+  if (step === EncryptionStep.ENCRYPTION_RECEIVING) return { ...plain, receiver: sealed }
+  if (step === EncryptionStep.ENCRYPTION_SENDING) return { ...sealed, receiver: plain }
+  return encrypted ? sealed : plain
 }
 
 function ipv6Of({ ipv6Subnet, ipv6Gateway }: NetworkTable): Ipv6Plan | undefined {

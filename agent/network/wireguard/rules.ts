@@ -1,6 +1,6 @@
 import { MARKED } from '../nft/balance.ts'
 import { chain, map, set, type NftObject } from '../nft/text.ts'
-import { type NetworkPlan } from '../plan/plan.ts'
+import { type NetworkPlan, usesTunnel } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
 import { WIREGUARD_DEVICE } from './config.ts'
 import { ENCRYPTED_VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
@@ -41,7 +41,7 @@ const NOTHING: EncryptionRules = {
 }
 
 export function encryptionRules(networks: readonly NetworkPlan[]): EncryptionRules {
-  if (!networks.some(({ encrypted }) => encrypted)) return NOTHING
+  if (!networks.some(usesTunnel)) return NOTHING
   // These rules apply as soon as any network is encrypted, because packets on this port are never
   // valid outside the tunnel.
   const guard = (direction: 'iifname' | 'oifname', comment: string): string[] => [

@@ -2,7 +2,7 @@ import type { Log } from '../../../runtime/log.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import type { Devices } from '../kernel/apply.ts'
 import type { NetworkMetrics } from '../metrics.ts'
-import type { DataPlanePlan } from '../plan/plan.ts'
+import { type DataPlanePlan, usesTunnel } from '../plan/plan.ts'
 import type { NetworkState } from '../types.ts'
 import { WIREGUARD_DEVICE } from './config.ts'
 import type { Tunnel } from './tunnel.ts'
@@ -21,6 +21,8 @@ export interface TunnelSetupResult {
    * needed soon.
    */
   readonly isCalling: boolean
+  /** Why the tunnel could not be set up. */
+  readonly problem?: string
 }
 
 const TUNNEL_READY: TunnelSetupResult = { unsealed: new Map(), isCalling: false }
@@ -63,12 +65,12 @@ export async function ensureTunnel(
     const reason = `cannot send encrypted traffic because the WireGuard tunnel is unavailable: ${message}`
     const unsealed = new Map(
       networks
-        .filter(network => network.encrypted)
+        .filter(usesTunnel)
         .map(({ id, name }) => [
           id,
           new StatusError(code, `network ${name}: ${reason}`, { cause: error }),
         ]),
     )
-    return { ...TUNNEL_READY, unsealed }
+    return { ...TUNNEL_READY, unsealed, problem: message }
   }
 }

@@ -51,6 +51,7 @@ import { retirementText } from '../../../services/status/replacement.ts'
 import { waitText } from '../../../services/model/wait.ts'
 import { backgroundWaits, phaseWait, serviceWaits } from '../../../services/status/waits.ts'
 import { dataRollbackFinding } from '../../../services/status/checkpoints.ts'
+import { encryptionWait } from '../../../services/net/encryption.ts'
 import { checkpointsOf } from '../../model/stack-checkpoints.ts'
 
 /**
@@ -147,6 +148,7 @@ async function whyService(
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
   for (const path of pathsToTasks(brokenPaths(nodes), tasks).slice(0, TASKS_MAX))
     lines.push(`broken path: ${brokenPathText(path)}`, `  next: ${brokenPathRemedy(path)}`)
+  lines.push(...(await encryptionLines(api, tasks, nodes)))
   const slots = explainedSlots(service, tasks, nodes)
   const missing = slots.filter(slot => !slot.isDone)
   let lastPrinted: readonly string[] = []
@@ -170,6 +172,18 @@ async function whyService(
   // All replicas are up, so explain how the running tasks were placed instead.
   if (missing.length === 0) lines.push(...(await whyPlaced(context, api, slots, nodes)))
   return lines
+}
+
+async function encryptionLines(
+  api: Api,
+  tasks: readonly Task[],
+  nodes: readonly Node[],
+): Promise<readonly string[]> {
+  const ids = new Set(tasks.flatMap(task => task.networks.map(({ networkId }) => networkId)))
+  if (ids.size === 0) return []
+  const networks = (await api.control.listNetworks({})).networks.filter(({ id }) => ids.has(id))
+  const wait = encryptionWait(networks, byId(nodes))
+  return wait ? [`its networks are not fully encrypted yet: ${waitText(wait)}`] : []
 }
 
 function rolloutLine(service: Service, nowMs: number): string {

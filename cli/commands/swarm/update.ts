@@ -35,7 +35,10 @@ export function command(context: CommandContext): Command {
     .option('--autolock [on]', 'require an unlock key to start a stopped manager (true or false)')
     .option('--cert-expiry <duration>', 'validity period of node certificates (minimum: 1h)')
     .option('--dispatcher-heartbeat <duration>', 'interval between agent heartbeats')
-    .option('--encrypt-networks [on]', 'encrypt new networks by default (true or false)')
+    .option(
+      '--encrypt-networks [on]',
+      'encrypt new networks by default (true or false); for existing networks, run "skein network encrypt"',
+    )
     .option('--external-ca <fields>', `${EXTERNAL_CA}; pass '' to remove all external CAs`, collect)
     .option(
       '--node-down-grace <duration>',

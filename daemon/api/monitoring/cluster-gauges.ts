@@ -370,7 +370,7 @@ function networkSeries(
     driver: network.spec?.driver || 'overlay',
     ingress: String(network.spec?.ingress ?? false),
     attachable: String(network.spec?.attachable ?? false),
-    encrypted: String(network.spec?.encrypted ?? false),
+    encrypted: String(network.encrypted || (network.spec?.encrypted ?? false)),
   })
   if (use === undefined) return
   set('skein_network_addresses_capacity', 'Usable addresses', use.capacity)

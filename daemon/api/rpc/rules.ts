@@ -108,6 +108,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.listNetworks': rule(OPERATORS, ['view', 'contents']),
   'Control.addSubnets': rule(OPERATORS, ['deploy', 'named network']),
   'Control.renumberIngress': rule(OPERATORS, ['cluster', 'everything']),
+  'Control.encryptNetworks': rule(OPERATORS, ['cluster', 'everything']),
   'Control.removeNetwork': rule(OPERATORS, ['deploy', 'network']),
   'Control.checkNetworks': rule(OPERATORS, ['nodes', 'everything']),
   'Control.explainName': rule(OPERATORS, ['view', 'everything']),

@@ -10,6 +10,7 @@ import { objectError, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { formatCidr, parseCidr } from '../../../services/net/ip.ts'
+import { isEncrypting } from '../../../services/net/encryption.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
 import { subnetCapacity } from '../../../services/net/usage.ts'
 import { isAllocated } from '../../allocator/allocated.ts'
@@ -59,6 +60,12 @@ function replacementSpec(tx: ReadTx, old: Network, spec: NetworkSpec, subnet: st
       'FailedPrecondition',
       `network ${name}`,
       `its previous subnet ${retiring.subnet} is still in use; to finish that change, run: skein network update ${name} --subnet ${old.subnet}`,
+    )
+  if (isEncrypting(old))
+    throw objectError(
+      'FailedPrecondition',
+      `network ${name}`,
+      'it is being encrypted; to wait for that, run: skein network encrypt',
     )
   const config = make(v1.IpamConfig, { subnet })
   // The cluster's default for encryption may have changed since the network was allocated.

@@ -77,6 +77,7 @@ export function tableOf(
     ipv6Gateway: network.ipv6Gateway,
     sharedGateway: network.gateway,
     ...(network.retiring && { retiring: true }),
+    ...(network.encryption && { encryptionStep: network.encryption.step }),
   }
 }
 

@@ -50,7 +50,7 @@ function samePeer(a: NodePeer, b: NodePeer): boolean {
   )
 }
 
-function peerOf(node: Node): NodePeer | undefined {
+export function peerOf(node: Node): NodePeer | undefined {
   // In the tables that such a node still uses, an address may belong to another stack.
   if (node.status?.leftBehind) return undefined
   const address = node.description?.dataPathAddress || hostOf(node.status?.address ?? '')

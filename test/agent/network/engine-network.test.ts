@@ -72,14 +72,14 @@ t.test('two overlays with the same name get different engine networks', async t 
 t.test('an outdated network is replaced when unused, and reported when in use', async t => {
   const engine = new EngineModel()
   await ensure(engine, plans(aTable(5, ['h1'])))
-  const wider = plans(aTable(5, ['h1'], { mtu: 1400 }))
+  const wider = plans(aTable(5, ['h1'], { mtu: 1500 }))
   const id = [...engine.networks.values()].find(network => network.name === 'n5')?.id ?? ''
   engine.inUse.add(id)
   const { failures } = await ensure(engine, wider)
   t.match(failures.get('network-5'), {
     code: 'FailedPrecondition',
     message:
-      /^network n5: .* the existing engine network n5 has MTU 1450 instead of 1400 and is in use/,
+      /^network n5: .* the existing engine network n5 has MTU 1450 instead of 1500 and is in use/,
   })
   engine.inUse.clear()
   const retried = await ensure(engine, wider)

@@ -124,6 +124,10 @@ export class InstantNetworks implements NodeNetworks {
 
   async settled(): Promise<void> {}
 
+  encryptionSteps(): Record<string, never> {
+    return {}
+  }
+
   applied(): { readonly revision: number; readonly problems: readonly string[] } {
     return { revision: this.#state?.revision ?? 0, problems: [] }
   }

@@ -63,6 +63,9 @@ export const RPC_CYCLES: readonly Drill[] = [
   cycle('Control', 'renumberIngress', async ({ control }) => {
     await control.renumberIngress({ subnet: '198.19.0.0/16', dryRun: true })
   }),
+  cycle('Control', 'encryptNetworks', async ({ control }) => {
+    await control.encryptNetworks({ dryRun: true })
+  }),
   cycle('Control', 'createVolume removeVolume', async ({ control }, { name }) => {
     await control.createVolume({ spec: { annotations: { name } } })
     await control.removeVolume({ id: name })

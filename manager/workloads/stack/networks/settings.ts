@@ -3,6 +3,7 @@
 import type { IpamConfig, Network, NetworkSpec } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { memberAddresses } from '../../../../services/model/identity.ts'
+import { isEncrypting } from '../../../../services/net/encryption.ts'
 import { tasksOnNetwork } from '../../../../services/net/ingress.ts'
 import { canonicalCidr } from '../../../../services/net/ranges.ts'
 import { subnetAt, subnetsOf } from '../../../../services/net/subnets.ts'
@@ -117,7 +118,8 @@ function changesEngineNetwork(
   // The cluster's defaults may have changed since the network was allocated.
   const changesEncryption =
     !equal(encryptionSettings(before), encryptionSettings(spec)) &&
-    isToBeEncrypted(tx.cluster(), { ...network, spec }) !== network.encrypted
+    isToBeEncrypted(tx.cluster(), { ...network, spec }) !==
+      (network.encrypted || isEncrypting(network))
   return (
     before.internal !== spec.internal ||
     before.ipv6 !== spec.ipv6 ||

@@ -81,7 +81,7 @@ export const METHOD_ACCESS = byEntry({
   nodes: 'Control.updateNode, Control.drainNode, Control.rebalance, Control.checkNetworks',
   join: 'Control.getJoinTokens, Control.getUnlockKey',
   cluster: `
-    Control.renumberIngress
+    Control.renumberIngress, Control.encryptNetworks
     Control.updateCluster, Control.backupCluster, Control.finishUpgrade, Control.removeNode
     Control.createBackupTarget, Control.listBackupTargets, Control.removeBackupTarget
     Control.createAlertChannel, Control.listAlertChannels, Control.testAlertChannel
