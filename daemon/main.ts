@@ -15,7 +15,6 @@ import { systemRandom } from '../runtime/random.ts'
 import { parseResourceLimits } from '../runtime/resource-limits.ts'
 import { setResourceLimits } from '../runtime/resources.ts'
 
-import { specName } from '../services/model/object-names.ts'
 import { AuditFile, auditDir } from './api/audit/file.ts'
 import { Syslog } from './api/audit/syslog.ts'
 import { configFile, daemonCommand, resolveConfig } from './config.ts'
@@ -23,8 +22,7 @@ import { serveControlSocket, socketPath } from './api/local/control-socket.ts'
 import { lockDataDir, lockNetwork } from './process/data-lock.ts'
 import { inheritedSockets } from './api/docker/inherited-sockets.ts'
 import { serveDocker } from './api/docker/listen.ts'
-import { clusterMetrics } from './api/monitoring/cluster-metrics.ts'
-import { discoverTargets } from './api/monitoring/discovery.ts'
+import { nodeBackend } from './api/monitoring/node-backend.ts'
 import { httpServer, listen } from './api/monitoring/server.ts'
 import { HelperProgram } from './process/helper.ts'
 import { RELAY_NAME } from './process/helper-order.ts'
@@ -127,24 +125,7 @@ async function main(): Promise<void> {
         })
     },
   })
-  const http = httpServer({
-    clock: systemClock,
-    registry: () => node.registry,
-    clusterMetrics: clusterMetrics(() => node.membership?.managing?.manager, systemClock),
-    targets: () => {
-      const store = node.membership?.managing?.manager.store
-      if (!store)
-        throw new StatusError(
-          'Unavailable',
-          'this node is not a manager; send the request to a manager',
-        )
-      return store.view(tx => {
-        const [cluster] = tx.list('cluster')
-        return discoverTargets(tx.list('node'), specName(cluster?.spec))
-      })
-    },
-    notReady: () => notReady(node),
-  })
+  const http = httpServer(nodeBackend(node, effects))
   await listen(http, splitAddress(config.metricsListen))
   await node.start()
   let recoverEdit: ((id: string) => Promise<void>) | undefined
@@ -205,13 +186,6 @@ async function main(): Promise<void> {
     hostname: config.hostname,
     niceness,
   })
-}
-
-function notReady(node: SkeinNode): string | undefined {
-  const { membership, error } = node
-  if (!membership) return error ?? 'the node is not in a cluster'
-  const status = membership.working?.agent.status()
-  return status?.connected ? undefined : 'no session with a manager'
 }
 
 main().catch((error: unknown) => exitWithError(error, error instanceof StatusError ? 1 : BAD_USAGE))

@@ -7,6 +7,7 @@ import type { Level } from '../runtime/log.ts'
 import { parseResourceLimits } from '../runtime/resource-limits.ts'
 import { parseNodeGeneric } from '../services/resource/generic.ts'
 import { parseBytes, parseLongDurationMs } from '../services/resource/parse.ts'
+import { parseTrustedClients } from './api/monitoring/access.ts'
 
 export interface DaemonOption<T extends string | number = string | number> {
   /** The default value. */
@@ -155,6 +156,14 @@ const DISK = {
 const NETWORK = {
   listen: address('0.0.0.0:2377', 'address on which a manager listens for cluster traffic (gRPC)'),
   metricsListen: address('0.0.0.0:9477', 'listen address for metrics and health checks'),
+  metricsOpenTo: {
+    ...text(
+      'loopback',
+      'list',
+      'clients that may read metrics without TLS and the token, e.g. loopback,10.0.0.0/24, or "none"',
+    ),
+    check: parseTrustedClients,
+  },
   /** This port is open only while a volume is being moved between nodes. */
   volumeListen: address(
     '0.0.0.0:2378',

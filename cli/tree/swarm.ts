@@ -25,6 +25,11 @@ export const SWARM: CommandGroup = {
       load: () => import('../commands/swarm/join-token.ts'),
     },
     {
+      name: 'metrics-token',
+      summary: 'show or rotate the token that Prometheus needs',
+      load: () => import('../commands/swarm/metrics-token.ts'),
+    },
+    {
       name: 'update',
       summary: 'update the cluster settings',
       load: () => import('../commands/swarm/update.ts'),

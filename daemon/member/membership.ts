@@ -4,6 +4,7 @@
 import { Registry } from 'prom-client'
 import { equal } from '../../runtime/equal.ts'
 import { issuingRoot, saveIdentity, trustOf, type Identity } from '../../agent/identity/identity.ts'
+import { MetricsTokenHash } from '../../agent/identity/metrics-token.ts'
 import { isUnreachable, renewIdentity } from '../../agent/identity/renewal.ts'
 import { roleName } from '../../services/model/enum-names.ts'
 import { stateMetrics, type StateMetrics } from '../../manager/state/metrics.ts'
@@ -55,6 +56,7 @@ export class Membership {
    */
   readonly #rootsLoop: Loop
   #roots: RootCertificates | undefined
+  readonly #metricsToken: MetricsTokenHash
   readonly #ended = new AbortController()
   readonly #interfaces: ReturnType<typeof interfacesOf>
   #identity: Identity
@@ -99,15 +101,24 @@ export class Membership {
       renew: (identity, managers) => this.#renew(identity, managers),
       renewed: renewed => options.exclusive(() => this.#adopt(renewed)),
     })
+    this.#metricsToken = new MetricsTokenHash(options.fs, options.identityDir)
     this.#rootsLoop = new Loop({
       ...options,
       name: 'root certificates',
-      pass: async () => this.#roots && this.#rootsChanged(this.#roots),
+      pass: async () => {
+        if (this.#roots) await this.#rootsChanged(this.#roots)
+        await this.#saveMetricsToken()
+      },
     })
   }
 
   get identity(): Identity {
     return this.#identity
+  }
+
+  /** The SHA-256 of the cluster's metrics token. Empty if there is no token. */
+  get metricsTokenHash(): Uint8Array {
+    return this.#metricsToken.current
   }
 
   get place(): StoredAddresses {
@@ -198,6 +209,7 @@ export class Membership {
   ): Promise<void> {
     const isManager = this.#identity.role === 'manager'
     this.#claim.begin(this.place, this.#interfaces())
+    await this.#metricsToken.load()
     // A clone must not vote as the original, so on another machine the agent goes first.
     const isDeferred = this.#claim.isInDoubt
     if (isManager && !isDeferred) await this.#startManager(initialize !== undefined)
@@ -217,6 +229,7 @@ export class Membership {
       onNode: node => this.#nodeChanged(node),
       onRoots: roots => {
         this.#roots = roots
+        this.#metricsToken.set(roots.metricsTokenHash)
         this.#rootsLoop.trigger()
       },
       currentIdentity: () => this.#identity,
@@ -365,6 +378,13 @@ export class Membership {
     if (renew && issuingRoot(this.#identity.certificatePem, pems) !== pems.at(-1))
       this.#renewer.renew('the cluster has a new root CA', renewWithinMs)
     this.#renewer.check()
+  }
+
+  async #saveMetricsToken(): Promise<void> {
+    if (this.#metricsToken.isSaved) return
+    await this.#options.exclusive(async () => {
+      if (!this.#ended.signal.aborted) await this.#metricsToken.save()
+    })
   }
 
   /**

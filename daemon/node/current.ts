@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { type Identity, removeIdentity, saveIdentity } from '../../agent/identity/identity.ts'
+import { removeMetricsTokenHash } from '../../agent/identity/metrics-token.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { removeMemberState } from '../member/member-state.ts'
 import { Membership } from '../member/membership.ts'
@@ -93,6 +94,7 @@ export class CurrentMembership {
     const { fs, config } = this.deps
     this.error = undefined
     this.isLocked = false
+    await removeMetricsTokenHash(fs, this.identityDir())
     await removeIdentity(fs, this.identityDir())
     await removeMemberState(fs, config.dataDir)
     await fs.remove(join(agentDir(config.dataDir), keepTasks ? 'managers' : ''))

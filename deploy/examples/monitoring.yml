@@ -2,10 +2,13 @@
 # Every manager runs both, with its own data, so alerts are still sent when any one host is lost.
 # Before you deploy, set the alert receivers in monitoring/alertmanager.yml.
 #
+#   skein swarm metrics-token --out deploy/prometheus/credentials
 #   skein deploy deploy/examples/monitoring.yml
 #
-# Prometheus is published on port 9090 of every host, and Alertmanager on port 9093. Neither requires authentication, so
-# restrict both ports to trusted networks.
+# Neither service has a login, so neither publishes a port. To open them on your own machine:
+#
+#   skein port-forward monitoring_prometheus 9090
+#   skein port-forward monitoring_alertmanager 9093
 name: monitoring
 
 services:
@@ -21,8 +24,11 @@ services:
       mode: global
       placement:
         constraints: [node.role == manager]
-    ports: ["9090:9090"]
     volumes: [prometheus:/prometheus]
+    secrets:
+      - token
+      - source: ca
+        target: ca.pem
     configs:
       - source: prometheus
         target: /etc/prometheus/prometheus.yml
@@ -40,7 +46,6 @@ services:
       - --storage.path=/alertmanager
       - --cluster.peer=tasks.alertmanager:9094
     deploy: *on-every-manager
-    ports: ["9093:9093"]
     volumes: [alertmanager:/alertmanager]
     configs:
       - source: alertmanager
@@ -49,6 +54,12 @@ services:
 volumes:
   prometheus:
   alertmanager:
+
+secrets:
+  token:
+    file: ../prometheus/credentials/token
+  ca:
+    file: ../prometheus/credentials/ca.pem
 
 configs:
   prometheus:

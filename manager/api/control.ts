@@ -15,6 +15,7 @@ import { createAlertSilence, removeAlertSilence } from './alerts/silences.ts'
 import { authorOf } from './author.ts'
 import { listCertificates, removeCertificate, renewCertificate } from './certificate.ts'
 import { getCluster, getJoinTokens, getUnlockKey, updateCluster } from './cluster/cluster.ts'
+import { issueMetricsToken } from './cluster/metrics-token.ts'
 import { takePorts } from './container/ports.ts'
 import {
   createContainer,
@@ -122,6 +123,7 @@ function clusterHandlers({ call, serialized, read }: Bindings) {
     })),
     getJoinTokens: read(getJoinTokens),
     getUnlockKey: read(getUnlockKey),
+    issueMetricsToken: call(issueMetricsToken),
 
     getNode: read(getNode),
     listNodes: read(listNodes),

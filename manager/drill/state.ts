@@ -17,6 +17,7 @@ export function drillState(state: RestorableState, rootCa: RootCa, nowMs: number
     ...state.cluster,
     drill: true,
     rootCa,
+    metricsToken: '',
     caError: '',
     floating: null,
     spec: spec && {

@@ -98,6 +98,7 @@ export const CLUSTER = message<P.Cluster>({
     ...each('keyPem nextKeyPem workerSecret managerSecret', secret('')),
   }),
   unlockKey: secret(NO_BYTES),
+  metricsToken: secret(''),
   backup: BACKUP,
   backupSecretIds: secret<readonly string[]>([]),
   backupTargets: secret<readonly P.BackupTarget[]>([]),

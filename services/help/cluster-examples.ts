@@ -40,6 +40,13 @@ export const CLUSTER_EXAMPLES: ExampleTable = {
     ['Print the command that joins a new worker', 'worker'],
     ['Rotate the manager join token', '--rotate manager'],
   ],
+  'swarm metrics-token': [
+    [
+      'Write the token and the CA certificate for Prometheus',
+      '--out deploy/prometheus/credentials',
+    ],
+    ['Replace the token', '--rotate'],
+  ],
   'swarm update': [['Keep the last 10 stopped tasks of each replica', '--task-history-limit 10']],
   'swarm ca': [['Rotate the root CA and all node certificates', '--rotate']],
   'swarm unlock': [['Unlock this manager, entering the key at the prompt', '']],

@@ -19,7 +19,7 @@ export type Samples = ReadonlyMap<string, number>
 
 /** @throws Error if the host's daemon does not respond */
 export async function scrape(host: Host): Promise<Samples> {
-  const url = `http://${host.address}:9477/metrics`
+  const url = 'http://127.0.0.1:9477/metrics'
   const { code, stdout } = await host.exec(['curl', '-sS', '-m', '30', url])
   if (code !== 0) throw new Error(`${host.name} does not answer at ${url}`)
   const samples = stdout.split('\n').filter(line => line !== '' && !line.startsWith('#'))

@@ -236,3 +236,27 @@ t.test('a join token is read from a file or standard input', async t => {
       stderr: /specify the join token with exactly one of --token and --token-file/,
     })
 })
+
+t.test(
+  'metrics-token keeps its token until it is rotated, and needs upgraded managers',
+  async t => {
+    const { skein, store } = await realControl(t)
+    const { stdout: token } = await skein('swarm', 'metrics-token')
+    t.match(token, /^SKNMET-1-[0-9a-z]{50}\n$/)
+    t.equal((await skein('swarm', 'metrics-token')).stdout, token)
+    const { stdout: rotated } = await skein('swarm', 'metrics-token', '--rotate')
+    t.not(rotated, token)
+    const addOutdated = (id: string, manager: object | null): Promise<unknown> =>
+      store.update(tx => {
+        const description = { hostname: id, skeinVersion: '0.6.0' }
+        tx.create('node', make(v1.Node, { id, spec: {}, description, manager }))
+      })
+    await addOutdated('old-worker', null)
+    t.equal((await skein('swarm', 'metrics-token')).stdout, rotated)
+    await addOutdated('old-manager', {})
+    t.match(await skein('swarm', 'metrics-token'), {
+      code: 1,
+      stderr: /the metrics token is not available .* earlier release: old-manager;/,
+    })
+  },
+)

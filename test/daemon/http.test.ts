@@ -4,6 +4,7 @@
 import t from 'tap'
 import type { AddressInfo } from 'node:net'
 import { Counter, Registry } from 'prom-client'
+import { parseTrustedClients } from '../../daemon/api/monitoring/access.ts'
 import { discoverTargets, type TargetGroup } from '../../daemon/api/monitoring/discovery.ts'
 import { httpServer, listen, type HttpBackend } from '../../daemon/api/monitoring/server.ts'
 import { make } from '../../proto/codec.ts'
@@ -16,6 +17,8 @@ const NOT_A_MANAGER = 'this node is not a manager; cluster metrics are available
 function aBackend(changed: Partial<HttpBackend> = {}): HttpBackend {
   return {
     clock: systemClock,
+    trusted: parseTrustedClients('loopback'),
+    membership: () => undefined,
     registry: () => new Registry(),
     clusterMetrics: () => undefined,
     targets: () => {

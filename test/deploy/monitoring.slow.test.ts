@@ -4,7 +4,7 @@
 // Compare metric names with those that Skein declares.
 import t, { type Test } from 'tap'
 import { spawnSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parse, stringify } from 'yaml'
 import { unknownNames } from '../manual/command-lines.ts'
@@ -39,7 +39,9 @@ function promtool(t: Test, ...args: readonly string[]): void {
 }
 
 t.test('the shipped configuration loads the rules', options, async t => {
-  promtool(t, 'check', 'config', join(shipped, 'prometheus.yml'))
+  const copy = t.testdir({ credentials: { token: '', 'ca.pem': '' } })
+  cpSync(shipped, copy, { recursive: true })
+  promtool(t, 'check', 'config', join(copy, 'prometheus.yml'))
 })
 
 t.test('every alert fires only in its test scenario', options, async t => {

@@ -101,7 +101,7 @@ t.test('reverts a healthy canary that responds with status 500', async t => {
   t.match(stderr, '5xx')
   const { failures } = await client.result
   t.strictSame(failures.filter(line => !line.includes('status 500')).slice(0, 20), [])
-  const { stdout } = await lab.client.exec(['curl', '-s', `http://${h1.address}:9477/metrics`])
+  const { stdout } = await h1.exec(['curl', '-s', 'http://127.0.0.1:9477/metrics'])
   t.match(stdout, /^skein_\w+\{.*route="shop\.test".*5xx.*\} [1-9]/m)
 })
 

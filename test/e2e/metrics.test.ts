@@ -1,10 +1,11 @@
 // Goal: with the shipped configuration and no manually added targets, Debian's Prometheus scrapes
 // every node and records correct values. The example stack runs Prometheus and Alertmanager on the
-// cluster, and survives the loss of a host.
+// cluster, and survives the loss of a host. Outsiders and other containers can read none of it.
 // Method: runs Prometheus on a lab manager, and again as a service, and queries the Prometheus API.
 import t from 'tap'
-import { copyFileSync, cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import type { Host } from '../lab/host.ts'
 import { ensurePackages, programPath } from '../lab/install.ts'
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
@@ -13,10 +14,16 @@ await ensurePackages(['prometheus', 'prometheus-alertmanager'])
 const cluster = await clusterFor(t, 'metrics', { managers: 1 })
 const [h1, h2, h3] = cluster.lab.hosts
 if (!h1 || !h2 || !h3) throw new Error('the lab has too few hosts')
-const deploy = resolve(import.meta.dirname, '../../deploy')
+const shipped = resolve(import.meta.dirname, '../../deploy')
+const deploy = join(h1.dir, 'deploy')
+for (const part of ['examples', 'prometheus'])
+  cpSync(join(shipped, part), join(deploy, part), { recursive: true })
+await cluster.run(h1, 'swarm', 'metrics-token', '--out', join(deploy, 'prometheus/credentials'))
 const CONFIG = join(deploy, 'prometheus/prometheus.yml')
 /** The web pages and templates from Debian's Prometheus and Alertmanager packages. */
 const SHARED_FILES = '/usr/share/prometheus'
+/** The exit code of curl. */
+const CONNECTION_REFUSED = 7
 
 await cluster.run(
   h1,
@@ -126,9 +133,34 @@ t.test('the number of running tasks is correct before and after scaling', async 
   t.equal((await query('sum(skein_raft_is_leader)'))[0]?.value, '1')
 })
 
-/** Reads from the example stack. Published ports are reachable on every host. */
+/** Runs a command in one of the service's containers on a host. */
+const execIn = (host: Host, service: string, ...argv: string[]): ReturnType<Host['exec']> =>
+  host.exec(['sh', '-c', `docker exec $(docker ps -qlf name=${service}) "$@"`, '-', ...argv])
+
+t.test('outsiders and containers can read only the health checks', async t => {
+  const { client } = cluster.lab
+  for (const path of ['/metrics', '/metrics/cluster', '/sd/prometheus'])
+    for (const scheme of ['http', 'https']) {
+      const url = `${scheme}://${h1.address}:9477${path}`
+      const { stdout } = await client.exec(['curl', '-sk', '-m', '5', '-w', ' %{http_code}', url])
+      t.match(stdout, /skein swarm metrics-token"} 401$/, url)
+    }
+  const health = await client.exec(['curl', '-s', '-m', '5', `http://${h2.address}:9477/readyz`])
+  t.equal(health.stdout, '{"status":"ok"}')
+  const [task] = await cluster.rows(h1, 'service', 'ps', '-f', 'desired-state=running', 'web')
+  const own = cluster.lab.hosts.find(({ name }) => name === task?.['Node']) ?? h1
+  for (const { name, address } of cluster.lab.hosts) {
+    const url = `http://${address}:9477/metrics`
+    const { stderr } = await execIn(own, 'web', 'wget', '-qO-', '--header', 'Host: localhost', url)
+    t.match(stderr, '401 Unauthorized', `a container on ${own.name} reads ${name}`)
+  }
+})
+
+/** Reads from the example stack, through a service's virtual IP on the stack's network. */
 const get = async (path: string): Promise<unknown> => {
-  const { code, stdout } = await h2.exec(['curl', '-sfg', '-m', '5', `http://127.0.0.1:${path}`])
+  const url = `http://${path.startsWith('9090') ? 'prometheus' : 'alertmanager'}:${path}`
+  const wget = ['timeout', '5', 'wget', '-qO-', url]
+  const { code, stdout } = await execIn(h2, 'monitoring_prometheus', ...wget)
   return code === 0 ? JSON.parse(stdout) : undefined
 }
 
@@ -165,7 +197,7 @@ t.test('the example stack runs Prometheus and Alertmanager on every manager', as
   await cluster.run(h1, 'node', 'promote', 'h2', 'h3')
   const images = 'PROMETHEUS_IMAGE=prom/prometheus:test ALERTMANAGER_IMAGE=prom/alertmanager:test'
   const stack = join(deploy, 'examples/monitoring.yml')
-  const command = `${images} ${join(deploy, 'skein')} deploy ${stack}`
+  const command = `${images} ${join(shipped, 'skein')} deploy ${stack}`
   // Two large images are copied to two nodes, while other tests run.
   const { code, stderr } = await h1.exec(['bash', '-c', command], { timeoutMs: 240_000 })
   t.equal(code, 0, stderr)
@@ -177,6 +209,21 @@ t.test('the example stack runs Prometheus and Alertmanager on every manager', as
   await untilAllMatch('9093/api/v2/status', text => text.match(/:9094"/g)?.length === 3)
   await untilAllMatch('9093/api/v2/alerts', text => text.includes('SkeinWatchdog'))
   t.notMatch(JSON.stringify(await get('9093/api/v2/alerts')), /SkeinDiscoveryFails/)
+})
+
+t.test('the example stack is closed to outsiders, and opens through port-forward', async t => {
+  for (const [service, port] of Object.entries({ prometheus: '9090', alertmanager: '9093' })) {
+    const curl = (address: string): string[] => ['curl', '-sfm5', `${address}:${port}/-/healthy`]
+    t.equal((await cluster.lab.client.exec(curl(h1.address))).code, CONNECTION_REFUSED, service)
+    await h1.spawn([join(shipped, 'skein'), 'port-forward', `monitoring_${service}`, port], {
+      logFile: join(h1.dir, `forward-${service}.log`),
+    })
+    await until(
+      async () => (await h1.exec(curl('127.0.0.1'))).code === 0,
+      30_000,
+      () => readFileSync(join(h1.dir, `forward-${service}.log`), 'utf8'),
+    )
+  }
 })
 
 t.test('a node that is down remains a target, and the example stack reports it', async t => {

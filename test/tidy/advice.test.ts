@@ -58,6 +58,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'stack backup': 'test/e2e/commands/storage.ts',
   'stack restore': 'test/e2e/commands/storage.ts',
   'stack stop': 'test/e2e/commands/stacks.ts',
+  'swarm metrics-token': 'test/e2e/commands/cluster.ts',
   'swarm leave': 'test/e2e/operators.slow.test.ts',
   'swarm update': 'test/cli/advice.test.ts',
   'token rm': 'test/e2e/commands/access.ts',

@@ -45,7 +45,8 @@ t.test('every example is a valid stack and produces no warnings', async t => {
       fileName: path,
       directory: dirname(path),
       env: {},
-      readFile: name => readFileSync(name),
+      // The user writes the credentials with `skein swarm metrics-token`.
+      readFile: name => (name.includes('/credentials/') ? Buffer.from('x') : readFileSync(name)),
       ...(/^name:/m.test(readFileSync(path, 'utf8')) ? {} : { projectName: 'example' }),
     })
     t.same(stack.warnings, [], file)
@@ -85,7 +86,7 @@ t.test(
     }
     t.same(
       config.scrape_configs.map(job => job.metrics_path ?? '/metrics'),
-      ['/metrics', '/metrics/cluster'],
+      ['/metrics', '/metrics', '/metrics/cluster'],
     )
   },
 )

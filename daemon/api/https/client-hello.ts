@@ -3,7 +3,7 @@
 
 const RECORD_HEADER_BYTES = 5
 const MAX_RECORD_BYTES = 2 ** 14
-const HANDSHAKE_RECORD = 22
+export const HANDSHAKE_RECORD = 22
 /** The handshake message's type and length, the protocol version, and the client's random value. */
 const FIXED_BYTES = 1 + 3 + 2 + 32
 const SERVER_NAME_EXTENSION = 0

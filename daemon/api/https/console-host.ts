@@ -8,9 +8,8 @@
 import type { Socket } from 'node:net'
 import { type SecureContextOptions, type Server, type TlsOptions, createServer } from 'node:tls'
 import type { Clock } from '../../../runtime/clock.ts'
-import { type ClientHello, readClientHello } from './client-hello.ts'
-
-const HELLO_TIMEOUT_MS = 10_000
+import { peek } from '../http/peek.ts'
+import { readClientHello } from './client-hello.ts'
 
 export interface ConsoleCertificate {
   readonly host: string
@@ -33,7 +32,7 @@ export function serveConsoleHost(
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => {
     if (host === undefined) return handshake?.call(server, socket)
-    peekHello(socket, clock, ({ serverName, protocols }) => {
+    peek(socket, clock, readClientHello, ({ serverName, protocols }) => {
       if (serverName === host && protocols.includes('http/1.1')) managed.emit('connection', socket)
       else handshake?.call(server, socket)
     })
@@ -42,20 +41,4 @@ export function serveConsoleHost(
     if (certificate) managed.setSecureContext(certificate.material)
     host = certificate?.host
   }
-}
-
-/** Calls `accept` once the first record has arrived, and leaves the record unread on the socket. */
-function peekHello(socket: Socket, clock: Clock, accept: (hello: ClientHello) => void): void {
-  const destroy = (): void => void socket.destroy()
-  const cancelTimeout = clock.after(HELLO_TIMEOUT_MS, destroy)
-  let received = Buffer.alloc(0)
-  const onData = (chunk: Buffer): void => {
-    received = Buffer.concat([received, chunk])
-    const hello = readClientHello(received)
-    if (!hello) return
-    cancelTimeout()
-    socket.off('data', onData).off('end', destroy).pause().unshift(received)
-    accept(hello)
-  }
-  socket.on('data', onData).on('end', destroy).on('error', destroy).on('close', cancelTimeout)
 }

@@ -1,5 +1,5 @@
-// Serves metrics, service discovery and health checks over plain HTTP. These few GET endpoints use
-// no framework, because it would add to every agent's memory usage.
+// Serves metrics, service discovery and health checks over HTTP and HTTPS. These few GET endpoints
+// use no framework, because it would add to every agent's memory usage.
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Clock } from '../../../runtime/clock.ts'
@@ -9,11 +9,18 @@ import { compressed } from '../http/encoding.ts'
 import { type HttpResponse, respond } from '../http/response.ts'
 import { listening } from '../http/listen.ts'
 import { Router, splitTarget } from '../http/router.ts'
+import { type TrustedClients, accessProblem } from './access.ts'
 import type { TargetGroup } from './discovery.ts'
+import { type NodeCertificate, acceptTls } from './tls.ts'
 
 /** The data that a node's monitoring server exposes. */
 export interface HttpBackend {
   readonly clock: Clock
+  readonly trusted: TrustedClients
+  /** Returns undefined while the node is not an active member of a cluster. */
+  membership():
+    | { readonly identity: NodeCertificate; readonly metricsTokenHash: Uint8Array }
+    | undefined
   /** The metrics of this process. */
   registry(): Registry
   /** Returns the cluster-wide metrics in chunks, or undefined if this node is not a manager. */
@@ -24,9 +31,13 @@ export interface HttpBackend {
   notReady(): string | undefined
 }
 
-type Route = (backend: HttpBackend) => Promise<HttpResponse>
+type Route = (backend: HttpBackend, isAuthorized: boolean) => Promise<HttpResponse>
 
 const REQUEST_LIMIT_MS = 10_000
+/** All other paths require authorization. */
+const PUBLIC_PATHS: ReadonlySet<string> = new Set(['/healthz', '/readyz'])
+
+export const NO_SESSION = 'no session with a manager'
 
 const ROUTES: Readonly<Record<string, Route>> = {
   'GET /metrics': async backend => exposition(backend.registry()),
@@ -41,9 +52,11 @@ const ROUTES: Readonly<Record<string, Route>> = {
   },
   'GET /sd/prometheus': async backend => json(200, backend.targets()),
   'GET /healthz': async () => json(200, { status: 'ok' }),
-  'GET /readyz': async backend => {
+  'GET /readyz': async (backend, isAuthorized) => {
     const reason = backend.notReady()
-    return reason ? json(503, { status: 'not ready', reason }) : json(200, { status: 'ok' })
+    if (!reason) return json(200, { status: 'ok' })
+    // The reason can be any error, with names, addresses and paths.
+    return json(503, { status: 'not ready', reason: isAuthorized ? reason : NO_SESSION })
   },
 }
 
@@ -55,20 +68,25 @@ export const HTTP_PATHS: readonly string[] = Object.keys(ROUTES).map(key =>
 /** Creates the server without binding it. */
 export function httpServer(backend: HttpBackend): Server {
   const router = Router.of(ROUTES)
-  const handle = async ({ method, url, headers }: IncomingMessage): Promise<HttpResponse> => {
+  const handle = async (request: IncomingMessage): Promise<HttpResponse> => {
+    const { method, url, headers } = request
     const { path } = splitTarget(url)
     const unknown = (): StatusError =>
       new StatusError('NotFound', `${path} not found; available paths: ${HTTP_PATHS.join(', ')}`)
     const { route } = router.find('GET', path, unknown)
-    if (method === 'GET' || method === 'HEAD')
-      return compressed(await route.handle(backend), headers)
-    return json(405, { message: `${method} ${path}: method not allowed; use GET` })
+    if (method !== 'GET' && method !== 'HEAD')
+      return json(405, { message: `${method} ${path}: method not allowed; use GET` })
+    const problem = accessProblem(request, backend.trusted, backend.membership()?.metricsTokenHash)
+    if (problem !== undefined && !PUBLIC_PATHS.has(path))
+      return { ...json(401, { message: problem }), headers: { 'WWW-Authenticate': 'Bearer' } }
+    return compressed(await route.handle(backend, problem === undefined), headers)
   }
   const server = createServer((request, response) =>
     respond(response, backend.clock, () => handle(request), rejection),
   )
   server.requestTimeout = REQUEST_LIMIT_MS
   server.headersTimeout = REQUEST_LIMIT_MS
+  acceptTls(server, backend.clock, () => backend.membership()?.identity)
   return server
 }
 

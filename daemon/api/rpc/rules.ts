@@ -57,6 +57,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.finishUpgrade': rule(OPERATORS, ['cluster', 'everything']),
   'Control.getJoinTokens': rule(OPERATORS, ['join', 'everything']),
   'Control.getUnlockKey': rule(OPERATORS, ['join', 'everything']),
+  'Control.issueMetricsToken': rule(OPERATORS, ['cluster', 'everything']),
   'Control.getNode': rule(OPERATORS, ['view', 'contents']),
   'Control.listNodes': rule(OPERATORS, ['view', 'contents']),
   'Control.updateNode': rule(OPERATORS, ['nodes', 'contents']),

@@ -14,23 +14,50 @@ alerting:
           port: 9093
 
 scrape_configs:
+  # A node's certificate has the name skein-manager or skein-worker, so each role needs its own job.
   - job_name: skein
-    http_sd_configs:
-      - url: http://manager:9477/sd/prometheus
+    scheme: https
+    authorization: &token
+      credentials_file: /run/secrets/token
+    tls_config: &manager
+      ca_file: /run/secrets/ca.pem
+      server_name: skein-manager
+    http_sd_configs: &nodes
+      - url: https://manager:9477/sd/prometheus
         refresh_interval: 15s
-    relabel_configs:
-      - source_labels: [node]
-        target_label: instance
-
-  - job_name: skein-cluster
-    metrics_path: /metrics/cluster
-    honor_labels: true
-    http_sd_configs:
-      - url: http://manager:9477/sd/prometheus
-        refresh_interval: 15s
-    relabel_configs:
+        authorization: *token
+        tls_config: *manager
+    relabel_configs: &managers
       - source_labels: [role]
         regex: manager
         action: keep
       - source_labels: [node]
         target_label: instance
+
+  - job_name: skein-workers
+    scheme: https
+    authorization: *token
+    tls_config:
+      ca_file: /run/secrets/ca.pem
+      server_name: skein-worker
+    http_sd_configs: *nodes
+    relabel_configs:
+      - source_labels: [role]
+        regex: manager
+        action: drop
+      - source_labels: [node]
+        target_label: instance
+      # The rules and the dashboard expect all nodes in one job.
+      - target_label: job
+        replacement: skein
+
+  # Cluster-wide metrics for services, nodes and networks, served by the managers.
+  - job_name: skein-cluster
+    metrics_path: /metrics/cluster
+    # These series already have a "node" label, which must not be overwritten.
+    honor_labels: true
+    scheme: https
+    authorization: *token
+    tls_config: *manager
+    http_sd_configs: *nodes
+    relabel_configs: *managers

@@ -374,7 +374,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Prometheus cannot fetch the list of nodes from the managers"
-          next_step: "check the http_sd_configs URL in prometheus.yml"
+          next_step: "check the http_sd_configs URL in prometheus.yml; after a rotation of the token or the CA, renew the credentials: skein swarm metrics-token --out DIR"
       - alert: SkeinWatchdog
         expr: vector(1)
         labels: {severity: none}

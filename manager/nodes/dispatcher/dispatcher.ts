@@ -238,7 +238,7 @@ export class Dispatcher implements LeaderLoop {
   #noticeRoots(before: Cluster | undefined, after: Cluster | undefined): void {
     const nodes = (): number => this.#deps.store.view(tx => tx.list('node').length)
     const [known, roots] = [rootsFor(before, nodes), rootsFor(after, nodes)]
-    if (equal(roots.pem, known.pem) && roots.renew === known.renew) return
+    if (equal(roots, known)) return
     for (const session of this.#roster.sessions()) if (session.open) session.send({ roots })
   }
 

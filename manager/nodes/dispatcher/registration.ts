@@ -6,7 +6,9 @@ import {
   type Cluster,
   type Node,
   type NodeDescription,
+  type RootCertificates,
 } from '../../../proto/index.ts'
+import { hashOfSecret } from '../../../proto/user-token.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { hostDescriptionOf } from '../../../services/model/host-description.ts'
 import { nodeHostName } from '../../../services/model/hostname.ts'
@@ -169,15 +171,13 @@ export function sendWelcome(
  * Returns the root certificates to send to nodes. If certificates must be renewed, the renewals are
  * spread out at ten per second, the same rate as Swarm's 30 every 3 seconds.
  */
-export function rootsFor(
-  cluster: Cluster | undefined,
-  nodes: () => number,
-): { readonly pem: readonly string[]; readonly renew: boolean; readonly renewWithinMs: number } {
+export function rootsFor(cluster: Cluster | undefined, nodes: () => number): RootCertificates {
   const renew = cluster?.rootCa?.issueNext ?? false
   return {
     pem: cluster ? rootsOf(cluster) : [],
     renew,
     renewWithinMs: renew ? Math.ceil((nodes() / RENEWALS_PER_SECOND) * 1_000) : 0,
+    ...(cluster?.metricsToken && { metricsTokenHash: hashOfSecret(cluster.metricsToken) }),
   }
 }
 

@@ -63,7 +63,7 @@ export async function scrapeBytes(host: Host, encoding: 'gzip' | 'identity'): Pr
   let bytes = 0
   for (const path of ['/metrics', '/metrics/cluster']) {
     const flags = ['-H', `Accept-Encoding: ${encoding}`, '-o/dev/null', '-w', '%{size_download}']
-    const url = `http://${host.address}:9477${path}`
+    const url = `http://127.0.0.1:9477${path}`
     const { code, stdout, stderr } = await host.exec(['curl', '-fsS', ...flags, url])
     if (code !== 0) throw new Error(`${url}: ${stderr}`)
     bytes += Number(stdout)

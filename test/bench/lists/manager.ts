@@ -11,6 +11,7 @@ import type { DockerRoute } from '../../../daemon/api/docker/router.ts'
 import { dockerRoutes } from '../../../daemon/api/docker/routes.ts'
 import { Router } from '../../../daemon/api/http/router.ts'
 import { dockerServer } from '../../../daemon/api/docker/server.ts'
+import { parseTrustedClients } from '../../../daemon/api/monitoring/access.ts'
 import { clusterMetrics } from '../../../daemon/api/monitoring/cluster-metrics.ts'
 import { discoverTargets } from '../../../daemon/api/monitoring/discovery.ts'
 import { HTTP_PATHS, httpServer } from '../../../daemon/api/monitoring/server.ts'
@@ -119,6 +120,8 @@ async function serve(dir: string, leader: string | undefined): Promise<Paths> {
   const docker = dockerServer(new Router(routes), common)
   const http = httpServer({
     clock: systemClock,
+    trusted: parseTrustedClients('loopback'),
+    membership: () => undefined,
     registry: () => registry,
     clusterMetrics: clusterMetrics(() => ({ store, problems: async () => [] }), systemClock),
     targets: () =>
@@ -128,6 +131,11 @@ async function serve(dir: string, leader: string | undefined): Promise<Paths> {
       ),
     notReady: () => undefined,
   })
+  // The benchmark connects through a Unix socket, which has no addresses.
+  const loopback = { value: '127.0.0.1' }
+  http.prependListener('connection', socket =>
+    Object.defineProperties(socket, { remoteAddress: loopback, localAddress: loopback }),
+  )
   await new Promise<void>(resolve => docker.listen(join(dir, 'docker'), resolve))
   await new Promise<void>(resolve => http.listen(join(dir, 'http'), resolve))
   const isList = ({ method, path }: DockerRoute): boolean =>

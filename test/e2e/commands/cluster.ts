@@ -144,6 +144,10 @@ export const DISSOLVING: readonly CommandScenario[] = [
     await damageLog(c.h2)
     await c.ok(`--data-dir ${dataDir(c.h2)} --yes`, /the log now ends at entry/, { on: c.h2 })
   }),
+  scenario('swarm metrics-token', async c => {
+    await c.fails('--out /dev/null/credentials', /credentials/)
+    await c.ok('--rotate', /^SKNMET-1-/)
+  }),
   scenario('swarm unlock-key', async c => {
     await c.fails('', /lock/)
     await c.skein('swarm update --autolock')

@@ -103,6 +103,7 @@ async function startMonitoring(): Promise<void> {
   const shipped = readFileSync(join(ROOT, 'deploy/prometheus/prometheus.yml'), 'utf8')
   const config = join(h1.dir, 'prometheus.yml')
   symlinkSync(join(ROOT, 'deploy/prometheus/rules'), join(h1.dir, 'rules'))
+  await cluster.run(h1, 'swarm', 'metrics-token', '--out', join(h1.dir, 'credentials'))
   const alerting = "alerting: { alertmanagers: [static_configs: [targets: ['127.0.0.1:9093']]] }"
   writeFileSync(config, `${shipped}\n${alerting}\n`)
   await h1.spawn(
@@ -236,7 +237,7 @@ t.test('production checklist', async t => {
     skein volume backup db-data --to ${bucket}/volumes --every 15m --secret backups
     skein cluster backup --to ${bucket}/skein --every 1h --keep 48 --secret cluster-backups`,
   )
-  const rule = `ip saddr ${client.address} tcp dport { 2377, 9090, 9093, 9477 } reject`
+  const rule = `ip saddr ${client.address} tcp dport { 2377, 9477 } reject`
   const events: Events = {
     'close the firewall': () =>
       type(

@@ -11,7 +11,7 @@ import {
 
 /** Returns the total number of data plane repairs on a host. */
 const repairs = async (host: Host): Promise<number> => {
-  const { stdout } = await host.exec(['curl', '-s', `http://${host.address}:9477/metrics`])
+  const { stdout } = await host.exec(['curl', '-s', 'http://127.0.0.1:9477/metrics'])
   const counts = [...stdout.matchAll(/^skein_dataplane_repairs_total\{.*\} (\d+)/gm)]
   return counts.reduce((sum, [, count]) => sum + Number(count), 0)
 }

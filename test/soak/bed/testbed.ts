@@ -38,6 +38,8 @@ export async function startTestbed(lab: Lab, limit: number): Promise<Testbed> {
   const cluster = await Cluster.up(lab, {
     managers: 1,
     daemonArgs: [
+      // The sidecar relays scrapes from the lab's client.
+      `--metrics-open-to=loopback,${lab.client.address}`,
       // Raise the timeouts, because on a busy machine the memory probe blocks a daemon for longer
       // than the default timeouts.
       '--election-timeout-ms=5000',

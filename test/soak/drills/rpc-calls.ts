@@ -107,6 +107,7 @@ export const RPC_CALLS: readonly Drill[] = [
   ok('Control.explainName', turn => ({ name: BASE, type: 'A', task: turn.task.id })),
   ok('Control.rebalance', { dryRun: true }),
   ok('Control.finishUpgrade'),
+  ok('Control.issueMetricsToken'),
   ok('Control.listBackupTargets'),
   ok('Control.listCertificates'),
   ok('Control.listAlerts'),

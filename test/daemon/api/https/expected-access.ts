@@ -86,7 +86,7 @@ export const METHOD_ACCESS = byEntry({
     Control.createBackupTarget, Control.listBackupTargets, Control.removeBackupTarget
     Control.createAlertChannel, Control.listAlertChannels, Control.testAlertChannel
     Control.removeAlertChannel, Control.createAlertSilence, Control.removeAlertSilence
-    Control.purgeLogs
+    Control.purgeLogs, Control.issueMetricsToken
     Control.listClusterBackups, Control.removeCertificate`,
   people: `
     Access.listUsers, Access.createUser, Access.updateUser, Access.removeUser
