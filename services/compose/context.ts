@@ -15,6 +15,8 @@ export interface ComposeContext {
   readonly services: ComposeReader | undefined
   /** Host paths that the services mount. The list is populated while the services are parsed. */
   readonly hostPaths: HostPath[]
+  /** The services that ask for the default bridge. The set is populated likewise. */
+  readonly defaultBridgeServices: Set<string>
   readonly stack: string
   readonly options: ComposeOptions
   readonly networks: ReadonlyMap<string, DeclaredObject<NetworkSpecInit>>

@@ -12,7 +12,7 @@ export const FILE = keys(
   {
     models:
       'not supported in a cluster; run the model server as a service and pass its address in "environment"',
-    jobs: 'not supported because this section is still a proposal; define each job as a service with deploy.mode: replicated-job, and give it x-skein.schedule to run it at set times',
+    jobs: 'not supported; define each job as a service with deploy.mode: replicated-job, and give it x-skein.schedule to run it at set times',
   },
 )
 
@@ -37,31 +37,41 @@ export const SERVICE = keys(
    cpu_quota cpu_period pids_limit expose profiles restart scale deploy extends pre_start
    ${FIELD_KEYS.join(' ')}`,
   {
-    container_name: 'used only as a network alias; the cluster generates container names',
-    links: 'not needed because services on the same network can reach each other by name',
-    external_links: 'ignored because services on the same network can reach each other by name',
-    attach: IGNORED_SINGLE_HOST,
-    develop: IGNORED_SINGLE_HOST,
-    annotations: 'ignored; use labels instead',
-    blkio_config: 'ignored because nodes have different disks',
-    cgroup: 'ignored because each container has a private cgroup namespace',
-    cpu_count: WINDOWS,
-    cpu_percent: WINDOWS,
-    cpu_rt_period: IGNORED_REALTIME,
-    cpu_rt_runtime: IGNORED_REALTIME,
-    cpu_shares: 'ignored; use deploy.resources.reservations.cpus instead',
-    cpuset: IGNORED_CPU_SET,
-    credential_spec: WINDOWS,
-    mac_address: 'ignored because the cluster assigns MAC addresses',
-    pull_refresh_after: 'ignored; use pull_policy instead',
-    oom_kill_disable: 'ignored because a node that runs out of memory must be able to kill a task',
-    storage_opt: 'ignored because nodes may use different storage drivers',
-    umask:
-      'ignored because Docker Engine starts containers with umask 0022; set the umask in the entrypoint instead',
-    uts: 'ignored; use hostname instead',
-    volume_driver: 'ignored; set the driver in the top-level "volumes" section instead',
+    container_name: [
+      'naming',
+      'used only as a network alias; the cluster generates container names',
+    ],
+    links: [
+      'naming',
+      'not needed because services on the same network can reach each other by name',
+    ],
+    external_links: [
+      'naming',
+      'ignored because services on the same network can reach each other by name',
+    ],
+    attach: ['tooling', IGNORED_SINGLE_HOST],
+    develop: ['tooling', IGNORED_SINGLE_HOST],
+    blkio_config: ['resources', 'ignored because nodes have different disks'],
+    cpu_count: ['nothing', WINDOWS],
+    cpu_percent: ['nothing', WINDOWS],
+    cpu_rt_period: ['resources', IGNORED_REALTIME],
+    cpu_rt_runtime: ['resources', IGNORED_REALTIME],
+    cpu_shares: ['resources', 'ignored; use deploy.resources.reservations.cpus instead'],
+    cpuset: ['resources', IGNORED_CPU_SET],
+    credential_spec: ['nothing', WINDOWS],
+    mac_address: ['naming', 'ignored because the cluster assigns MAC addresses'],
+    pull_refresh_after: ['tooling', 'ignored; use pull_policy instead'],
+    oom_kill_disable: [
+      'resources',
+      'ignored because a node that runs out of memory must be able to kill a task',
+    ],
+    storage_opt: ['resources', 'ignored because nodes may use different storage drivers'],
+    uts: ['extra access', 'ignored; use hostname instead'],
+    volume_driver: ['naming', 'ignored; set the driver in the top-level "volumes" section instead'],
   },
   {
+    annotations:
+      'not supported, and container runtimes can read restrictions from them; use labels for metadata',
     net: 'this version 1 key is not supported; use "networks" or "network_mode" instead',
     log_driver: 'this version 1 key is not supported; use logging.driver instead',
     log_opt: 'this version 1 key is not supported; use logging.options instead',
@@ -85,7 +95,7 @@ export const DEVICE = keys('source target permissions')
 export const DEVICE_REQUEST = keys('driver count device_ids capabilities options')
 
 export const PORT = keys('target published protocol mode host_ip name x-skein', {
-  app_protocol: 'ignored because the cluster forwards traffic without inspecting it',
+  app_protocol: ['tooling', 'ignored because the cluster forwards traffic without inspecting it'],
 })
 export const PORT_EXTRA = keys('client_ip')
 
@@ -96,7 +106,7 @@ export const MOUNT = keys(
 )
 export const MOUNT_BIND = keys('propagation create_host_path recursive selinux')
 export const MOUNT_VOLUME = keys('nocopy subpath', {
-  labels: 'ignored; set the labels in the top-level "volumes" section instead',
+  labels: ['tooling', 'ignored; set the labels in the top-level "volumes" section instead'],
 })
 export const MOUNT_TMPFS = keys('size mode')
 export const MOUNT_IMAGE = keys('subpath')
@@ -104,11 +114,11 @@ export const MOUNT_IMAGE = keys('subpath')
 export const ATTACHMENT = keys(
   'aliases ipv4_address ipv6_address driver_opts use_service_name_alias',
   {
-    priority: 'ignored because all networks are attached before the task starts',
-    gw_priority: 'ignored because the cluster selects the default gateway',
-    interface_name: 'ignored because the cluster assigns interface names',
-    link_local_ips: 'ignored because the cluster assigns IP addresses',
-    mac_address: 'ignored because the cluster assigns MAC addresses',
+    priority: ['naming', 'ignored because all networks are attached before the task starts'],
+    gw_priority: ['naming', 'ignored because the cluster selects the default gateway'],
+    interface_name: ['naming', 'ignored because the cluster assigns interface names'],
+    link_local_ips: ['naming', 'ignored because the cluster assigns IP addresses'],
+    mac_address: ['naming', 'ignored because the cluster assigns MAC addresses'],
   },
 )
 
@@ -118,7 +128,7 @@ export const DEPLOY = keys(
 export const RESOURCES = keys('limits reservations')
 export const LIMITS = keys('cpus memory pids')
 export const RESERVATIONS = keys('cpus memory generic_resources devices', {
-  pids: 'ignored because the number of processes can be limited but not reserved',
+  pids: ['resources', 'ignored because the number of processes can be limited but not reserved'],
 })
 export const GENERIC_RESOURCE = keys('discrete_resource_spec')
 export const DISCRETE_RESOURCE = keys('kind value')
@@ -133,11 +143,11 @@ export const BUILD = keys(
   `context dockerfile dockerfile_inline target args secrets ssh cache_from cache_to no_cache no_cache_filter pull
    additional_contexts extra_hosts labels network platforms shm_size tags entitlements`,
   {
-    isolation: WINDOWS,
-    ulimits: 'ignored because BuildKit applies its own limits',
-    privileged: 'ignored; use entitlements instead',
-    provenance: 'ignored because provenance attestations are not pushed',
-    sbom: 'ignored because SBOM attestations are not pushed',
+    isolation: ['nothing', WINDOWS],
+    ulimits: ['resources', 'ignored because BuildKit applies its own limits'],
+    privileged: ['extra access', 'ignored; use entitlements instead'],
+    provenance: ['tooling', 'ignored because provenance attestations are not pushed'],
+    sbom: ['tooling', 'ignored because SBOM attestations are not pushed'],
   },
 )
 
@@ -147,7 +157,7 @@ export const NETWORK = keys(
   'driver driver_opts ipam internal attachable external name labels enable_ipv6 enable_ipv4',
 )
 export const IPAM = keys('driver config', {
-  options: 'ignored because the cluster assigns IP addresses',
+  options: ['naming', 'ignored because the cluster assigns IP addresses'],
 })
 export const SUBNET = keys('subnet gateway ip_range aux_addresses')
 export const VOLUME = keys(

@@ -124,6 +124,7 @@ function readStack(
     linkAliases: linkAliases(declared),
     volumesFromSources: volumesFromSources(declared),
     hostPaths: [],
+    defaultBridgeServices: new Set(),
     services: declared,
     secretsSection: root.get('secrets'),
   }
@@ -161,6 +162,7 @@ function readStack(
       root.get('x-skein')?.only(FILE_EXTRA, EXTENSION_KEYS).get('atomic')?.boolean() ?? false,
     services,
     networks: new Map([...context.networks].filter(([, { name }]) => used.has(name))),
+    defaultBridgeServices: [...context.defaultBridgeServices],
     secrets: context.secrets,
     configs: context.configs,
     volumes: context.volumes,

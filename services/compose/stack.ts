@@ -151,6 +151,8 @@ export interface Stack {
   readonly volumes: ReadonlyMap<string, DeclaredObject<VolumeDeclaration>>
   readonly builds: readonly ComposeBuild[]
   readonly hostPaths: readonly HostPath[]
+  /** The cluster's names of the services that ask for the engine's default bridge. */
+  readonly defaultBridgeServices?: readonly string[]
   /** The value of `x-skein.backup`. */
   readonly backupSettings?: StackBackupSettings | undefined
   /** The settings in `x-skein.paths`, keyed by HostPath.name. */

@@ -16,6 +16,7 @@ import type { FieldValidator, ContainerFieldType } from './kind.ts'
 import { commandLine, duration, integer, map, size, text, texts, truth } from './kinds.ts'
 import { checkSecurityOption } from './security.ts'
 import { ulimits } from './ulimits.ts'
+import { umask } from './umask.ts'
 
 /**
  * A field's name in each format. A name is omitted if the format does not have the field or if
@@ -257,6 +258,21 @@ export const FIELDS: { readonly [K in FieldName]: ContainerField<ContainerFieldV
     own: 'CgroupParent',
     hostConfig: 'CgroupParent',
     check: only(checks.isCgroup, 'is not a valid cgroup'),
+  },
+  cgroupnsMode: {
+    kind: text,
+    flag: ['--cgroupns <mode>', 'cgroup namespace: private, host'],
+    compose: 'cgroup',
+    own: 'CgroupnsMode',
+    hostConfig: 'CgroupnsMode',
+    check: only(mode => ['', 'private', 'host'].includes(mode), 'is not private or host'),
+  },
+  umask: {
+    kind: umask,
+    flag: ['--umask <mask>', "octal umask of the containers' processes, e.g. 0027"],
+    compose: 'umask',
+    own: 'Umask',
+    hostConfig: 'Umask',
   },
   securityOptions: {
     kind: texts,

@@ -92,7 +92,7 @@ export const CONTAINER_SPEC = message<P.ContainerSpec>({
   ...plain('image imageId imageContent imageDigest imagePlatforms imageEmulated'),
   ...plain('platform isolation'),
   ...plain('command args hostname domainname dir user groups init tty openStdin readOnly'),
-  ...plain('stopSignal stopGraceMs hosts capDrop pidsLimit shmSizeBytes'),
+  ...plain('stopSignal stopGraceMs hosts capDrop pidsLimit shmSizeBytes umask'),
   labels: LABELS,
   env: ENVIRONMENT,
   // The engine accepts only sysctls that are scoped to the container's namespaces.
@@ -126,6 +126,7 @@ export const CONTAINER_SPEC = message<P.ContainerSpec>({
     mode => !['', 'none'].includes(mode) && !serviceOfMode(mode) && `network mode ${mode}`,
   ),
   cgroupParent: hostUnless('cgroup parent'),
+  cgroupnsMode: hostUnless('cgroup namespace', ['', 'private']),
   runtime: hostUnless('runtime', ['', 'runc']),
   oomScoreAdj: OOM_SCORE,
   securityOptions: SECURITY_OPTIONS,

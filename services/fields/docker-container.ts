@@ -176,6 +176,7 @@ export const HOST_CONFIG: DockerField = struct({
   Sysctls: plain,
   Tmpfs: plain,
   UTSMode: hostIf(mode => `uts mode ${mode}`),
+  Umask: plain,
   UsernsMode: hostIf(mode => `user namespace ${mode}`),
   VolumeDriver: VOLUME_DRIVER,
   VolumesFrom: host('the volumes of another container'),

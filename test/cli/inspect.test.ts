@@ -50,6 +50,8 @@ const CONTAINER: Required<Omit<ContainerSpecInit, '$unknowns' | 'stopGraceMs'>> 
   ipcMode: 'host',
   usernsMode: 'host',
   cgroupParent: '/p',
+  cgroupnsMode: 'private',
+  umask: 0o27,
   runtime: 'runsc',
   deviceRequests: [{ count: 1, capabilities: ['gpu'] }],
   pull: { policy: 'always' },

@@ -210,6 +210,8 @@ export const SINGLES: readonly (readonly [
   [['--ipc', 'shareable'], s => container(s)?.ipcMode, 'shareable', ['--ipc', ''], ''],
   [['--userns', 'host'], s => container(s)?.usernsMode, 'host', ['--userns', ''], ''],
   [['--cgroup-parent', '/x'], s => container(s)?.cgroupParent, '/x', ['--cgroup-parent', ''], ''],
+  [['--cgroupns', 'private'], s => container(s)?.cgroupnsMode, 'private', ['--cgroupns', ''], ''],
+  [['--umask', '0077'], s => container(s)?.umask, 0o77, ['--umask', '22'], 0o22],
   [['--runtime', 'runsc'], s => container(s)?.runtime, 'runsc', ['--runtime', ''], ''],
   [
     ['--platform', 'linux/arm64'],

@@ -37,6 +37,7 @@ interface Intended {
 export const NOT_COMPARED: Readonly<Record<string, string>> = {
   'x-skein': 'Only Skein reads these keys, at any location.',
   version: 'Neither Compose nor Skein derives a setting from this key.',
+  'services.NAME.umask': 'The version of Compose that the lab uses does not have this key.',
   'services.NAME.expose':
     "This key has no effect, because all ports are reachable on a service's networks.",
   'services.NAME.networks.NAME.use_service_name_alias': 'Compose rejects this key.',
@@ -266,6 +267,11 @@ const REJECTIONS: readonly { readonly why: string; readonly message: RegExp }[] 
   {
     why: 'The file of a secret or config is missing, which Compose detects only at startup.',
     message: /: (?:configs|secrets)\..*\.file: .* does not exist/,
+  },
+  {
+    why: 'A restriction that the cluster cannot enforce is rejected.',
+    message:
+      /driver_opts: com\.docker\.network\.\S+=|only on IPv6|would not restrict the mount|cannot be set on an external network|network plugins are not supported/,
   },
   {
     why: 'Compose ignores placement; Swarm rejects the constraint too.',

@@ -167,6 +167,7 @@ function isolationOf(container: ContainerSpec): Settings {
     oom_score_adj: container.oomScoreAdj,
     shm_size: container.shmSizeBytes,
     userns_mode: container.usernsMode,
+    cgroup: container.cgroupnsMode,
     cgroup_parent: container.cgroupParent,
     runtime: container.runtime,
     isolation: container.isolation,

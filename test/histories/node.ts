@@ -1,6 +1,7 @@
 // A simulated node, on which every container starts at once and stays healthy.
 import { type InitOf, make } from '../../proto/codec.ts'
 import {
+  type EngineDescriptionInit,
   DependencyCondition,
   type Mount,
   MountType,
@@ -26,6 +27,8 @@ export interface NodeOptions {
   readonly labels?: Readonly<Record<string, string>>
   readonly isWorker?: boolean
   readonly volumeDrivers?: readonly string[]
+  /** Overrides what the node reports about its engine. */
+  readonly engine?: EngineDescriptionInit
 }
 
 export const mountsOf = (task: Task): readonly Mount[] =>
@@ -71,7 +74,13 @@ export class SimulatedNode extends FakeAgent {
       ...aDescription(this.id),
       hostname,
       resources: { nanoCpus: 64e9, memoryBytes: 256 * 2 ** 30 },
-      engine: { version: '28.5.2', apiVersion: '1.51', storageDriver: 'overlay2', plugins },
+      engine: {
+        version: '28.5.2',
+        apiVersion: '1.51',
+        storageDriver: 'overlay2',
+        plugins,
+        ...this.#options.engine,
+      },
       logFormat: LOG_FORMAT,
     }
     super.connect({ description, takesRoutes: true })

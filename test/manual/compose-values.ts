@@ -1,10 +1,16 @@
 // Compose keys that are supported, but not with every value. docs/reference/compose.md lists them,
 // and test/cli/compose-values.test.ts deploys each example.
+import type { IgnoredCategory } from '../../services/model/ignored-setting.ts'
 
-export interface RestrictedValue {
+export type RestrictedValue = ValueExample &
+  (
+    | { readonly result: 'rejected' }
+    | { readonly result: 'warning'; readonly controls: IgnoredCategory }
+  )
+
+interface ValueExample {
   /** The key and the value, in Markdown. */
   readonly value: string
-  readonly result: 'rejected' | 'warning'
   readonly reason: string
   /** YAML that follows the `image:` line of a file's only service. */
   readonly example: string
@@ -64,14 +70,45 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
   },
   {
     value: 'a network with a plugin as its `driver`',
-    result: 'warning',
-    reason: 'the network is created as an overlay network, as a `bridge` network is',
+    result: 'rejected',
+    reason: "an overlay network would not enforce the plugin's rules",
     example: 'networks:\n  default: { driver: weave }',
-    message: /driver: ignored; the network is created as a cluster overlay network/,
+    message: /network plugins are not supported/,
   },
   {
-    value: "a network's `driver_opts` other than `encrypted` and `com.docker.network.driver.mtu`",
+    value:
+      'a [restriction in `driver_opts`](restrictions.md#network-options), such as `enable_icc: false`',
+    result: 'rejected',
+    reason: 'a cluster network cannot enforce it',
+    example:
+      'networks:\n  default: { driver_opts: { com.docker.network.bridge.enable_icc: "false" } }',
+    message: /enable_icc=false: containers on a cluster network can always reach each other/,
+  },
+  {
+    value: '`internal: true` or a restriction in `driver_opts` on an `external` network',
+    result: 'rejected',
+    reason: 'a deploy does not change an external network',
+    example: 'networks:\n  default: { external: true, name: shared, internal: true }',
+    message: /internal: cannot be set on an external network/,
+  },
+  {
+    value: 'a port that is published only on `[::]`',
+    result: 'rejected',
+    reason: 'it would be open on IPv4 too',
+    example: '    ports: ["[::]:80:80"]',
+    message: /port 80 cannot be published only on IPv6/,
+  },
+  {
+    value: 'a volume option such as `noexec`, `nosuid` or `readonly`',
+    result: 'rejected',
+    reason: 'the mount would not be restricted; `ro` is supported',
+    example: '    volumes: ["/tmp:/a:noexec"]',
+    message: /volume option "noexec" would not restrict the mount/,
+  },
+  {
+    value: 'the [other `driver_opts`](restrictions.md#network-options) of single-host networks',
     result: 'warning',
+    controls: 'naming',
     reason: 'ignored because they only apply to single-host networks',
     example: 'networks:\n  default: { driver_opts: { parent: eth0 } }',
     message: /parent is ignored/,
@@ -79,6 +116,7 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
   {
     value: '`ipam.driver` other than `default`',
     result: 'warning',
+    controls: 'naming',
     reason: 'ignored because the cluster assigns IP addresses',
     example: 'networks:\n  default: { ipam: { driver: dhcp } }',
     message: /ipam\.driver: ignored/,
@@ -86,6 +124,7 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
   {
     value: '`network_mode: bridge`',
     result: 'warning',
+    controls: 'naming',
     reason: "the stack's default network is used, because the default bridge is local to each host",
     example: '    network_mode: bridge',
     message: /using the stack's default network instead/,
@@ -93,6 +132,7 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
   {
     value: 'a range of published ports for one container port, as in `81-85:80`',
     result: 'warning',
+    controls: 'naming',
     reason: 'the first port of the range is used',
     example: '    ports: ["81-85:80"]',
     message: /using 81, the first port/,
@@ -100,6 +140,7 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
   {
     value: 'a port on an IPv6 address other than `::` and `::1`',
     result: 'warning',
+    controls: 'extra access',
     reason: 'the port is not published',
     example: '    ports: ["[2001:db8::1]:80:80"]',
     message: /port 80 on 2001:db8::1 is ignored/,
@@ -107,6 +148,7 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
   {
     value: '`selinux` on a bind mount',
     result: 'warning',
+    controls: 'extra access',
     reason: 'ignored; label the directory on each node',
     example: '    volumes: [{ type: bind, source: /tmp, target: /a, bind: { selinux: z } }]',
     message: /the SELinux label option is ignored/,

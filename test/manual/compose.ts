@@ -186,6 +186,7 @@ ${reasonTable('refused')}
 
 ### Keys that cause a warning
 The deploy continues. These keys have no effect, except that \`container_name\` and the aliases in \`links\` become DNS names.
+A key that [restricts access](restrictions.md) is never among them.
 
 ${reasonTable('warned')}
 

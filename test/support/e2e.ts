@@ -35,6 +35,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   ports: '10.80.18',
   subnets: '10.80.19',
   encrypt: '10.80.168',
+  bindings: '10.80.184',
   renet: '10.80.133',
   handovers: '10.80.134',
   stores: '10.80.27',

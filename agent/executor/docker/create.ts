@@ -5,6 +5,7 @@ import { capCpuLimit } from '../../../services/docker/containers/cpu-limit.ts'
 import type { ContainerCreateResult, EngineAdapter } from './adapter.ts'
 import type { LogRotation } from './log-rotation.ts'
 import { type TimeZoneDeps, withoutMissingTimeZone } from './time-zone.ts'
+import { requireRestrictions } from './restrictions.ts'
 
 export interface ContainerCreateDeps extends TimeZoneDeps {
   readonly adapter: EngineAdapter
@@ -12,12 +13,13 @@ export interface ContainerCreateDeps extends TimeZoneDeps {
   readonly logRotation?: Pick<LogRotation, 'apply' | 'prefetch'> | undefined
   /** The CPU capacity of the engine's host. */
   nanoCpus(): Promise<number>
+  apiVersion(): Promise<string>
 }
 
 /**
  * Creates the container of a task whose image has just been provided.
  * @throws StatusError Aborted if the image has been removed since, so that the task fetches it
- * again
+ * again; InvalidArgument if the engine would ignore a restriction
  */
 export async function createContainer(
   deps: ContainerCreateDeps,
@@ -26,6 +28,7 @@ export async function createContainer(
   { platform }: ContainerSpec,
 ): Promise<ContainerCreateResult> {
   const { adapter, logRotation } = deps
+  requireRestrictions(requested, await deps.apiVersion())
   const given = asObject(await withoutMissingTimeZone(deps, requested))
   const host = asObject(given['HostConfig'])
   const { resources, warnings } = capCpuLimit(host, host['NanoCpus'] ? await deps.nanoCpus() : 0)

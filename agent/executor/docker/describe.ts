@@ -1,5 +1,10 @@
 import { make } from '../../../proto/codec.ts'
-import { type GenericResource, type NodeDescription, v1 } from '../../../proto/index.ts'
+import {
+  type GenericResource,
+  type NetworkDefaults,
+  type NodeDescription,
+  v1,
+} from '../../../proto/index.ts'
 import { mergeGeneric } from '../devices.ts'
 import type { EngineInfo, EngineVersion } from './adapter.ts'
 import type { EngineNetworks } from './local-networks.ts'
@@ -20,6 +25,8 @@ export interface NodeDevices {
 export interface NodeExtras {
   readonly devices?: NodeDevices
   readonly networks?: EngineNetworks
+  readonly iptablesDisabled?: boolean
+  readonly networkDefaults?: NetworkDefaults | undefined
 }
 
 /**
@@ -31,7 +38,7 @@ export function describeNode(
   version: EngineVersion,
   more: NodeExtras = {},
 ): NodeDescription {
-  const { devices = { found: [], declared: [] }, networks } = more
+  const { devices = { found: [], declared: [] }, networks, networkDefaults } = more
   const root = rootIds(info)
   return make(v1.NodeDescription, {
     hostname: info.Name,
@@ -56,6 +63,8 @@ export function describeNode(
       plugins: plugins(info),
       networkConfigs: networks?.configurations ?? [],
       ownNetworks: networks?.own ?? [],
+      ...(more.iptablesDisabled && { iptablesDisabled: true }),
+      ...(networkDefaults && { networkDefaults }),
     },
   })
 }

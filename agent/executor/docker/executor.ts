@@ -70,6 +70,8 @@ import { DefaultBridge } from '../../network/containers/default-bridge.ts'
 import { SharedNetworks } from '../../network/containers/shared-networks.ts'
 import { KernelExits } from './kernel-exits.ts'
 import type { MemoryKeeper } from '../../memory/keeper.ts'
+import { EngineNetworkDefaults } from './network-defaults.ts'
+import { isIptablesDisabled } from './iptables-setting.ts'
 
 const SYNC_TIMEOUT_MS = 600_000
 
@@ -130,6 +132,7 @@ export class DockerExecutor implements Executor {
   readonly #outOfMemory = new Set<string>()
   readonly #facts: EngineInfoCache
   readonly #localNetworks: LocalNetworks
+  readonly #networkDefaults: EngineNetworkDefaults
   readonly #processes: Processes
   readonly #exits: KernelExits
   readonly #logRotation: LogRotation | undefined
@@ -145,6 +148,7 @@ export class DockerExecutor implements Executor {
     this.#copier = archive && new LogCopier({ archive, clock, log })
     this.#logRotation = settings && new LogRotation({ adapter: this.#adapter, log, settings })
     this.#localNetworks = new LocalNetworks(engine)
+    this.#networkDefaults = new EngineNetworkDefaults(engine)
     const commands = (this.#networkCommands = deps.networkCommands ?? deps.commands)
     this.defaultBridge = new DefaultBridge({ ...deps, commands, adapter: this.#adapter })
     this.#processes = new Processes(deps.kernelFiles, () =>
@@ -265,6 +269,7 @@ export class DockerExecutor implements Executor {
       onChange: (taskId, atMs) => {
         if (taskId === undefined) {
           this.#facts.invalidate()
+          this.#networkDefaults.invalidate()
           this.#logRotation?.invalidate()
           // Prefetch the version, so that the next task does not have to wait for it.
           this.#facts.version().catch(() => undefined)
@@ -312,6 +317,14 @@ export class DockerExecutor implements Executor {
   }
 
   async describe(): Promise<NodeDescription> {
+    // This comes first, because it briefly adds a network to the list.
+    const networkDefaults = await this.#networkDefaults.read().catch((error: unknown) => {
+      // An engine with a full disk cannot create it, but must still be described.
+      this.#deps.log.warn("failed to read the engine's network defaults", {
+        error: messageOf(error),
+      })
+      return undefined
+    })
     const [info, version, found, networks, emulation] = await Promise.all([
       this.#facts.info(),
       this.#facts.version(),
@@ -320,7 +333,13 @@ export class DockerExecutor implements Executor {
       findEmulators(this.#deps.fs),
     ])
     const devices = { found, declared: this.#deps.genericResources }
-    const description = describeNode(info, version, { devices, networks })
+    const iptablesDisabled = isIptablesDisabled(this.#deps.kernelFiles)
+    const description = describeNode(info, version, {
+      devices,
+      networks,
+      networkDefaults,
+      iptablesDisabled,
+    })
     const { engine } = description
     if (engine) this.#deps.metrics.engineInfo(engine)
     this.#deps.metrics.engineDir(info.DockerRootDir ?? '')

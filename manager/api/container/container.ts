@@ -44,6 +44,7 @@ import { recordReplacement, requireUnreservedName, storeEditStep, checkTrialPort
 import { currentFiles, withUpload } from './files.ts'
 import { withRouteHold } from '../../../services/model/route-hold.ts'
 import { awaitDownNodesForContainer } from '../../data/paths/unchecked.ts'
+import { withContainerPortAddresses } from '../../workloads/admission/port-addresses.ts'
 
 /**
  * Maximum long-poll duration. A much longer poll would exceed the timeout that followers apply to
@@ -89,7 +90,11 @@ export async function createContainer(
       ...requested,
       task,
       routes: resolveContainerRoutes(tx, requested),
-      ...portsForNewContainer(tx, requested, request.portRanges ?? []),
+      ...portsForNewContainer(
+        tx,
+        withContainerPortAddresses(tx, requested, false),
+        request.portRanges ?? [],
+      ),
     }
     const container = { ...make(v1.StandaloneContainer, { id, taskId }), spec }
     checkTrialPorts(tx, container, deps.clock.now())

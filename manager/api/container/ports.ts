@@ -4,6 +4,7 @@ import { portsAtStart } from '../../allocator/container-ports.ts'
 import { requireStandaloneContainer } from './container.ts'
 import type { ControlDeps } from '../deps.ts'
 import { requireNoProxyPort } from '../../nodes/routes/proxy-ports.ts'
+import { withContainerPortAddresses } from '../../workloads/admission/port-addresses.ts'
 
 /**
  * Reserves a container's ports before it starts, or releases the reservation once the engine has
@@ -25,7 +26,8 @@ export async function takePorts(
       tx.update('container', { ...container, portsTakenAtMs: 0 })
       return
     }
-    const ports = portsAtStart(tx, container, nowMs)
+    const bound = withContainerPortAddresses(tx, spec, true)
+    const ports = portsAtStart(tx, { ...container, spec: bound }, nowMs)
     requireNoProxyPort(tx, ports)
     tx.update('container', { ...container, spec: { ...spec, ports }, portsTakenAtMs: nowMs })
     const task = tx.get('task', container.taskId)

@@ -24,6 +24,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { requireSpec, readCommitted } from '../sequence.ts'
 import { requireUnused, usersOf, endWatchesUsing } from '../usage.ts'
+import { checkEngineDefaults } from '../../workloads/admission/engine-defaults.ts'
 
 /** Creates a network. The allocator assigns its VXLAN ID and, if none was requested, its subnet. */
 export async function createNetwork(
@@ -36,6 +37,7 @@ export async function createNetwork(
   await deps.store.update(tx => {
     if (spec.ingress) removeIdleIngressNetwork(tx)
     checkFree(tx, spec, name)
+    checkEngineDefaults(tx, spec)
     tx.create('network', { ...make(v1.Network, { id }), spec })
   })
   return { network: readCommitted(deps.store, 'network', id, name) }

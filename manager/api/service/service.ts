@@ -57,6 +57,10 @@ import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
 import { restoreFilesOf } from '../../workloads/rollout/returning-files.ts'
 import { keepGroups } from '../../workloads/stack/groups/kept-groups.ts'
 import { withDockerRequest } from '../../../services/docker/swarm/omitted-fields.ts'
+import {
+  withPortAddresses,
+  withUpdatedPortAddresses,
+} from '../../workloads/admission/port-addresses.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -88,7 +92,11 @@ export async function createService(
   let notices: readonly string[] = []
   await commit(tx => {
     const nowMs = deps.clock.now()
-    const admitted = admitNewService(tx, id, requested, { nowMs, images, message })
+    const admitted = admitNewService(tx, id, withPortAddresses(tx, requested), {
+      nowMs,
+      images,
+      message,
+    })
     const service = withDockerRequest(admitted, request.dockerRequest)
     const moves = withMovedRoutes(tx, service, nowMs, () =>
       saveService(tx, service, authorOf(caller)),
@@ -141,7 +149,11 @@ export async function updateService(
       ? groupOf(tx.list('service'), service.id, tx.list('volume'))
       : undefined
     const next = requested
-      ? admitServiceUpdate(tx, service, requested, { nowMs, images, message })
+      ? admitServiceUpdate(tx, service, withUpdatedPortAddresses(tx, requested, service.spec), {
+          nowMs,
+          images,
+          message,
+        })
       : rolledBack(tx, service, request, { nowMs, message })
     const moves = next
       ? withMovedRoutes(tx, next, nowMs, () =>

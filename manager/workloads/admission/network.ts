@@ -11,10 +11,14 @@ import { collision, IPV4, takenSubnets } from '../../allocator/subnet.ts'
 import { ingressNetwork } from '../../allocator/ingress.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { unroutableReason } from '../../../services/net/ranges.ts'
+import {
+  HOST_BINDING_OPTION,
+  MTU_OPTION,
+  optionSupport,
+} from '../../../services/net/driver-options.ts'
 
 /** Network names that Docker Engine reserves. */
 const PREDEFINED = ['bridge', 'host', 'none', 'default']
-const MTU_OPTION = 'com.docker.network.driver.mtu'
 
 /**
  * Applies defaults to a network spec and validates it.
@@ -44,9 +48,9 @@ export function normalizeNetworkSpec(given: NetworkSpec): NetworkSpec {
 }
 
 /**
- * Converts Docker driver options to the equivalent spec fields. Other options are rejected because
- * they would have no effect. The exception is a network that was requested as a bridge: its bridge
- * options are accepted, and the API warns that they are ignored.
+ * Converts Docker driver options to the equivalent spec fields. Options that would have no effect
+ * are rejected. The exception is a network that was requested as a bridge: it may have those that
+ * restrict nothing, and the API warns that they are ignored.
  */
 function withOptions(spec: NetworkSpec): NetworkSpec {
   const fail = (problem: string): never => {
@@ -55,6 +59,8 @@ function withOptions(spec: NetworkSpec): NetworkSpec {
   }
   let { encrypted, mtu } = spec
   for (const [key, value] of Object.entries(spec.driverOptions)) {
+    const support = optionSupport(key, value, spec.internal)
+    if (support.kind === 'rejected') fail(`${key}=${value}: ${support.why}`)
     if (key === 'encrypted') {
       if (!['', 'true', 'false'].includes(value))
         fail(`encrypted: "${value}" is not valid; must be true or false`)
@@ -62,8 +68,10 @@ function withOptions(spec: NetworkSpec): NetworkSpec {
     } else if (key === MTU_OPTION) {
       if (!/^[0-9]{1,5}$/.test(value)) fail(`${key}: "${value}" is not a valid number of bytes`)
       mtu = Number(value)
-    } else if (spec.askedDriver === '') {
-      fail(`unknown option "${key}"; supported options are encrypted and ${MTU_OPTION}`)
+    } else if (support.kind === 'ignored' && spec.askedDriver === '') {
+      fail(
+        `unknown option "${key}"; supported options are encrypted, ${MTU_OPTION} and ${HOST_BINDING_OPTION}`,
+      )
     }
   }
   return { ...spec, encrypted, mtu }

@@ -43,6 +43,7 @@ import { checkCount } from '../../../services/routes/validate-values.ts'
 import { withoutIgnoredErrors } from '../../../services/model/migrations.ts'
 import { stepImagesOf, stepsOf, withStepImages } from '../../../services/model/pre-start.ts'
 import { earlierManager } from '../../state/earlier-manager.ts'
+import { checkRestrictions } from './restrictions.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -89,6 +90,7 @@ export function admitNewService(
   { nowMs, images, message, isReleased }: SpecOrigin,
 ): Service {
   checkFeatures(tx, requested)
+  checkRestrictions(tx, requested, null)
   const resolved = resolveReferences(tx, withHiddenValues(requested, null))
   const spec = withImageId(withChosenOrders(resolved, null), undefined, images)
   checkPorts(tx, spec, '', isReleased)
@@ -136,6 +138,7 @@ export function admitServiceUpdate(
     )
   }
   checkFeatures(tx, submitted)
+  checkRestrictions(tx, submitted, before)
   const spec = withImageId(
     keepCredentials(withChosenOrders(resolveReferences(tx, submitted), before), service),
     service,

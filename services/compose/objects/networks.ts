@@ -8,6 +8,7 @@ import type { ComposeReader } from '../reader/reader.ts'
 import { type DeclaredObject, STACK_LABEL } from '../stack.ts'
 import { warnAboutExternalSettings, readIdentity } from './identity.ts'
 import { usedKeys } from './used-keys.ts'
+import { HOST_BINDING_OPTION, optionSupport } from '../../net/driver-options.ts'
 
 /** Maximum prefix length of a subnet. */
 const PREFIX_MAX = 29
@@ -32,16 +33,18 @@ export function readNetworks(
   services: ComposeReader | undefined,
 ): ReadonlyMap<string, DeclaredObject<NetworkSpecInit>> {
   const used = usedKeys(services, 'networks')
+  const modes = (services?.entries() ?? []).flatMap(
+    ([, service]) => networkOfMode(service.peek('network_mode')?.text() ?? '') ?? [],
+  )
+  const isUsed = (key: string, name: string): boolean =>
+    used.has(key) || key === DEFAULT_NETWORK || modes.includes(name)
   const networks = new Map<string, DeclaredObject<NetworkSpecInit>>()
   for (const [key, value] of reader?.entries() ?? [])
-    networks.set(key, readNetwork(key, value, stack, used.has(key) || key === DEFAULT_NETWORK))
+    networks.set(key, readNetwork(key, value, stack, isUsed))
   if (!networks.has(DEFAULT_NETWORK))
     networks.set(DEFAULT_NETWORK, plainNetwork(`${stack}_${DEFAULT_NETWORK}`, stack))
-  for (const [, service] of services?.entries() ?? []) {
-    const name = networkOfMode(service.peek('network_mode')?.text() ?? '')
-    if (name !== undefined && keyOf(name, networks) === undefined)
-      networks.set(name, { name, external: true })
-  }
+  for (const name of modes)
+    if (keyOf(name, networks) === undefined) networks.set(name, { name, external: true })
   return networks
 }
 
@@ -70,11 +73,13 @@ function readNetwork(
   key: string,
   reader: ComposeReader,
   stack: string,
-  isUsed: boolean,
+  isUsedAs: (key: string, name: string) => boolean,
 ): DeclaredObject<NetworkSpecInit> {
   reader.only(NETWORK)
   const { name, external } = readIdentity('network', key, reader, stack)
+  const isUsed = isUsedAs(key, name)
   if (external) {
+    if (isUsed) rejectRestrictions(reader)
     warnAboutExternalSettings(reader)
     return { name, external }
   }
@@ -87,8 +92,12 @@ function readNetwork(
       `${driver} networks must be configured per host: set the parent and subnet on each node with "docker network create --config-only CONFIG", create the network with "skein network create --driver ${driver} --scope swarm --config-from CONFIG NETWORK", and declare it as external`,
     )
   else if (!OVERLAY_DRIVERS.includes(driver) && isUsed)
-    reader.get('driver')?.remark('ignored; the network is created as a cluster overlay network')
-  const options = driverOptions(reader.get('driver_opts'))
+    reader
+      .get('driver')
+      ?.reportError(
+        `network plugins are not supported, and an overlay network would not enforce the rules of ${driver}; remove the driver to use an overlay network`,
+      )
+  const options = isUsed ? driverOptions(reader) : {}
   const encrypted = Object.hasOwn(options, 'encrypted') && options['encrypted'] !== 'false'
   // Keep `encrypted: false`, because the cluster may encrypt by default.
   if (options['encrypted'] !== 'false') delete options['encrypted']
@@ -111,20 +120,34 @@ function readNetwork(
   return { name, external, spec }
 }
 
-/**
- * Supported driver options. All other options apply to single-host networks and have no effect on
- * an overlay.
- */
-const OPTIONS: readonly string[] = ['encrypted', 'com.docker.network.driver.mtu']
-
-function driverOptions(reader: ComposeReader | undefined): Record<string, string> {
+/** Returns the options that have an effect on a cluster network. */
+function driverOptions(network: ComposeReader): Record<string, string> {
+  const reader = network.get('driver_opts')
+  const isInternal = network.get('internal')?.boolean() ?? false
   const options = { ...reader?.record() }
-  for (const name of Object.keys(options)) {
-    if (OPTIONS.includes(name)) continue
-    reader?.remark(`${name} is ignored because it only applies to single-host networks`)
+  for (const [name, value] of Object.entries(options)) {
+    const support = optionSupport(name, value, isInternal)
+    if (support.kind === 'honoured') continue
+    if (support.kind === 'rejected') reader?.reportError(`${name}=${value}: ${support.why}`)
+    else reader?.remark(`${name} is ignored because it only applies to single-host networks`)
     delete options[name]
   }
   return options
+}
+
+/** A deploy cannot change an external network, so the file must not seem to restrict it. */
+function rejectRestrictions(network: ComposeReader): void {
+  const problem =
+    'cannot be set on an external network; set it where the network is created, and remove it here'
+  const [internal, options] = [network.get('internal'), network.get('driver_opts')]
+  if (internal?.boolean()) internal.reportError(problem)
+  for (const [name, value] of Object.entries(options?.record() ?? {})) {
+    const isRestriction =
+      name === HOST_BINDING_OPTION ||
+      (name === 'encrypted' && value !== 'false') ||
+      optionSupport(name, value, false).kind === 'rejected'
+    if (isRestriction) options?.reportError(`${name} ${problem}`)
+  }
 }
 
 function readIpam(reader: ComposeReader | undefined): NonNullable<NetworkSpecInit['ipam']> {

@@ -45,6 +45,7 @@ export function deployRequest(stack: Stack, options: RequestOptions): DeployStac
     secrets: [...stack.secrets.values()].map(part),
     configs: [...stack.configs.values()].map(part),
     volumes: [...stack.volumes.values()].flatMap(volumePart),
+    defaultBridgeServices: stack.defaultBridgeServices ?? [],
     declaresAtomic: stack.isAtomic,
     ...(stack.checkpointSettings && { checkpointSettings: stack.checkpointSettings }),
     ...(stack.backupSettings && { backupSettings: stack.backupSettings }),

@@ -20,6 +20,8 @@ const TYPES = {
 const PROPAGATION = /^r?(?:private|shared|slave)$/
 /** Options that are only file sharing or caching hints to the local engine. */
 const HINTS: readonly string[] = ['rw', 'cached', 'delegated', 'consistent', 'default']
+/** Restrictions in the syntax of mount(8) or `docker run`, which this syntax does not have. */
+const RESTRICTION = /^(?:r?ro|read[-_]?only|noexec|nosuid|nodev)$/i
 const SELINUX =
   'the SELinux label option is ignored; if your nodes use SELinux, label the directory on each node'
 /** Options that engines set on every tmpfs by default. */
@@ -101,7 +103,11 @@ function shortForm(reader: ComposeReader, context: ComposeContext): MountInit {
   for (const option of options) {
     if (/^z$/i.test(option) && mount.type === MountType.BIND) reader.remark(SELINUX)
     const isKnown = /^(?:ro|nocopy|z)$/i.test(option) || HINTS.includes(option)
-    if (!isKnown && !PROPAGATION.test(option))
+    if (option !== 'ro' && RESTRICTION.test(option))
+      reader.reportError(
+        `volume option "${option}" would not restrict the mount; use ro for a read-only mount, and set other restrictions on the file system that holds the data`,
+      )
+    else if (!isKnown && !PROPAGATION.test(option))
       reader.warn(
         `unknown volume option "${option}" is ignored; supported options include ro, rw, nocopy and rshared`,
       )

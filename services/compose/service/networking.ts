@@ -7,6 +7,7 @@ import { ATTACHMENT } from '../keys.ts'
 import { DEFAULT_NETWORK, keyOf, networkOfMode } from '../objects/networks.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeContext } from '../context.ts'
+import { serviceName } from '../stack.ts'
 
 /**
  * The networks that a service's tasks attach to, or a network mode that uses no cluster networks.
@@ -84,6 +85,8 @@ export function readNetworking(
       if (named.length > 1) return host.at.fail('cannot be combined with other networks')
       return { networks: [], networkMode: context.networks.get(host.key)?.name ?? '' }
     }
+    if (own.length > 0 || mode?.text() === 'bridge' || mode?.text() === 'default')
+      context.defaultBridgeServices.add(serviceName(context.stack, name))
     for (const { at } of own)
       at.remark(
         "the bridge network is local to each host; using the stack's default network instead",

@@ -20,7 +20,7 @@ export function readPorts(reader: ComposeReader): readonly Port[] {
   // An IPv6 entry never replaces another entry.
   const distinct = new Map<string, Port>()
   for (const written of ports)
-    for (const port of onIpv4(written, reader))
+    for (const port of onIpv4(written, ports, reader))
       if (port === written || !distinct.has(keyOf(port))) distinct.set(keyOf(port), port)
   return [...distinct.values()].toSorted(
     (a, b) => a.target - b.target || a.published - b.published || a.protocol - b.protocol,
@@ -31,10 +31,17 @@ export function readPorts(reader: ComposeReader): readonly Port[] {
  * Maps an IPv6 host address to IPv4, because ports are published only on IPv4. Files often list a
  * port for both families, such as `0.0.0.0:80:80` and `[::]:80:80`.
  */
-function onIpv4(port: Port, reader: ComposeReader): readonly Port[] {
+function onIpv4(port: Port, all: readonly Port[], reader: ComposeReader): readonly Port[] {
   const address = port.hostIp.replace(/^\[(.*)\]$/, '$1')
   if (!address.includes(':')) return [port]
-  if (address === '::') return [{ ...port, hostIp: '' }]
+  if (address === '::') {
+    const everywhere = { ...port, hostIp: '' }
+    if (!all.some(other => keyOf(other) === keyOf(everywhere)))
+      reader.reportError(
+        `port ${port.published || port.target} cannot be published only on IPv6; to publish it on IPv4 too, remove the address [::]`,
+      )
+    return [everywhere]
+  }
   if (address === '::1') return [{ ...port, hostIp: '127.0.0.1' }]
   reader.warn(
     `port ${port.published} on ${address} is ignored because ports are published only on IPv4 addresses`,

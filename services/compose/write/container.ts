@@ -42,6 +42,7 @@ const WRITERS: {
   ulimits: limits =>
     Object.fromEntries(limits.map(({ name, soft, hard }) => [name, { soft, hard }])),
   sysctls: userMap,
+  umask: mask => octal(mask) || '0',
   pidMode: namespaceMode,
   ipcMode: namespaceMode,
   postStart: hooks,

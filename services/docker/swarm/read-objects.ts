@@ -17,7 +17,9 @@ export function readNetworkSpec(body: unknown, unread?: string[]): NetworkSpecIn
 
 function readNetwork(fields: JsonFieldReader): NetworkSpecInit {
   // Network names are always unique in the cluster, regardless of CheckDuplicate.
-  fields.ignore('CheckDuplicate', 'EnableIPv4')
+  fields.ignore('CheckDuplicate')
+  if (fields.optionalFlag('EnableIPv4') === false)
+    throw invalidField('EnableIPv4', 'IPv4 cannot be disabled on a cluster network')
   const scope = fields.text('Scope')
   if (!['', 'local', 'swarm'].includes(scope))
     throw invalidField('Scope', `must be one of local, swarm; got "${scope}"`)

@@ -140,6 +140,8 @@ t.test('each field of a container is converted', async t => {
         ipcMode: 'private',
         usernsMode: 'host',
         cgroupParent: '/p',
+        cgroupnsMode: 'private',
+        umask: 0o27,
         runtime: 'runsc',
       },
       {
@@ -148,6 +150,8 @@ t.test('each field of a container is converted', async t => {
           IpcMode: 'private',
           UsernsMode: 'host',
           CgroupParent: '/p',
+          CgroupnsMode: 'private',
+          Umask: 23,
           Runtime: 'runsc',
         },
       },

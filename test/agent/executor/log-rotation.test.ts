@@ -37,6 +37,7 @@ function rig(taskLogMaxSize = '10m') {
         log: silentLog,
         adapter,
         logRotation,
+        apiVersion: async () => '1.51',
         nanoCpus: async () => 2e9,
       },
       'task',

@@ -64,6 +64,7 @@ services:
     ipc: shareable
     userns_mode: host
     cgroup_parent: apps.slice
+    cgroup: private
     runtime: runc
     isolation: default
   limited:

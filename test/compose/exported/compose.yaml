@@ -6,6 +6,8 @@ x-skein: { backup: { to: /mnt/backups, every: 1h, keep: 3, exclude: [share] }, a
 services:
   singleton:
     image: singleton:1
+    umask: 0
+    cgroup: ''
     deploy: { update_config: { order: stop-first } }
   web:
     image: shop/web:4.2
@@ -26,6 +28,7 @@ services:
     extra_hosts: ['db.lan:10.0.0.9']
     cap_add: [NET_RAW]
     init: true
+    umask: 0027
     dns: 10.0.0.53
     logging: { driver: json-file, options: { max-size: 10m } }
     volumes:

@@ -25,7 +25,7 @@ export function ports(draw: Draw): Yaml {
       `${published}:${target}`,
       `${published}:${target}`,
       `${published}:${target}/${draw.pick('tcp', 'udp', 'UDP')}`,
-      `${draw.pick('0.0.0.0', '[::]')}:${published}:${target}`,
+      `0.0.0.0:${published}:${target}`,
       `${draw.pick('127.0.0.1', '[::1]')}:${local}:${target}`,
       `${draw.pick('127.0.0.1:', '0', '${EMPTY}')}:${target}`,
       `${published}-${published + 2}:${target}-${target + 2}`,

@@ -107,6 +107,7 @@ const RARE: Generators = {
   oom_score_adj: draw => draw.pick('-500', '100'),
   mem_swappiness: draw => draw.number(0, 10, 60),
   userns_mode: draw => draw.text('host'),
+  cgroup: draw => draw.text('private', 'host'),
   cgroup_parent: draw => draw.text('apps.slice', '/apps'),
   runtime: draw => draw.text('runc', 'nvidia'),
   isolation: draw => draw.text('default'),

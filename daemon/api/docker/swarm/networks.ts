@@ -23,6 +23,7 @@ import { findOnNodes, tryRead } from '../engines/request.ts'
 import { localEngine } from '../engines/local-engine.ts'
 import { removeWhenFree } from './remove.ts'
 import { type DockerRoute, route } from '../router.ts'
+import { optionSupport } from '../../../../services/net/driver-options.ts'
 
 export const NETWORK_FILTERS = [
   'dangling',
@@ -34,8 +35,6 @@ export const NETWORK_FILTERS = [
   'type',
 ] as const
 const TYPES = ['builtin', 'custom']
-/** Driver options that are supported on cluster networks. */
-const SUPPORTED_OPTIONS = /^(?:encrypted|com\.docker\.network\.driver\.mtu)$/
 /** Built-in networks that exist on every engine. Tasks can use them like any other network. */
 const ENGINE_NETWORKS = ['bridge', 'host', 'none'] as const
 /**
@@ -74,7 +73,12 @@ export function networkRoutes(backend: Backend): readonly DockerRoute[] {
     route('POST', '/networks/create', async call => {
       const spec = await call.read(readNetworkSpec)
       const { network } = await control.createNetwork({ spec }).catch(asDockerError(spec))
-      const idle = Object.keys(spec.driverOptions ?? {}).filter(key => !SUPPORTED_OPTIONS.test(key))
+      const idle = Object.entries(spec.driverOptions ?? {})
+        .filter(
+          ([name, value]) =>
+            optionSupport(name, value ?? '', spec.internal ?? false).kind === 'ignored',
+        )
+        .map(([name]) => name)
       const Warning =
         idle.length > 0
           ? `these options have no effect on a cluster network: ${idle.join(', ')}`

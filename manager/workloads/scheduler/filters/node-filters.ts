@@ -12,6 +12,7 @@ import { nodeStateName } from '../../../../services/model/enum-names.ts'
 import type { Filter } from './filter.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import { nodeRelease, releaseInputs } from './node-release.ts'
+import { restrictionInputs, restrictions } from './restrictions.ts'
 
 // Filters that depend on a node's properties but not on its tasks. Tasks with the same requirements
 // share a ranking.
@@ -46,6 +47,7 @@ const KINDS: readonly Kind[] = [
   { create: constraints, inputs: ({ spec }) => spec?.placement?.constraints.join('\n') ?? '' },
   { create: platform, inputs: platformInputs },
   { create: nodeRelease, inputs: releaseInputs },
+  { create: restrictions, inputs: restrictionInputs },
   { create: disk, inputs: () => '' },
   { create: stable, inputs: () => '' },
 ]

@@ -62,6 +62,8 @@ export interface DeclaredStack {
    */
   readonly locations?: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly prune: boolean
+  /** The services whose file asks for the engine's default bridge. */
+  readonly defaultBridgeServices?: ReadonlySet<string>
   /** The services whose images a dry run has not built. */
   readonly pendingBuilds?: ReadonlySet<string>
   /** The values of Mount.bindVolume whose files a dry run has not changed. */
@@ -193,6 +195,7 @@ export function declaredStack(
     }),
     locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
+    defaultBridgeServices: new Set(request.defaultBridgeServices),
     pendingBuilds: new Set(request.dryRun ? request.pendingBuilds : []),
     pendingMounts: new Set(request.dryRun ? request.pendingMounts.filter(Boolean) : []),
     convertedSources: new Set(request.convertedSources),

@@ -21,7 +21,7 @@ t.test('ignores unknown fields, with a warning for those inside TaskTemplate', a
   const mounts = [{ Type: 'volume', Source: 'v', Target: '/v', Speed: 9 }]
   const told = await ask('POST', '/services/create', {
     Name: 'b',
-    TaskTemplate: { ContainerSpec: { ...ContainerSpec, Mounts: mounts, Umask: 7, Empty: [] } },
+    TaskTemplate: { ContainerSpec: { ...ContainerSpec, Mounts: mounts, Height: 7, Empty: [] } },
   })
   t.match(told.json, {
     Warnings: ['unknown field ignored: TaskTemplate.ContainerSpec.Mounts[0].Speed and 1 more'],

@@ -1,0 +1,28 @@
+// Rejects a service whose restrictions the cluster would drop.
+import type { ServiceSpec } from '../../../proto/index.ts'
+import { objectError } from '../../../runtime/errors.ts'
+import { setsUmask, UMASK_ENGINE } from '../../../services/container/umask.ts'
+import { specName } from '../../../services/model/object-names.ts'
+import { requireUpgraded } from '../../state/peer-release.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+
+/**
+ * Checks only the settings that `before` lacks, so that a change of nodes never prevents scaling.
+ * @throws StatusError FailedPrecondition
+ */
+export function checkRestrictions(tx: ReadTx, spec: ServiceSpec, before: ServiceSpec | null): void {
+  const [container, stored] = [spec.task?.container, before?.task?.container]
+  const what = `service ${specName(spec)}`
+  if (container?.cgroupnsMode && !stored?.cgroupnsMode)
+    requireUpgraded(tx.list('node'), `${what}: cgroup`)
+  if (container?.umask === undefined || stored?.umask !== undefined) return
+  const nodes = tx.list('node')
+  requireUpgraded(nodes, `${what}: umask`)
+  const versions = nodes.flatMap(({ description }) => description?.engine?.apiVersion || [])
+  if (versions.length === 0 || versions.some(setsUmask)) return
+  throw objectError(
+    'FailedPrecondition',
+    what,
+    `umask requires ${UMASK_ENGINE}, which no node has; upgrade an engine, or set the umask in the entrypoint instead`,
+  )
+}
