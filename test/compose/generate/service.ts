@@ -118,7 +118,6 @@ const RARE: Generators = {
   post_start: hooks,
   pre_stop: hooks,
   cpu_shares: draw => draw.number(512),
-  annotations: labels,
 }
 
 /**
