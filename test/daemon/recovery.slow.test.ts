@@ -36,9 +36,9 @@ async function write(node: SkeinNode, name: string): Promise<void> {
   })
 }
 
-async function founded(t: Test): Promise<SkeinNode> {
+async function founded(t: Test, asked: object = {}): Promise<SkeinNode> {
   const { node } = aDaemon(t, await aConfig(t))
-  await node.init(init({ clusterName: 'harbour' }))
+  await node.init(init({ clusterName: 'harbour', ...asked }))
   await until(leads(node), 'the first manager to become leader')
   return node
 }
@@ -61,6 +61,15 @@ async function joined(t: Test, first: SkeinNode): Promise<SkeinNode> {
   )
   return node
 }
+
+for (const isEncrypted of [true, false])
+  t.test(`a restored cluster keeps its setting for encryption (${isEncrypted})`, async t => {
+    const file = await backup(await founded(t, { unencrypted: !isEncrypted }))
+    const { node } = aDaemon(t, await aConfig(t))
+    await node.restore(file, HERE)
+    const { spec } = managerOf(node).store.view(tx => tx.cluster())
+    t.equal(spec?.encryptNetworks, isEncrypted)
+  })
 
 t.test('a backup restored on another host yields the same cluster with new nodes', async t => {
   const first = await founded(t)

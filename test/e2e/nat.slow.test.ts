@@ -61,7 +61,7 @@ t.test('join rejects a stopped engine, and an address that the NAT does not use'
 })
 
 t.test('plain and encrypted networks and published ports cross the NAT', async t => {
-  const kinds = { plain: '', routed: ' --opt encrypted', bridged: ' --opt encrypted --ipv6' }
+  const kinds = { plain: ' --opt encrypted=false', routed: '', bridged: ' --ipv6' }
   for (const [name, options] of Object.entries(kinds))
     await run(h1, `network create${options} ${name}`)
   const networks = Object.keys(kinds).map(name => `--network ${name}`)

@@ -36,8 +36,8 @@ const service = ({ name, node, port, peer }: (typeof SERVERS)[number]): string =
 /** The names `front` and `back` exist on both networks, so each network has its own alias. */
 const COMPOSE = `services:${SERVERS.map(service).join('')}
 networks:
-  plain: {}
-  secure: { driver_opts: { encrypted: 'true' } }
+  plain: { driver_opts: { encrypted: 'false' } }
+  secure: {}
 `
 
 export async function deployShop(site: Site): Promise<void> {

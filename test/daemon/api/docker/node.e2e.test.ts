@@ -72,6 +72,8 @@ t.test('responds correctly before, between and after swarm init and swarm leave'
   t.match(await requestAt(path, 'GET', '/swarm'), {
     json: { Spec: { Orchestration: { TaskHistoryRetentionLimit: 3 } } },
   })
+  const cluster = first.node.membership?.managing?.manager.store.view(tx => tx.cluster())
+  t.equal(cluster?.spec?.encryptNetworks, true)
   t.match((await docker('swarm init')).stderr, /This node is already part of a swarm/)
   t.match((await docker('swarm leave')).stderr, /--force/)
   const key = (await docker('swarm unlock-key -q')).stdout.trim()
