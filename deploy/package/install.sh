@@ -106,7 +106,9 @@ install_wireguard() {
   [ -n "$packages" ] || return 0
   if has apt-get; then
     apt='timeout 600 env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o DPkg::Lock::Timeout=300'
-    # One unreachable repository fails the update. Debian 12's wireguard-tools recommends a kernel.
+    # Debian 12's wireguard-tools recommends a kernel.
+    run $apt install --no-install-recommends $packages && return
+    # The package lists may be outdated. One unreachable repository fails the update.
     run $apt update || true
     run $apt install --no-install-recommends $packages && return
   elif has dnf; then

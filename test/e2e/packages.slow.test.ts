@@ -103,6 +103,7 @@ const ofTarball = t.test(
     t.match(await host.run('cd skein-*/; ./install.sh --dry-run'), /^\+ mv -T .*\/bin\/skein$/m)
     t.equal(await host.left(), '', 'a dry run changes nothing')
     t.match(await host.run(install), /skein swarm init/)
+    t.match(await host.run('wg --version'), 'wireguard-tools')
     t.equal(await host.run(RESTARTED_BY_APT), '0')
     // The systemd unit is enabled, so each restart below simulates a boot after a power failure.
     const container = await runsService(t, host)
