@@ -2,7 +2,7 @@
 import { isContainerdStore } from '../../services/docker/images/content.ts'
 import { retainingName, tagPath } from '../../services/docker/images/holders.ts'
 import type { Api } from '../connection.ts'
-import { clusterImages } from './deployed-image.ts'
+import { clusterImages } from './cluster-images.ts'
 
 /** Tagging can copy the image to the builder. */
 const TAG_LIMIT_MS = 600_000

@@ -4,64 +4,28 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { BuiltImageIds } from '../../services/compose/deploy/local.ts'
-import type { ComposeBuild, Stack } from '../../services/compose/stack.ts'
-import { StatusError, hasCode } from '../../runtime/errors.ts'
+import type { ComposeBuild } from '../../services/compose/stack.ts'
+import { StatusError, hasCode, messageOf } from '../../runtime/errors.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
 import { IMAGE_ID_KEY } from '../../services/docker/buildkit/exported.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { usage } from '../failure.ts'
-import { baseNamesOf, imageNamesOf, inBuildOrder } from './build-order.ts'
-import { retainBuild } from './build-tags.ts'
-import { clusterImages, hasDeployedImage } from './deployed-image.ts'
-
-const REGISTRY_LIMIT_MS = 10_000
-
-export interface BuildFlags {
-  readonly build?: boolean
-  readonly push?: boolean
-}
-
-/**
- * Returns the builds to run, in order. With `--build`, these are all builds. Otherwise they are
- * those whose images are missing from all nodes and from their registry.
- * @throws Failure (usage) if an image to push has no registry or the builds form a cycle
- */
-export async function planBuilds(
-  context: CommandContext,
-  api: Api,
-  stack: Stack,
-  flags: BuildFlags,
-): Promise<readonly ComposeBuild[]> {
-  const { builds } = stack
-  if (flags.push === true) requireRegistryNames(builds)
-  // Services may share an image, which is then built once.
-  const images = [...new Map(builds.map(build => [build.image, build])).values()]
-  const missing: ComposeBuild[] = []
-  const untagged: ComposeBuild[] = []
-  for (const build of images) {
-    if (flags.build === true) missing.push(build)
-    else if (await imageExists(api, build)) continue
-    else if (flags.push !== true && (await keepsImage(api, stack, build))) untagged.push(build)
-    else missing.push(build)
-  }
-  const wanted = inBuildOrder(missing, context.readFileSync, untagged)
-  for (const build of images)
-    if (!wanted.includes(build))
-      context.stderr.write(
-        `Warning: ${build.place}: skipped because image ${build.image} already exists; use --build to rebuild it\n`,
-      )
-  return wanted
-}
+import { shortName } from '../../services/spec/image.ts'
+import { baseNamesOf, imageNamesOf } from './build-order.ts'
+import { addTag, retainBuild } from './build-tags.ts'
+import { clusterImages } from './cluster-images.ts'
+import { writtenNames } from './image-names.ts'
+import type { ImagePlan } from './image-plan.ts'
 
 /** @throws StatusError if a build fails */
 export async function runBuilds(
   context: CommandContext,
   api: Api,
-  builds: readonly ComposeBuild[],
+  { builds, unnamed }: ImagePlan,
   { dryRun, push }: { readonly dryRun: boolean; readonly push: boolean },
 ): Promise<BuiltImageIds> {
   const built = new Map<string, string>()
+  if (!dryRun) for (const [name, id] of unnamed) await addTag(api, id, name)
   for (const build of builds) {
     if (dryRun) {
       context.stdout.write(`Would build ${build.image} from ${build.context}\n`)
@@ -71,9 +35,19 @@ export async function runBuilds(
     await retainBuild(api, id, build.image)
     for (const name of imageNamesOf(build)) built.set(name, id)
     await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
+    const { image, place } = build.declared
+    // The stack itself needs a declared name only for a push.
+    for (const name of writtenNames(build.declared))
+      await addTag(api, id, name).catch((error: unknown) => {
+        if ((push && name === image) || !hasCode(error, 'PermissionDenied')) throw error
+        context.stderr.write(
+          `Warning: ${place}: the stack runs this build as ${build.image}, but it cannot be tagged ${name}: ${messageOf(error)}\n`,
+        )
+      })
     if (!push) continue
-    await docker(context, api, ['push', build.image])
-    await requireOwnImages(api, built, imageNamesOf(build))
+    built.set(shortName(image), id)
+    await docker(context, api, ['push', image])
+    await requireOwnImages(api, built, [shortName(image)])
   }
   return built
 }
@@ -91,7 +65,7 @@ export async function requireOwnImages(
     if (built.has(name) && (await clusterImages(api).inspect(name))?.Id !== built.get(name))
       throw new StatusError(
         'Aborted',
-        `image ${name} was replaced while this deploy was using it; deploy again, and give each stack its own image names`,
+        `image ${name} was replaced while this deploy was using it; deploy again`,
       )
 }
 
@@ -116,48 +90,6 @@ export async function buildImage(
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
-}
-
-/**
- * Rejects a push if the image name does not include a registry, because the image would be pushed
- * to a Docker Hub repository that the user does not own.
- */
-function requireRegistryNames(builds: readonly ComposeBuild[]): void {
-  const nameless = builds.find(({ image }) => !image.includes('/'))
-  if (nameless !== undefined)
-    throw usage(
-      `--push: image name ${nameless.image} does not include a registry`,
-      `add "image: registry.example/${nameless.image}" next to "build:" in service ${nameless.service}`,
-    )
-}
-
-/**
- * Whether the image exists on a node or, if the Compose file specifies an image name, in its
- * registry. An image that cannot be checked is assumed to exist; the deploy reports it later if it
- * is missing.
- */
-async function imageExists(api: Api, { image, isNamed }: ComposeBuild): Promise<boolean> {
-  const name = encodeURI(image)
-  const has = (path: string): Promise<boolean> =>
-    api.docker('GET', path).then(
-      response => {
-        response.resume()
-        return true
-      },
-      (error: unknown) => isNamed && hasCode(error, 'Unavailable'),
-    )
-  return (await has(`/images/${name}/json`)) || (isNamed && has(`/distribution/${name}/json`))
-}
-
-/** Whether the services can keep their deployed image, although no node has its name. */
-async function keepsImage(api: Api, stack: Stack, { image }: ComposeBuild): Promise<boolean> {
-  if (!(await hasDeployedImage(api, stack, image))) return false
-  // The managers would switch to an unrelated registry image that has the generated name.
-  const response = await api
-    .docker('GET', `/distribution/${encodeURI(image)}/json`, REGISTRY_LIMIT_MS)
-    .catch(() => undefined)
-  response?.resume()
-  return response === undefined
 }
 
 function buildArguments(

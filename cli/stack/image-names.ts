@@ -1,21 +1,12 @@
-// Image names are cluster-wide, and one repository is often linked to several stacks. The images
-// that a linked stack builds therefore get its name as a prefix, like its volumes and networks.
-// @see docs/design/git.md#image-names
-import { type GitLink, MountType, type Service, type ServiceSpecInit } from '../../proto/index.ts'
-import { ignoreCodes } from '../../runtime/errors.ts'
-import {
-  type ComposeBuild,
-  IMAGE_LABEL,
-  mountsOf,
-  STACK_LABEL,
-  type Stack,
-  withContainer,
-} from '../../services/compose/stack.ts'
-import { stacksOfImage } from '../../services/docker/images/stack-names.ts'
-import { isLinkRole } from '../../services/git/role.ts'
-import { builtImagesOf } from '../../services/model/built-images.ts'
+// Image names are cluster-wide, and one project is often deployed as several stacks. The images
+// that a stack builds therefore get its name as a prefix, like its volumes and networks.
+// @see docs/design/images.md#builds-of-a-stack
+import type { ServiceSpecInit } from '../../proto/index.ts'
+import type { NamedStack } from '../../services/compose/deploy/local.ts'
+import { type ComposeBuild, IMAGE_LABEL, type Stack } from '../../services/compose/stack.ts'
+import { stackImageName, stacksOfImage } from '../../services/docker/images/stack-names.ts'
+import { type RenameImage, imagesOfSpec, withImageNames } from '../../services/model/image-names.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
-import type { Api } from '../connection.ts'
 import {
   baseNamesOf,
   dockerfileImagesOf,
@@ -24,30 +15,51 @@ import {
   valuesOf,
 } from './build-order.ts'
 
-type Rename = (image: string) => string
 type ReadFile = (path: string) => Uint8Array
 
-/** Renames the stack's built images, and every reference to them. */
-export async function withStackImages(
-  { control }: Pick<Api, 'control'>,
-  stack: Stack,
+/** A build that produces and extends images under the stack's names for them. */
+export interface StackBuild extends ComposeBuild {
+  /** The build as the file declares it. */
+  readonly declared: ComposeBuild
+}
+
+export function stackBuilds(
+  stack: string,
+  builds: readonly ComposeBuild[],
   readFile: ReadFile,
-): Promise<Stack> {
-  if (stack.builds.flatMap(writtenNames).length === 0) return stack
-  const [linked, { services }] = await Promise.all([
-    control.listGitLinks({ stack: stack.name }).catch(ignoreCodes('NotFound', 'Unimplemented')),
-    control.listServices({}),
-  ])
-  const renamed = buildsToRename(stack, linked?.links[0]?.link, services)
-  const names = new Set(renamed.flatMap(writtenNames).map(shortName))
-  if (names.size === 0) return stack
-  const rename: Rename = image =>
-    names.has(shortName(image)) ? prefixed(stack.name, image) : image
+): readonly StackBuild[] {
+  const rename = renamer(stack, builds.flatMap(writtenNames))
+  return builds.map(declared => ({ ...renamedBuild(declared, rename, readFile), declared }))
+}
+
+/**
+ * Makes the services refer to the stack's own builds.
+ * @param inRegistry the declared names that the services keep, because nodes pull those images
+ */
+export function withBuildNames(
+  stack: Stack,
+  builds: readonly StackBuild[],
+  inRegistry: readonly string[],
+): NamedStack {
+  const kept = inRegistry.map(shortName)
+  const written = builds.flatMap(({ declared }) => writtenNames(declared)).map(shortName)
+  const rename = renamer(
+    stack.name,
+    written.filter(name => !kept.includes(name)),
+  )
+  const services = [...stack.services].map(
+    ([key, spec]) => [key, renamedSpec(spec, rename)] as const,
+  )
+  const names = [...written, ...kept].map(name => [shortName(rename(name)), name] as const)
   return {
-    ...stack,
-    builds: stack.builds.map(build => renamedBuild(build, rename, readFile)),
-    services: new Map([...stack.services].map(([key, spec]) => [key, renamedSpec(spec, rename)])),
+    stack: { ...stack, services: new Map(services) },
+    declaredImages: Object.fromEntries(names),
   }
+}
+
+function renamer(stack: string, written: readonly string[]): RenameImage {
+  const names = new Set(written.map(shortName))
+  return image => (names.has(shortName(image)) ? stackImageName(stack, image) : image)
 }
 
 /**
@@ -81,49 +93,15 @@ export function buildNameWarnings(stack: Stack, readFile: ReadFile): readonly st
   return [...warnings]
 }
 
-function imagesOfSpec(spec: ServiceSpecInit): readonly string[] {
-  const mounts = mountsOf(spec).filter(({ type }) => type === MountType.IMAGE)
-  const { image, preStart } = spec.task?.container ?? {}
-  const steps = (preStart?.steps ?? []).flatMap(step => step.image?.name ?? [])
-  return [image ?? '', ...mounts.map(({ source }) => source ?? ''), ...steps]
-}
-
 /** A generated name already contains the stack's name. */
-function writtenNames(build: ComposeBuild): readonly string[] {
+export function writtenNames(build: ComposeBuild): readonly string[] {
   return [...(build.isNamed ? [build.image] : []), ...valuesOf(build, '--tag')]
 }
 
-/** Another name would replace the tasks, so neither an upgrade nor unlinking changes one. */
-function buildsToRename(
-  { name, builds }: Stack,
-  link: GitLink | null | undefined,
-  services: readonly Service[],
-): readonly ComposeBuild[] {
-  if (link?.spec?.roles.some(isLinkRole)) return builds
-  const deployed = services
-    .filter(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === name)
-    .flatMap(service => builtImagesOf(service.spec?.task?.container, service))
-    .map(image => repositoryOf(image.name))
-  const isDeployed = (image: string): boolean => deployed.includes(repositoryOf(image))
-  return builds.filter(({ image, isNamed }) => {
-    if (!isNamed) return false
-    if (isDeployed(prefixed(name, image))) return true
-    return !!link && !(link.deployedCommit !== '' && isDeployed(image))
-  })
-}
-
-/** The result has no slash, so that no account on Docker Hub can publish an image with its name. */
-function prefixed(stack: string, image: string): string {
-  const repository = repositoryOf(image)
-  const tag = shortName(image).slice(repository.length)
-  const flat = repository.replaceAll('/', '__').replaceAll(':', '-')
-  return `${stack}_${flat}`.toLowerCase() + (tag === ':latest' ? '' : tag)
-}
-
-function renamedBuild(build: ComposeBuild, rename: Rename, readFile: ReadFile): ComposeBuild {
+function renamedBuild(build: ComposeBuild, rename: RenameImage, readFile: ReadFile): ComposeBuild {
   // `FROM postgres:16` in the build of `postgres:16` means the public image.
   const own = writtenNames(build).map(shortName)
-  const renameBase: Rename = base => (own.includes(shortName(base)) ? base : rename(base))
+  const renameBase: RenameImage = base => (own.includes(shortName(base)) ? base : rename(base))
   const flags = build.flags.map((value, index) => {
     const flag = build.flags[index - 1]
     if (flag === '--tag') return rename(value)
@@ -133,21 +111,11 @@ function renamedBuild(build: ComposeBuild, rename: Rename, readFile: ReadFile): 
   for (const base of dockerfileImagesOf(build, readFile))
     if (renameBase(base) !== base)
       flags.push('--build-context', `${base}=${IMAGE_CONTEXT}${rename(base)}`)
-  const image = rename(build.image)
-  return { ...build, image, flags, isNamed: build.isNamed && image === build.image }
+  return { ...build, image: rename(build.image), flags }
 }
 
-function renamedSpec(spec: ServiceSpecInit, rename: Rename): ServiceSpecInit {
+function renamedSpec(spec: ServiceSpecInit, rename: RenameImage): ServiceSpecInit {
   const image = rename(spec.task?.container?.image ?? '')
-  const mounts = mountsOf(spec).map(mount =>
-    mount.type === MountType.IMAGE ? { ...mount, source: rename(mount.source ?? '') } : mount,
-  )
-  const steps = spec.task?.container?.preStart?.steps?.map(step =>
-    step.image ? { ...step, image: { name: rename(step.image.name ?? '') } } : step,
-  )
   const labels = { ...spec.annotations?.labels, [IMAGE_LABEL]: image }
-  return {
-    ...withContainer(spec, { image, mounts, ...(steps && { preStart: { steps } }) }),
-    annotations: { ...spec.annotations, labels },
-  }
+  return { ...withImageNames(spec, rename), annotations: { ...spec.annotations, labels } }
 }

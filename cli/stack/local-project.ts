@@ -1,16 +1,19 @@
 // The parts of a deploy that use this machine's files, programs and credentials.
-import type { LocalProject } from '../../services/compose/deploy/local.ts'
+import type { LocalProject, LocalWork } from '../../services/compose/deploy/local.ts'
 import type { LoadedProject } from '../../services/compose/deploy/project.ts'
 import { projectDirectory } from '../../services/compose/reader/path.ts'
+import type { ClassifiedStack } from '../../services/compose/request/locate.ts'
+import { shortName } from '../../services/spec/image.ts'
 import { pinnedImage, withStoredAuth } from '../commands/image.ts'
 import { projectContext } from '../attempt/context.ts'
 import { requireMountedPaths } from '../attempt/missing-paths.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { type BuildFlags, planBuilds, runBuilds } from './builds.ts'
+import { runBuilds } from './builds.ts'
 import { packBundle } from './bundle/pack.ts'
 import { uploadBundle } from './bundle/upload.ts'
-import { buildNameWarnings, withStackImages } from './image-names.ts'
+import { buildNameWarnings } from './image-names.ts'
+import { type BuildFlags, type ImagePlan, planImages } from './image-plan.ts'
 import { compareSeed } from './seed/compare.ts'
 import { directoryWarnings, seedWarnings, withSeeded } from './seed/report.ts'
 import { seedVolumes } from './seed/seed-volumes.ts'
@@ -32,6 +35,45 @@ export function localProject(
   onChanged: (path: string) => void,
 ): LocalProject {
   const directory = projectDirectory(project.options)
+  const planWork = async (located: ClassifiedStack, images: ImagePlan): Promise<LocalWork> => {
+    if (context.attempt)
+      await requireMountedPaths(context, located, context.attempt.files.root, directory)
+    const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
+    for (const { source } of seeds) context.attempt?.files.require(source)
+    const { builds, declaredImages } = images
+    return {
+      images: new Set(
+        builds.flatMap(({ image, declared }) => (flags.push ? [image, declared.image] : image)),
+      ),
+      hasSeeds: seeds.length > 0,
+      build: dryRun =>
+        context.attempt?.builds.run(projectContext(context), api, builds) ??
+        runBuilds(context, api, images, { dryRun, push: flags.push === true }),
+      withCredentials: async spec =>
+        flags.withRegistryAuth ? withStoredAuth(context, spec) : spec,
+      async withDigest(spec) {
+        const name = shortName(spec.task?.container?.image ?? '')
+        // No registry has the stack's name for a build.
+        return (declaredImages[name] ?? name) === name ? pinnedImage(context, spec) : spec
+      },
+      upload: bundle =>
+        uploadBundle(context, api, located.stack.name, bundle, new WaitReporter(context)),
+      async seed(paths, dryRun) {
+        const changed: string[] = []
+        const seeded = await seedVolumes(context, api, seeds, {
+          dryRun,
+          onChanged: path => changed.push(path),
+        })
+        for (const path of changed) onChanged(path)
+        const warnings = [
+          ...seedWarnings(seeds, seeded),
+          ...(context.attempt ? directoryWarnings(located, changed) : []),
+        ]
+        const changedMounts = [...seeded.values()].flatMap(each => each.changedMounts ?? [])
+        return { steps: withSeeded(paths, seeded), warnings, changedMounts }
+      },
+    }
+  }
   return {
     pack: (tree, isWritable) => packBundle(tree, isWritable, context.interrupt),
     nodeId: async () =>
@@ -42,44 +84,10 @@ export function localProject(
       if (seed === undefined) return true
       return (await compareSeed(context, api, seed, mayBeCurrent)) === 'changed'
     },
-    async nameImages(stack) {
-      const { readFileSync } = projectContext(context)
-      printWarnings(context, buildNameWarnings(stack, readFileSync))
-      // A pushed image must have the name of its repository in the registry.
-      return flags.push ? stack : withStackImages(api, stack, readFileSync)
-    },
-    async planWork(located) {
-      if (context.attempt)
-        await requireMountedPaths(context, located, context.attempt.files.root, directory)
-      const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
-      for (const { source } of seeds) context.attempt?.files.require(source)
-      const builds = await planBuilds(projectContext(context), api, located.stack, flags)
-      return {
-        images: new Set(builds.map(({ image }) => image)),
-        hasSeeds: seeds.length > 0,
-        build: dryRun =>
-          context.attempt?.builds.run(projectContext(context), api, builds) ??
-          runBuilds(context, api, builds, { dryRun, push: flags.push === true }),
-        withCredentials: async spec =>
-          flags.withRegistryAuth ? withStoredAuth(context, spec) : spec,
-        withDigest: spec => pinnedImage(context, spec),
-        upload: bundle =>
-          uploadBundle(context, api, located.stack.name, bundle, new WaitReporter(context)),
-        async seed(paths, dryRun) {
-          const changed: string[] = []
-          const seeded = await seedVolumes(context, api, seeds, {
-            dryRun,
-            onChanged: path => changed.push(path),
-          })
-          for (const path of changed) onChanged(path)
-          const warnings = [
-            ...seedWarnings(seeds, seeded),
-            ...(context.attempt ? directoryWarnings(located, changed) : []),
-          ]
-          const changedMounts = [...seeded.values()].flatMap(each => each.changedMounts ?? [])
-          return { steps: withSeeded(paths, seeded), warnings, changedMounts }
-        },
-      }
+    async planImages(stack) {
+      printWarnings(context, buildNameWarnings(stack, projectContext(context).readFileSync))
+      const images = await planImages(projectContext(context), api, stack, flags)
+      return { ...images, planWork: located => planWork(located, images) }
     },
   }
 }

@@ -4,12 +4,12 @@
 import { make } from '../../proto/codec.ts'
 import { type ImageVersion, type Task, v1 } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'
-import { stacksOfImage } from '../../services/docker/images/stack-names.ts'
+import { stackImageName, stacksOfImage } from '../../services/docker/images/stack-names.ts'
 import { isSameVersion, versionOf } from '../../services/docker/images/version.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { matches } from '../../services/model/permissions.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
-import { ownerOf } from '../state/owner.ts'
+import { ownerOf, storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { imageNamesOf } from './link-images.ts'
 import type { Principal } from './principal.ts'
@@ -44,9 +44,14 @@ export function requireImageName(tx: ReadTx, user: Principal, image: string): vo
   }
 
   const name = shortName(image)
-  for (const { stack, hostAccess, label, isCurrent } of workloadsWith(tx, spec =>
-    imageNamesOf(spec).includes(name),
-  )) {
+  // A stack's next deploy replaces a declared name with the stack's own name for that image.
+  const isUser = (spec: Task['spec'], stack: string): boolean =>
+    imageNamesOf(spec).some(
+      each =>
+        each === name ||
+        (stacks.includes(stack.toLowerCase()) && shortName(stackImageName(stack, each)) === name),
+    )
+  for (const { stack, hostAccess, label, isCurrent } of workloadsWith(tx, isUser)) {
     if (!rights.allows('deploy', stack)) {
       const which = mayName(stack) ? `${label} of stack ${stack}` : 'a workload in another stack'
       const use = isCurrent ? 'uses' : 'can roll back to'
@@ -111,7 +116,7 @@ function isReserved(tx: ReadTx, stack: string, own: string, repository: string):
  */
 function workloadsWith(
   tx: ReadTx,
-  isWanted: (spec: Task['spec']) => boolean,
+  isWanted: (spec: Task['spec'], stack: string) => boolean,
 ): readonly (ContainerAccess & { readonly label: string; readonly isCurrent: boolean })[] {
   const taskOf = (spec: Task['spec'], serviceId: string): Task => ({
     ...make(v1.Task, { serviceId }),
@@ -120,7 +125,7 @@ function workloadsWith(
   const services = tx.list('service').flatMap(service =>
     retainedSpecs(service)
       .map(spec => spec.task)
-      .filter(isWanted)
+      .filter(task => isWanted(task, storedOwner(service)))
       .map(task => ({
         ...containerAccessOf(tx, { container: null, task: taskOf(task, service.id) }),
         label: `service ${nameOf(service)}`,
@@ -129,7 +134,7 @@ function workloadsWith(
   )
   const containers = tx
     .list('container')
-    .filter(({ spec }) => isWanted(spec?.task ?? null))
+    .filter(({ spec }) => isWanted(spec?.task ?? null, ''))
     .map(container => ({
       ...containerAccessOf(tx, { container, task: null }),
       label: `container ${nameOf(container)}`,

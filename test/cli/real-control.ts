@@ -139,6 +139,12 @@ export async function realControl(
   }
   const serveBuilder = async (): Promise<Map<string, string>> => {
     const server = createServer(({ url = '' }, response) => {
+      const { pathname, searchParams: query } = new URL(url, 'http://engine')
+      const [, tagged] = /^.*\/images\/(.*)\/tag$/.exec(pathname) ?? []
+      if (tagged) {
+        images.set(`${query.get('repo')}:${query.get('tag')}`, tagged)
+        return void response.writeHead(201).end()
+      }
       const Id = images.get(shortName(/images\/(.*)\/json/.exec(url)?.[1] ?? ''))
       response.writeHead(Id ? 200 : 404).end(JSON.stringify({ Id }))
     })

@@ -72,13 +72,13 @@ t.test('builds missing images automatically and other images on request', async 
   const plan = await skein('deploy', '--dry-run', '--build', '/p/compose.yml')
   t.match(plan, {
     code: 0,
-    stdout: /^Would build p-web from \/p\/web\nWould build r.example\/api:1 from \/p\n/,
+    stdout: /^Would build p-web from \/p\/web\nWould build p_r.example__api:1 from \/p\n/,
   })
   t.same(shown, [])
   t.match(await skein('deploy', '-d', '--build', '/p/compose.yml'), { code: 0 })
   t.same(shown, [
     'docker buildx build --load --tag p-web /p/web',
-    'docker buildx build --load --tag r.example/api:1 /p',
+    'docker buildx build --load --tag p_r.example__api:1 /p',
   ])
   t.match(await skein('deploy', '-d', '--build', '--push', '/p/compose.yml'), {
     code: 125,
@@ -115,7 +115,7 @@ t.test('builds images after the images that they depend on', async t => {
   c: { build: { context: c, additional_contexts: { p-a: "service:d" } } }
   d: { build: { dockerfile_inline: "FROM alias:1" } }
   e: { image: "own:1", build: { dockerfile_inline: "FROM own:1", tags: ["alias:1"] } }`
-  t.same(await deploy(chain), ['own:1', 'p-d', 'p-c', 'p-b', 'p-a'])
+  t.same(await deploy(chain), ['p_own:1', 'p-d', 'p-c', 'p-b', 'p-a'])
   t.match(
     await deploy(chain.replace('p-a: "service:d"', 'x: "service:d"')),
     /compose.yml:3:\d+: services.a.build: builds depend on each other: a -> b -> c -> a/,

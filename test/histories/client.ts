@@ -15,16 +15,19 @@ export interface CommandResult {
   readonly output: string
 }
 
+export type ShowProgram = (name: string, words: readonly string[]) => Promise<void>
+
 interface ClientMachine {
   readonly disk: Disk
   readonly api: Api
   readonly clock: Clock
   readonly interrupt?: AbortSignal
+  readonly showProgram?: ShowProgram | undefined
 }
 
 export async function runCli(
   argv: readonly string[],
-  { disk, api, clock, interrupt }: ClientMachine,
+  { disk, api, clock, interrupt, showProgram }: ClientMachine,
 ): Promise<CommandResult> {
   let output = ''
   const sink = { write: (text: string) => void (output += text), isTty: false, columns: 200 }
@@ -46,7 +49,7 @@ export async function runCli(
     findPath: path => findOn(disk, path),
     writePrivateFile: async () => undefined,
     runProgram: missing,
-    showProgram: missing,
+    showProgram: showProgram ?? missing,
     ask: async () => undefined,
     connect: async () => api,
   })

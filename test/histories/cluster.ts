@@ -10,7 +10,7 @@ import { make } from '../../proto/codec.ts'
 import { type DeployStackResponse, NodeRole, v1 } from '../../proto/index.ts'
 import { SECOND, World } from '../manager/world.ts'
 import { simulatedApi } from './api.ts'
-import { type CommandResult, runCli } from './client.ts'
+import { type CommandResult, type ShowProgram, runCli } from './client.ts'
 import { writeFile } from './corpus.ts'
 import { Disk } from './disk.ts'
 import { type NodeOptions, SimulatedNode } from './node.ts'
@@ -42,6 +42,8 @@ export class SimulatedCluster extends World {
   interrupt: AbortSignal = new AbortController().signal
   /** If set, calls have only the permissions of this credential. Watches are not affected. */
   credentialId = ''
+  /** Simulates the programs on the client. By default, none is installed. */
+  showProgram: ShowProgram | undefined
   readonly #time = new VirtualTime(this.clock)
 
   static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
@@ -84,8 +86,8 @@ export class SimulatedCluster extends World {
 
   /** Runs a command. Files must be given by absolute paths below `root`. */
   async skein(...argv: readonly string[]): Promise<CommandResult> {
-    const { clientDisk: disk, api, interrupt } = this
-    const machine = { disk, api, interrupt, clock: this.#time.clientClock() }
+    const { clientDisk: disk, api, interrupt, showProgram } = this
+    const machine = { disk, api, interrupt, showProgram, clock: this.#time.clientClock() }
     const { exit, output } = await this.#time.during(runCli(argv, machine))
     return { exit, output: output.replaceAll(this.root, '/srv') }
   }

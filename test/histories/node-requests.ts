@@ -22,6 +22,8 @@ export interface AskedNode {
   readonly registryVersion: string
   readonly imageVolumes: ReadonlyMap<string, readonly string[]>
   readonly builtImages: ReadonlySet<string>
+  /** If set, responds to all queries for images and the registry. See builder.ts. */
+  readonly images: ((path: string) => object | undefined) | undefined
   /** The containers that are not tasks. If undefined, the engine fails to list them. */
   readonly outsideContainers: readonly { readonly State: string }[] | undefined
 }
@@ -53,6 +55,7 @@ function engineResponse(node: AskedNode, { pathname, searchParams }: URL): objec
     if (searchParams.has('filters')) return []
     return searchParams.has('all') ? all : all?.filter(({ State }) => State === 'running')
   }
+  if (node.images && /^\/(images|distribution)\//.test(pathname)) return node.images(pathname)
   if (pathname.startsWith('/distribution/')) {
     const digest =
       /sha256:\w{64}/.exec(pathname)?.[0] ?? `sha256:${sha256(pathname + node.registryVersion)}`

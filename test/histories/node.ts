@@ -19,7 +19,7 @@ import { aDescription, FakeAgent } from '../manager/fake-agent.ts'
 import type { World } from '../manager/world.ts'
 import type { Disk } from './disk.ts'
 import { SimulatedCheckpoints } from './node-checkpoints.ts'
-import { answer, sha256 } from './node-requests.ts'
+import { type AskedNode, answer, sha256 } from './node-requests.ts'
 import { SimulatedBackups } from './node-backups.ts'
 
 export interface NodeOptions {
@@ -53,6 +53,7 @@ export class SimulatedNode extends FakeAgent {
   readonly imageVolumes = new Map<string, readonly string[]>()
   /** The images that the engine lists. All others are pulled when a task needs them. */
   readonly builtImages = new Set<string>()
+  images: AskedNode['images']
   readonly #options: NodeOptions
 
   constructor(world: World, id: string, disk: Disk, options: NodeOptions) {

@@ -63,6 +63,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   access: '10.80.41',
   accounts: '10.80.141',
   builds: '10.80.57',
+  'stack-builds': '10.80.183',
   'git-builds': '10.80.249',
   'git-images': '10.80.228',
   laptop: '10.80.187',

@@ -1,7 +1,8 @@
-// Keeps an update from returning to an image that the service has already moved away from. After a
-// rollback, the tag still refers to the image that was rolled back.
+// Keeps an update from changing a service's image by surprise. After a rollback, the tag still
+// refers to the image that was rolled back, and any stack's build can take a declared name.
 import type { Revision, Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { stackImageName, stacksOfImage } from '../../../services/docker/images/stack-names.ts'
 import {
   isKnownVersion,
   referenceOf,
@@ -9,23 +10,29 @@ import {
   otherImagePin,
 } from '../../../services/docker/images/version.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { shortName } from '../../../services/spec/image.ts'
 import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { type ImagePin, imageOf, isPinned } from '../../nodes/engines/image-id.ts'
+import { ownerOf, storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /** The image that a service's unchanged image name now refers to. */
 interface TaggedImage {
   readonly pin: ImagePin
+  /** All names of the image on the node where it last received this one. */
+  readonly tags: readonly string[]
   readonly taggedAtMs: number
   /** Whether the user specified the image name in this request. */
   readonly isNamed: boolean
+  /** Whether the request asks for a newer image at all. */
+  readonly isWanted: boolean
 }
 
 /** Returns the reason why the service keeps its current image, or undefined if it may change. */
 export function objectionTo(
   tx: ReadTx,
   service: Service,
-  { pin, taggedAtMs, isNamed }: TaggedImage,
+  { pin, tags, taggedAtMs, isNamed, isWanted }: TaggedImage,
 ): string | undefined {
   const { spec, previousSpec, workingSpec } = service
   const current = versionOf(spec?.task?.container)
@@ -39,16 +46,50 @@ export function objectionTo(
   const isNodeMissing = nodesWithEngine(tx).length < tx.list('node').length
   // The times come from two hosts' clocks, so they are compared only if something may be unseen.
   const isIncomplete = isNodeMissing || revisions.length < (revisions.at(-1)?.number ?? 0)
-  if (!isNamed)
-    return hasRun || (isBuild && isIncomplete && taggedAtMs < pinnedAtMs(tx, service))
-      ? `the current image is kept, because ${name} refers to a version that was rolled back or is older; to use that version, run: skein service update --image ${name} ${nameOf(service)}`
-      : undefined
+  const kept = (reason: string): string =>
+    `the current image is kept, because ${reason}; to use that version, run: skein service update --image ${name} ${nameOf(service)}`
+  if (!isNamed) {
+    if (hasRun || (isBuild && isIncomplete && taggedAtMs < pinnedAtMs(tx, service)))
+      return kept(`${name} refers to a version that was rolled back or is older`)
+    if (pin.digest === '' && isForeignBuild(tx, service, pin, tags))
+      return kept(`${name} now refers to the build of another stack`)
+    // Without a pin, the comparison above cannot show that the image is the same.
+    const isRecorded = service.images.some(
+      ({ reference, version }) => reference === name && version && isPinned(version, pin),
+    )
+    if (isWanted || (!isKnownVersion(current) && isRecorded)) return undefined
+    return kept(`the update does not ask for the latest version of ${name}`)
+  }
   // If the node that built the current image is gone, the tag may remain only on an older build.
   const first = revisions.find(each => hasSameImage(each, service))
   const isOlder = isBuild && current.digest === '' && taggedAtMs < (first?.atMs ?? 0)
   return isOlder && (hasRun || isNodeMissing)
     ? `the current image is kept, because the available nodes have only an older build of ${name}; to use that build, tag it again`
     : undefined
+}
+
+/**
+ * Whether the service's stack may build the image itself, and this build is another stack's. Only
+ * the file shows what a stack builds, and a file that builds anything is not stored.
+ */
+function isForeignBuild(
+  tx: ReadTx,
+  service: Service,
+  pin: ImagePin,
+  tags: readonly string[],
+): boolean {
+  const stack = storedOwner(service)
+  if (tx.byName('source', stack).every(({ content }) => content?.text)) return false
+  const name = imageOf(service.spec)
+  const builders = tags.flatMap(tag =>
+    stacksOfImage(tag).filter(each => shortName(stackImageName(each, name)) === tag),
+  )
+  if (builders.length > 0) return !builders.includes(stack.toLowerCase())
+  return [...tx.list('service'), ...tx.list('revision')].some(
+    each =>
+      isPinned(versionOf(each.spec?.task?.container), pin) &&
+      ownerOf(tx, 'serviceId' in each ? 'revision' : 'service', each) !== stack,
+  )
 }
 
 /** Returns the time at which the service's image last changed. */

@@ -71,9 +71,17 @@ const REGISTRY_LIMIT_MS = 7_000
 /**
  * Where to look for a newer version of an existing service's image. `builds` checks images built on
  * nodes. `nodes` also checks images pulled since the current revision. `registry` also checks the
- * registry.
+ * registry. `none` keeps the image, and only warns of a newer one on the nodes.
  */
-export type ImageScope = 'builds' | 'nodes' | 'registry'
+export type ImageScope = 'none' | 'builds' | 'nodes' | 'registry'
+
+/** What a deploy's client reports about the file's `build:` sections, by short name. */
+export interface DeployBuilds {
+  /** The IDs of the images that were built for the request. */
+  readonly ids: ReadonlyMap<string, string>
+  /** See DeployStackRequest.declared_images. */
+  readonly declaredNames: ReadonlyMap<string, string>
+}
 
 export interface ImageResolution {
   readonly images: ResolvedImages
@@ -96,14 +104,13 @@ export const UNRESOLVED: ImageResolution = {
  * Resolves the image names in the given specs. Errors from nodes or registries never cause this
  * function to fail.
  * @param isNamed whether the user specified the images, as opposed to changing something else
- * @param built the IDs of the images that were built for this request, by short name
  */
 export async function resolveImages(
   deps: ControlDeps,
   specs: readonly ServiceSpec[],
   scope: ImageScope,
   isNamed = true,
-  built: ReadonlyMap<string, string> = new Map(),
+  deployBuilds: DeployBuilds = { ids: new Map(), declaredNames: new Map() },
 ): Promise<ImageResolution> {
   const { openStream, store } = deps
   // A node reports a storage driver only if its engine stores images.
@@ -111,7 +118,7 @@ export async function resolveImages(
     .view(tx => tx.list('node'))
     .some(({ description }) => description?.engine?.storageDriver)
   if (!openStream || !hasEngines) return UNRESOLVED
-  const resolver = new ImageResolver({ ...deps, openStream }, scope, isNamed, built)
+  const resolver = new ImageResolver({ ...deps, openStream }, scope, isNamed, deployBuilds)
   const images = await Promise.all(
     specs.map(async spec => [specName(spec), await resolver.resolve(spec)] as const),
   )
@@ -128,16 +135,20 @@ export async function resolveImages(
   return { images: new Map(images), warnings, missing, retain }
 }
 
-/** @throws StatusError FailedPrecondition if an image that was built for the request is missing */
+/**
+ * A task would fetch a missing image by its name, which another stack's build can have.
+ * @throws StatusError FailedPrecondition if the image of a `build:` section is missing
+ */
 export function requireBuiltImages(
   { missing }: ImageResolution,
-  built: ReadonlyMap<string, string>,
+  { ids, declaredNames }: DeployBuilds,
+  isDryRun: boolean,
 ): void {
   for (const [name, reason] of missing)
-    if (built.has(shortName(name)))
+    if (ids.has(shortName(name)) || (!isDryRun && declaredNames.has(shortName(name))))
       throw new StatusError(
         'FailedPrecondition',
-        `image ${name} is not available: ${reason}; deploy again with --build`,
+        `image ${name} is not available${reason && `: ${reason}`}; deploy again with --build`,
       )
 }
 
@@ -151,6 +162,7 @@ class ImageResolver {
   readonly #scope: ImageScope
   readonly #isNamed: boolean
   readonly #built: ReadonlyMap<string, string>
+  readonly #declaredNames: ReadonlyMap<string, string>
   readonly #deadlineMs: number
   readonly #onNodes = new Map<string, Promise<readonly FoundImage[]>>()
   readonly #inRegistry = new Map<string, Promise<RegistryResult>>()
@@ -159,9 +171,10 @@ class ImageResolver {
     deps: ControlDeps & AgentStreamDeps,
     scope: ImageScope,
     isNamed: boolean,
-    built: ReadonlyMap<string, string>,
+    { ids, declaredNames }: DeployBuilds,
   ) {
-    this.#built = built
+    this.#built = ids
+    this.#declaredNames = declaredNames
     this.#isNamed = isNamed
     this.#deps = deps
     this.#scope = scope
@@ -201,6 +214,7 @@ class ImageResolver {
       volumeTargets,
       ...(pinned && { pinnedVolumeTargets: volumeTargetsOf(pinned) }),
       mounted,
+      ...(this.#declaredNames.size > 0 && { declaredNames: this.#declaredNames }),
     }
   }
 
@@ -244,7 +258,7 @@ class ImageResolver {
     const pin = await this.#pin(spec, undefined)
     if (!pin || (current && isPinned(current, pin))) return undefined
     if (isBuilt) return pin
-    if (!service || !hasPin) return pin.digest === '' ? pin : undefined
+    if (!service || !hasPin) return pin.digest === '' || this.#isPulled(name) ? pin : undefined
     // Without the builder, the name may remain only on an older build.
     const sinceMs = store.view(tx => mountedAtMs(tx, service, name))
     return pin.id === local?.pin.id && local.namedAtMs < sinceMs ? undefined : pin
@@ -267,6 +281,7 @@ class ImageResolver {
     const hostOf = (id: string): ImagePlatform =>
       store.view(tx => nodePlatform(tx.get('node', id)?.description))
     let local = nodeImageOf(name, found, hostOf, current)
+    if (this.#isPulled(name) && local?.origin !== 'registry') local = undefined
     if (isBuilt && !local) {
       this.missing.set(name, 'it was replaced after its build, or the builder is not responding')
       return undefined
@@ -298,7 +313,8 @@ class ImageResolver {
     const sinceMs =
       service && scope !== 'builds' ? store.view(tx => pinnedAtMs(tx, service)) : Infinity
     const { digest, platforms } = tag
-    if (local && service && current)
+    const isRenamed = this.#declaredNames.get(shortName(name)) === shortName(imageOf(service?.spec))
+    if (local && service && (current || isRenamed))
       local = await distinguished(this.#deps, service, local, id => this.#askNodes(id))
     const pin = chooseImage({
       local,
@@ -320,11 +336,25 @@ class ImageResolver {
         `could not find image ${name}, so scheduled runs may fail${tag.error && `: ${tag.error}`}`,
       )
     if (!pin || !service || !current || isBuilt) return pin
-    const candidate = { pin, taggedAtMs: local?.namedAtMs ?? 0, isNamed: this.#isNamed }
+    const candidate = {
+      pin,
+      tags:
+        (found.find(({ nodeId }) => nodeId === builder?.nodeId)?.json as InspectedImage | undefined)
+          ?.RepoTags ?? [],
+      taggedAtMs: local?.namedAtMs ?? 0,
+      isNamed: this.#isNamed,
+      isWanted: scope !== 'none',
+    }
     const objection = store.view(tx => objectionTo(tx, service, candidate))
     if (objection === undefined) return pin
     this.warnings.set(specName(spec), objection)
     return undefined
+  }
+
+  /** Whether the stack pulls an image that it could build. A build on a node is then not its own. */
+  #isPulled(image: string): boolean {
+    const name = shortName(image)
+    return this.#declaredNames.get(name) === name && !this.#built.has(name)
   }
 
   /** A digest identifies the image, so the registry is queried only for unknown platforms. */

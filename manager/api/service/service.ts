@@ -237,9 +237,11 @@ async function imagesFor(
       return undefined
     const resolved = resolveReferences(tx, withHiddenValues(requested, before))
     const kept = withPinOf(before, keepCredentials(withChosenOrders(resolved, before), service))
-    if (equal(before, kept)) return 'builds'
+    // `docker service update --image` with the current name sends nothing but an unchanged spec.
+    if (equal(before, kept)) return request.dockerRequest ? 'builds' : undefined
     if (!replacesTasks(before, kept)) return undefined
-    return kept.task?.container?.pull?.policy === 'always' ? 'registry' : 'nodes'
+    if (kept.task?.container?.pull?.policy === 'always') return 'registry'
+    return isForced ? 'nodes' : 'none'
   })
   const isNamed = request.refreshImage === true && !request.checkRegistry
   return scope ? resolveImages(deps, [requested], scope, isNamed) : UNRESOLVED

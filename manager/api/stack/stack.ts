@@ -85,10 +85,13 @@ export async function deployStack(
   const force = link ? link.forcedCommit === link.attempt?.commit : request.force === true
   // A commit changes only what it says: not even an image that another stack has pulled.
   const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
-  const built = new Map(Object.entries(request.builtImages))
-  const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages, built)
+  const builds = {
+    ids: new Map(Object.entries(request.builtImages)),
+    declaredNames: new Map(Object.entries(request.declaredImages)),
+  }
+  const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages, builds)
   if (link) requireImages(deps, link, resolution)
-  requireBuiltImages(resolution, built)
+  requireBuiltImages(resolution, builds, request.dryRun)
   // If a relative path moves, a rollback returns to its earlier directory only if that has files.
   const earlier = deps.store.view(tx => earlierPaths(tx, declared.name, []))
   await discoverMountedData(deps, specs, null, request.locations.length > 0 ? earlier : [])

@@ -42,6 +42,8 @@ export interface ResolvedImage {
    * revision.
    */
   readonly isRestored?: boolean
+  /** See DeployStackRequest.declared_images. */
+  readonly declaredNames?: ReadonlyMap<string, string>
   /** Exact versions of earlier builds that this image could be mistaken for. */
   readonly twins?: readonly RecordedImage[]
   /** New versions of mounted images, by name. */

@@ -30,6 +30,7 @@ import {
   withImageId,
   withRunningImages,
 } from '../../nodes/engines/image-id.ts'
+import { withUpdatedImages } from '../../nodes/engines/declared-names.ts'
 import { transition } from '../rollout/machine.ts'
 import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
@@ -139,7 +140,7 @@ export function admitServiceUpdate(
   }
   checkFeatures(tx, submitted)
   checkRestrictions(tx, submitted, before)
-  const spec = withImageId(
+  const spec = withUpdatedImages(
     keepCredentials(withChosenOrders(resolveReferences(tx, submitted), before), service),
     service,
     images,

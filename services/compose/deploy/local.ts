@@ -6,9 +6,18 @@ import type { ClassifiedStack, DeployClient } from '../request/locate.ts'
 import type { Stack } from '../stack.ts'
 
 export interface LocalProject extends Pick<DeployClient, 'isOutdated' | 'nodeId' | 'pack'> {
-  /** Gives the built images the names that they have in the cluster. */
-  nameImages(stack: Stack): Promise<Stack>
-  /** Decides what to build and copy, without doing it. */
+  /** Decides what to build, and gives the images the names that they have in the cluster. */
+  planImages(stack: Stack): Promise<LocalImages>
+}
+
+export interface NamedStack {
+  readonly stack: Stack
+  /** See DeployStackRequest.declared_images. */
+  readonly declaredImages: Readonly<Record<string, string>>
+}
+
+export interface LocalImages extends NamedStack {
+  /** Decides what to copy, without doing it. */
   planWork(located: ClassifiedStack): Promise<LocalWork>
 }
 

@@ -62,8 +62,8 @@ export async function planDeploy(
     locatePaths: queries.locatePaths,
     services: async () => objects.services,
   }
-  const named = (await local?.nameImages(read)) ?? read
-  const located = await locate(named, client).catch((error: unknown) => {
+  const images = await local?.planImages(read)
+  const located = await locate(images?.stack ?? read, client).catch((error: unknown) => {
     throw withSourcePositions(error, read.places)
   })
   const { stack, locations, bundles, dataReasons, convertedSources } = located
@@ -76,6 +76,7 @@ export async function planDeploy(
     ...options,
     dryRun: false,
     keepImages,
+    declaredImages: images?.declaredImages ?? {},
     locations,
     convertedSources,
     source,
@@ -84,7 +85,7 @@ export async function planDeploy(
     ...(await ignoredDestinations(queries, stack)),
     ...(await pathWarnings(located, local)),
   ]
-  const work = await local?.planWork(located)
+  const work = await images?.planWork(located)
   return {
     request,
     resolveImage,

@@ -23,6 +23,7 @@ export interface RequestOptions extends FatalMarks {
   readonly locations?: readonly PathLocation[]
   readonly convertedSources?: readonly string[]
   readonly keepImages?: boolean
+  readonly declaredImages?: Readonly<Record<string, string>>
   readonly avoidEarlierImages?: boolean
   readonly renewAnonymousVolumes?: boolean
   readonly ignoreMigrationErrors?: boolean

@@ -29,7 +29,7 @@ for (const kind of ['classic', 'containerd'])
     }
     const limited = { ...deps, nodeId: () => 'm1', permits: (right: string) => right !== 'images' }
     const resolveLimited = async (id: string): Promise<string | undefined> => {
-      const built = new Map([[IMAGE, id]])
+      const built = { ids: new Map([[IMAGE, id]]), declaredNames: new Map() }
       const { images } = await resolveImages(
         limited as unknown as ControlDeps,
         [spec],

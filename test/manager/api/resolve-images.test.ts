@@ -19,6 +19,8 @@ import { aNode, aSpec, bench, caller } from './fixture.ts'
  */
 type Has = Readonly<Record<string, readonly [id: string, at: number, pulled?: true]>>
 
+const forced = (forceUpdate: number) => ({ task: { container: { image: 'nginx:1' }, forceUpdate } })
+
 async function start(has: Has) {
   let found = has
   let asked = 0
@@ -61,23 +63,22 @@ async function start(has: Has) {
   }
 }
 
-t.test(
-  'the newest image applies when tasks are replaced anyway, or nothing else changes',
-  async t => {
-    const { first, asked, build, update } = await start({ m1: ['old', 1], n1: ['new', 2] })
-    t.equal(first, 'new')
-    build({ m1: ['newer', 3], n1: ['new', 2] })
-    const replicated = { replicas: 5 }
-    t.equal(asked(), 2)
-    t.equal(await update({ replicated }), 'new', 'scaling keeps the image')
-    t.equal(asked(), 2, 'scaling queries no node')
-    t.equal(await update({ replicated }), 'newer', 'repeating the request picks up the newer image')
-    build({ m1: ['newer', 3], n1: ['newest', 4] })
-    const task = { container: { image: 'nginx:1' }, forceUpdate: 1 }
-    t.equal(await update({ replicated, task }), 'newest')
-    t.equal(await update('rollback'), 'newer')
-  },
-)
+t.test('only a forced update takes the newest image', async t => {
+  const { first, asked, build, update } = await start({ m1: ['old', 1], n1: ['new', 2] })
+  t.equal(first, 'new')
+  build({ m1: ['newer', 3], n1: ['new', 2] })
+  const replicated = { replicas: 5 }
+  t.equal(asked(), 2)
+  t.equal(await update({ replicated }), 'new', 'scaling keeps the image')
+  t.equal(asked(), 2, 'scaling queries no node')
+  t.equal(await update({ replicated }), 'new', 'so does repeating the request')
+  const container = { image: 'nginx:1', env: ['A=1'] }
+  t.equal(await update({ replicated, task: { container } }), 'new', 'and replacing the tasks')
+  build({ m1: ['newer', 3], n1: ['newest', 4] })
+  const task = { container: { image: 'nginx:1' }, forceUpdate: 1 }
+  t.equal(await update({ replicated, task }), 'newest')
+  t.equal(await update('rollback'), 'new')
+})
 
 t.test('the newest image is pinned, whether it was pulled or built', async t => {
   t.equal((await start({ m1: ['pulled', 3, true], n1: ['built', 2] })).first, 'pulled')
@@ -85,7 +86,7 @@ t.test('the newest image is pinned, whether it was pulled or built', async t => 
   t.equal((await start({})).first, '')
   const { build, update } = await start({ m1: ['built', 1] })
   build({ m1: ['built', 1, true] })
-  t.equal(await update({}), 'built', 'pushing the image does not change its ID')
+  t.equal(await update(forced(1)), 'built', 'pushing the image does not change its ID')
 })
 
 t.test(
@@ -94,8 +95,8 @@ t.test(
     const { first, build, update } = await start({ m1: ['config/1', 1] })
     t.equal(first, 'config')
     build({ m1: ['config/1', 1], n1: ['manifest/1', 2] })
-    t.equal(await update({}), 'config')
+    t.equal(await update(forced(1)), 'config')
     build({ m1: ['config/1', 1], n1: ['manifest/2', 3] })
-    t.equal(await update({}), 'manifest')
+    t.equal(await update(forced(2)), 'manifest')
   },
 )
