@@ -169,19 +169,26 @@ export interface PastRevision {
   /** Whether the revision is retained for as long as the service or stack exists. */
   readonly isPinned: boolean
   /** Differences from the previous revision, with one entry per field or stack object. */
-  readonly changes: readonly string[]
+  readonly changes: ChangeTexts
   /** The changes that would result from rolling back from the latest revision to this one. */
-  readonly back: readonly string[]
+  readonly back: ChangeTexts
   /**
    * Set on the revision that a service rolls back to by default. These are the changes of that
    * rollback, which may keep the current replica count.
    */
-  readonly backByDefault?: readonly string[]
+  readonly backByDefault?: ChangeTexts
   /**
    * Set on the newest revision while its rollout holds it back, unless the service has nothing to
    * return to. `number` is the revision that a rollback restores, or 0 if it is no longer retained.
    */
-  readonly backFromRollout?: { readonly number: number; readonly changes: readonly string[] }
+  readonly backFromRollout?: { readonly number: number; readonly changes: ChangeTexts }
+}
+
+/** Changed fields, one per line. */
+export interface ChangeTexts {
+  readonly masked: readonly string[]
+  /** With the values that the user may read. */
+  readonly revealed: readonly string[]
 }
 
 /**

@@ -56,7 +56,7 @@ export async function runBefore(
     await volumes.exec(choose(allowed, volume, backup).id, backup.before, abandoned.signal)
   }
   try {
-    await withTimeout(clock, BEFORE_MS, `"${backup.before}"`, abortable(run(), signal, cancelled))
+    await withTimeout(clock, BEFORE_MS, 'the --before command', abortable(run(), signal, cancelled))
   } finally {
     abandoned.abort()
   }
@@ -69,7 +69,7 @@ export async function runBefore(
 function choose(
   users: readonly VolumeUser[],
   volume: string,
-  { before, beforeService }: VolumeBackup,
+  { beforeService }: VolumeBackup,
 ): VolumeUser {
   const wanted = beforeService.toLowerCase()
   const [chosen] = users
@@ -80,6 +80,6 @@ function choose(
   const container = wanted === '' ? 'container' : `container of ${beforeService}`
   throw new StatusError(
     'FailedPrecondition',
-    `cannot run "${before}": no ${container} is running with volume ${volume}`,
+    `cannot run the --before command: no ${container} is running with volume ${volume}`,
   )
 }

@@ -154,7 +154,7 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
       const last = output.trim().split('\n').at(-1)?.trim() ?? ''
       throw new StatusError(
         'FailedPrecondition',
-        `"${command}" exited with code ${ExitCode}: ${last}`,
+        `the --before command exited with code ${ExitCode}: ${last}`,
       )
     },
 

@@ -166,11 +166,10 @@ export async function requireLocalVolume(
       'FailedPrecondition',
       `volume ${name} uses the ${driver} driver, which manages its own storage; only the "local" driver is supported`,
     )
-  const device = options['device'] ?? options['type']
-  if (device !== undefined)
+  if ('device' in options || 'type' in options)
     throw new StatusError(
       'FailedPrecondition',
-      `volume ${name} is a mount of ${device}; only volumes stored in the Docker Engine's data directory can be moved, restored or seeded`,
+      `volume ${name} is a mount of a device, share or directory; only volumes stored in the Docker Engine's data directory can be moved, restored or seeded`,
     )
   return volume
 }

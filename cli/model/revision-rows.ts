@@ -24,12 +24,13 @@ export function revisionRows(
   revisions: readonly Revision[],
   nodes: readonly Node[],
   nowMs: number,
+  revealsValues = false,
 ): readonly RevisionRow[] {
   const hosts = new Map(nodes.map(node => [node.id, nodeName(node)]))
   return revisions
     .map((revision, at): RevisionRow => {
       const { author, atMs } = revision
-      const changes = changesBetween(revisions[at - 1], revision)
+      const changes = changesBetween(revisions[at - 1], revision, revealsValues)
       return { revision, changes, author: writerName(author, hosts), age: ago(atMs, nowMs) }
     })
     .toReversed()

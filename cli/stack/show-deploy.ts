@@ -27,6 +27,7 @@ import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
 import { isWatchOpen } from '../../services/model/working-revision.ts'
 import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
 import { printDataLeftBehind, printPlanWarnings } from './warnings.ts'
+import { shownStep } from '../../services/format/masking.ts'
 
 const IS_UP = 'is up'
 
@@ -65,7 +66,8 @@ export function printPlan(
   response: DeployStackResponse,
   flags: ApplyFlags,
 ): void {
-  const { steps, checkpoint } = response
+  const { checkpoint } = response
+  const steps = response.steps.map(step => shownStep(step, response, flags.showValues))
   printPlanWarnings(context, response, flags)
   if (flags.format !== undefined) {
     const report = {
@@ -79,7 +81,7 @@ export function printPlan(
   context.stdout.write(
     linesText([
       flags.dryRun === true ? `Plan for ${name}` : name,
-      ...stepLines(steps, flags, checkpoint),
+      ...stepLines(steps, checkpoint),
       ...checkpointLines(checkpoint).map((line, at) => (at === 0 ? line : `  ${line}`)),
     ]),
   )

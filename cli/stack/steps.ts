@@ -15,7 +15,6 @@ import {
   stepSummary,
 } from '../../services/format/plan.ts'
 import { fieldReport } from '../output/report.ts'
-import { shownChanges, type ValueFlags } from '../output/values.ts'
 
 const SIGN: Readonly<Record<StackChange, string>> = {
   [StackChange.KEEP]: '=',
@@ -41,7 +40,6 @@ const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'grou
  */
 export function stepLines(
   steps: readonly StackStep[],
-  flags: ValueFlags = {},
   checkpoint?: CheckpointPlan | null,
 ): readonly string[] {
   const restoresData = checkpoint?.action === v1.CheckpointPlan.Action.RESTORE
@@ -55,7 +53,7 @@ export function stepLines(
       ),
       ...(step.blocked ? [`             ! cannot start: ${step.blocked}`] : []),
       ...step.marks.map(mark => `             ! ${markText(mark)}`),
-      ...shownChanges(step.details, flags).map(detail => `               ${detail}`),
+      ...step.details.map(detail => `               ${detail}`),
     ]
   })
 }

@@ -8,6 +8,8 @@ import {
   type VolumeUsers,
   type WatchMessage,
 } from '../../proto/index.ts'
+import { hidden } from '../../services/fields/field.ts'
+import { EVENT } from '../../services/fields/rollout.ts'
 import { DESCRIPTORS, KINDS } from '../../services/kinds/descriptors.ts'
 import { hide, redact } from '../../services/kinds/redact.ts'
 import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
@@ -108,6 +110,7 @@ function filterMessage(
     return user.rights.allows('secrets', owner) ? redact(kind, object) : hide(kind, object)
   }
   if (DESCRIPTIONS[name]?.(tx, user, message as never) === false) return undefined
+  if (name === 'Event') return hidden(EVENT, message as Event)
   const result: Record<string, unknown> = { ...message }
   for (const [field, typeName] of Object.entries(nested)) {
     const [value, type] = [result[field], infoOf(v1[typeName as 'Task'])]

@@ -31,7 +31,7 @@ export const healthcheck: ContainerFieldType<Healthcheck> = {
     const [kind, ...rest] = check.test
     if (kind === undefined) return
     if (kind !== 'NONE' && kind !== 'CMD' && kind !== 'CMD-SHELL')
-      fail(`${path}.test`, `must start with CMD, CMD-SHELL or NONE, got "${kind}"`)
+      fail(`${path}.test`, 'must start with CMD, CMD-SHELL or NONE')
     if (kind === 'NONE' && rest.length > 0) fail(`${path}.test`, 'NONE does not accept a command')
     if (kind === 'CMD' && rest.length === 0) fail(`${path}.test`, 'CMD requires a command')
     // The engine accepts additional arguments after CMD-SHELL, but the shell ignores them.

@@ -1,5 +1,6 @@
 import { StatusError } from '../../runtime/errors.ts'
 import { isObject, tryParseJson } from '../../runtime/json.ts'
+import { HIDDEN } from '../fields/field.ts'
 
 /**
  * The `filters` parameter of a list request. An object matches if, for every key, at least one of
@@ -47,6 +48,12 @@ export class DockerFilters {
       const [name = '', ...rest] = wanted.split('=')
       if (!Object.hasOwn(labels, name)) return false
       const value = rest.join('=')
+      // A mismatch would make `prune --filter label!=…` remove what it should keep.
+      if (value !== '' && labels[name] === HIDDEN)
+        throw new StatusError(
+          'PermissionDenied',
+          `permission denied: filtering by the value of label ${name} requires the "secrets" permission; filter by the label's name alone`,
+        )
       return value === '' || labels[name] === value
     })
   }

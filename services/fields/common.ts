@@ -1,7 +1,7 @@
 // Field declarations shared by Skein's specs and Docker API requests.
 import { stacksOfLabels } from '../model/compose-project.ts'
-import { type FieldPolicy, HIDDEN, host, list, storedValue } from './field.ts'
-import { LABEL_HASHES } from './label-hashes.ts'
+import { type FieldPolicy, host, list } from './field.ts'
+import { DRIVER_OPTIONS, LABEL_VALUES } from './hidden-values.ts'
 
 type Strings = Readonly<Record<string, string>>
 
@@ -19,33 +19,9 @@ const DEFAULT_CAPABILITIES: ReadonlySet<string> = new Set(
 export const LOCAL_LOG_DRIVERS: readonly string[] = ['', 'json-file', 'local', 'none', 'journald']
 
 export const LABELS: FieldPolicy<Strings> = {
-  ...LABEL_HASHES,
+  ...LABEL_VALUES,
   references: labels => stacksOfLabels(labels).map(name => ({ kind: 'stack', name })),
 }
-
-export const variableName = (variable: string): string => variable.split('=', 1)[0] ?? ''
-
-export const ENVIRONMENT: FieldPolicy<readonly string[]> = list<string>(
-  {
-    hide: variable => (variable.includes('=') ? `${variableName(variable)}=${HIDDEN}` : variable),
-    restore(variable, stored) {
-      const name = variableName(variable)
-      return variable === `${name}=${HIDDEN}` ? storedValue(stored, `variable ${name}`) : variable
-    },
-  },
-  variableName,
-)
-
-/**
- * Driver options. Their values often contain passwords and are hidden, but their names are public.
- */
-export const DRIVER_OPTIONS = {
-  hide: (options: Strings): Strings => withValues(options, () => HIDDEN),
-  restore: (options: Strings, stored: Strings | undefined): Strings =>
-    withValues(options, (value, name) =>
-      value === HIDDEN ? storedValue(stored?.[name], `option ${name}`) : value,
-    ),
-} satisfies FieldPolicy<Strings>
 
 /** Declares a setting that grants host access unless it has one of the `harmless` values. */
 export function hostUnless(what: string, harmless: readonly string[] = ['']): FieldPolicy<string> {
@@ -74,12 +50,3 @@ export const SECURITY_OPTIONS = list(
     option => !/^no-new-privileges(?:[:=]true)?$/.test(option) && `security option ${option}`,
   ),
 )
-
-export function withValues(
-  options: Strings,
-  change: (value: string, name: string) => string,
-): Strings {
-  const entries = Object.entries(options)
-  if (entries.length === 0) return options
-  return Object.fromEntries(entries.map(([name, value]) => [name, change(value, name)]))
-}

@@ -3,7 +3,6 @@ import type * as P from '../../proto/index.ts'
 import { MountType } from '../../proto/index.ts'
 import {
   CAPABILITIES,
-  ENVIRONMENT,
   hostUnless,
   IPC_MODE,
   LABELS,
@@ -12,11 +11,22 @@ import {
   VOLUME_DRIVER,
   VOLUME_OPTIONS,
 } from './common.ts'
-import { each, type FieldPolicy, host, list, message, PLAIN_MAP, plain, secret } from './field.ts'
+import {
+  each,
+  type FieldPolicy,
+  host,
+  list,
+  message,
+  PLAIN_MAP,
+  plain,
+  secret,
+  sequence,
+} from './field.ts'
+import { COMMAND, DRIVER_OPTIONS, ENVIRONMENT, HEALTH_TEST } from './hidden-values.ts'
 import { isTimeZoneMount, timeZoneHostAccess } from '../model/time-zone.ts'
 import { serviceOfMode } from '../model/joined.ts'
 
-const MOUNT_FIELDS = message<P.Mount>({
+export const MOUNT_FIELDS = message<P.Mount>({
   ...plain('type source target readOnly consistency imageSubpath imageId imageContent imageDigest'),
   ...plain('bindPropagation bindCreateSource bindMustExist bindNonRecursive'),
   ...plain('bindReadOnlyNonRecursive bindReadOnlyForceRecursive'),
@@ -64,7 +74,8 @@ const CONFIG = message<P.ConfigReference>({
 })
 
 const HOOK = message<P.Hook>({
-  ...plain('command user dir'),
+  command: COMMAND,
+  ...plain('user dir'),
   privileged: host(isSet => isSet && 'a privileged hook'),
   env: ENVIRONMENT,
 })
@@ -76,7 +87,8 @@ const STEP_IMAGE = message<P.StepImage>({
 })
 /** Apart from these fields, a step has no more access than the service's tasks. */
 const STEP = message<P.PreStartStep>({
-  ...plain('command user dir timeoutMs force'),
+  command: COMMAND,
+  ...plain('user dir timeoutMs force'),
   image: STEP_IMAGE,
   privileged: host(isSet => isSet && 'a privileged pre_start step'),
   env: ENVIRONMENT,
@@ -85,13 +97,14 @@ const STEP = message<P.PreStartStep>({
 const DEVICE_REQUEST = message<P.DeviceRequest>({
   driver: host(driver => `devices of driver ${driver || '(default)'}`),
   ...plain('count deviceIds capabilities'),
-  options: PLAIN_MAP,
+  options: DRIVER_OPTIONS,
 })
 
 export const CONTAINER_SPEC = message<P.ContainerSpec>({
   ...plain('image imageId imageContent imageDigest imagePlatforms imageEmulated'),
   ...plain('platform isolation'),
-  ...plain('command args hostname domainname dir user groups init tty openStdin readOnly'),
+  ...each('command args', COMMAND),
+  ...plain('hostname domainname dir user groups init tty openStdin readOnly'),
   ...plain('stopSignal stopGraceMs hosts capDrop pidsLimit shmSizeBytes umask'),
   labels: LABELS,
   env: ENVIRONMENT,
@@ -99,16 +112,20 @@ export const CONTAINER_SPEC = message<P.ContainerSpec>({
   sysctls: PLAIN_MAP,
   dns: message<P.DnsConfig>(plain('nameservers search options')),
   ulimits: list(message<P.Ulimit>(plain('name soft hard'))),
-  healthcheck: message<P.Healthcheck>(
-    plain('test intervalMs timeoutMs startPeriodMs startIntervalMs retries'),
-  ),
+  healthcheck: message<P.Healthcheck>({
+    test: HEALTH_TEST,
+    ...plain('intervalMs timeoutMs startPeriodMs startIntervalMs retries'),
+  }),
   pull: message<P.PullOptions>({ registryAuth: secret(''), ...plain('policy') }),
   secrets: list(SECRET),
   configs: list(CONFIG),
   privileged: host(isSet => isSet && 'privileged mode'),
   mounts: list(MOUNT, ({ target }) => target),
-  ...each('postStart preStop', list(HOOK)),
-  preStart: message<P.PreStart>({ steps: list(STEP), serviceImage: STEP_IMAGE }),
+  ...each('postStart preStop', sequence(HOOK, 'hooks')),
+  preStart: message<P.PreStart>({
+    steps: sequence(STEP, 'pre_start steps'),
+    serviceImage: STEP_IMAGE,
+  }),
   capAdd: CAPABILITIES,
   devices: list(
     message<P.Device>({

@@ -2,11 +2,13 @@
 // @see moby api/swagger.yaml: ContainerConfig, HostConfig, Resources, Mount, EndpointSettings
 import type Dockerode from 'dockerode'
 import * as common from './common.ts'
+import * as values from './hidden-values.ts'
 import { asObject } from '../../runtime/json.ts'
 import {
   type DockerFieldDeclarations,
   type DockerField,
   each,
+  hidden,
   host,
   hostIf,
   like,
@@ -29,7 +31,9 @@ export const LABELS: DockerField = {
       .map(key => `reserved label ${key}`),
 }
 
-export const ENV: DockerField = like(common.ENVIRONMENT, strings)
+export const ENV: DockerField = like(values.ENVIRONMENT, strings)
+export const COMMAND: DockerField = like(values.COMMAND, strings)
+const DRIVER_OPTIONS: DockerField = like(values.DRIVER_OPTIONS, stringMap)
 export const VOLUME_DRIVER: DockerField = like(common.VOLUME_DRIVER, text)
 export const VOLUME_OPTIONS: DockerField = like(common.VOLUME_OPTIONS, stringMap)
 
@@ -74,15 +78,10 @@ const MOUNT = struct({
   ClusterOptions: host('a cluster volume'),
 } satisfies DockerFieldDeclarations<Dockerode.MountSettings>)
 
-const LOG_CONFIG: DockerField = {
-  ...struct({ Type: hostIf(name => !isLocalLog(name) && `log driver ${name}`), Config: plain }),
-  // The options of remote drivers are hidden because they contain access tokens.
-  hide: value => {
-    const config = asObject(value)
-    if (isLocalLog(text(config['Type'] ?? '')) || !config['Config']) return value
-    return { ...config, Config: common.DRIVER_OPTIONS.hide(stringMap(config['Config'])) }
-  },
-}
+const LOG_CONFIG: DockerField = struct({
+  Type: hostIf(name => !isLocalLog(name) && `log driver ${name}`),
+  Config: DRIVER_OPTIONS,
+})
 
 const blockDevices = host('block device limits')
 
@@ -105,7 +104,10 @@ const UPDATABLE = {
   CpusetCpus: plain,
   CpusetMems: plain,
   DeviceCgroupRules: host('device rules'),
-  DeviceRequests: host('device requests'),
+  DeviceRequests: {
+    ...host('device requests'),
+    hide: (requests: unknown) => hidden(each(struct({ Options: DRIVER_OPTIONS })), requests),
+  },
   Devices: host('devices'),
   DiskQuota: plain,
   IOMaximumBandwidth: plain,
@@ -184,7 +186,7 @@ export const HOST_CONFIG: DockerField = struct({
 
 export const ENDPOINT: DockerField = struct({
   Aliases: plain,
-  DriverOpts: plain,
+  DriverOpts: DRIVER_OPTIONS,
   GwPriority: plain,
   IPAMConfig: struct({ IPv4Address: plain, IPv6Address: plain, LinkLocalIPs: plain }),
   Links: plain,
@@ -216,13 +218,13 @@ const CONFIG = {
   AttachStderr: plain,
   AttachStdin: plain,
   AttachStdout: plain,
-  Cmd: plain,
+  Cmd: COMMAND,
   Domainname: plain,
-  Entrypoint: plain,
+  Entrypoint: COMMAND,
   Env: ENV,
   ExposedPorts: plain,
   Healthcheck: struct({
-    Test: plain,
+    Test: like(values.HEALTH_TEST, strings),
     Interval: plain,
     Timeout: plain,
     Retries: plain,

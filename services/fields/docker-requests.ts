@@ -2,6 +2,7 @@
 // version 1.51. Users cannot call a route that is not declared here.
 import type Dockerode from 'dockerode'
 import {
+  COMMAND,
   CONTAINER_CONFIG,
   CONTAINER_CREATE,
   CONTAINER_UPDATE,
@@ -16,6 +17,8 @@ import {
   LABELS,
 } from './docker-container.ts'
 import { HIDDEN } from './field.ts'
+import { SHELL_COMMAND } from './hidden-values.ts'
+import { withoutProgram } from '../model/task-error.ts'
 import {
   type DockerFieldDeclarations,
   type DockerField,
@@ -23,6 +26,7 @@ import {
   text,
   host,
   hostIf,
+  like,
   plain,
   struct,
 } from './docker-field.ts'
@@ -74,14 +78,33 @@ const DISCONNECT: DockerRequest = { query: {}, body: struct({ Container: plain, 
 
 export const VOLUME: DockerField = struct({ Options: VOLUME_OPTIONS, Labels: LABELS })
 const LABELLED_ROWS: DockerField = each(struct({ Labels: LABELS }))
+const COMMAND_LINE: DockerField = like(SHELL_COMMAND, text)
+const RUNTIME_ERROR: DockerField = like({ hide: withoutProgram }, text)
+const NETWORK_SETTINGS: DockerField = struct({ Networks: each(ENDPOINT) })
+const CONTAINER_ROWS: DockerField = each(
+  struct({ Labels: LABELS, Command: COMMAND_LINE, NetworkSettings: NETWORK_SETTINGS }),
+)
+
+export const CONTAINER_INSPECT: DockerField = struct({
+  Path: COMMAND_LINE,
+  Args: COMMAND,
+  State: struct({
+    Error: RUNTIME_ERROR,
+    Health: struct({ Log: each(struct({ Output: RUNTIME_ERROR })) }),
+  }),
+  Config: CONTAINER_CONFIG,
+  HostConfig: HOST_CONFIG,
+  NetworkSettings: NETWORK_SETTINGS,
+})
 
 /**
- * A build step in an image's history. `ENV`, `ARG` and `RUN |2 A=1 B=2 …` steps contain variable
- * values.
+ * A build step in an image's history. `ENV`, `ARG`, `LABEL` and `RUN |2 A=1 B=2 …` steps contain
+ * variable values.
  */
 const BUILD_STEP: DockerField = {
   ...plain,
-  hide: step => text(step).replace(/((?:\b(?:ENV|ARG)|\|\d+) +[^\s=]+[= ]).*/s, `$1${HIDDEN}`),
+  hide: step =>
+    text(step).replace(/((?:\b(?:ENV|ARG|LABEL)|\|\d+) +[^\s=]+[= ]).*/s, `$1${HIDDEN}`),
 }
 
 /**
@@ -103,7 +126,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
   'GET /system/df': {
     query: { type: list },
     response: struct({
-      Containers: LABELLED_ROWS,
+      Containers: CONTAINER_ROWS,
       Images: LABELLED_ROWS,
       Volumes: each(VOLUME),
       BuildCache: each(struct({ Description: { ...plain, hide: () => HIDDEN } })),
@@ -142,13 +165,13 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
       before: plain,
       trunc_cmd: flag,
     },
-    response: LABELLED_ROWS,
+    response: CONTAINER_ROWS,
   },
   'POST /containers/create': { query: { name: plain, platform: plain }, body: CONTAINER_CREATE },
   'POST /containers/prune': FILTERED,
   'GET /containers/{id+}/json': {
     query: { size: flag },
-    response: struct({ Config: CONTAINER_CONFIG, HostConfig: HOST_CONFIG }),
+    response: CONTAINER_INSPECT,
   },
   'GET /containers/{id+}/changes': NOTHING,
   'GET /containers/{id+}/stats': { query: { stream: flag, 'one-shot': flag } },
@@ -198,7 +221,12 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
   },
   'GET /containers/{id+}/export': NOTHING,
   'POST /_skein/containers/{id+}/port-forward': { query: { port: plain } },
-  'GET /exec/{id}/json': { query: {}, response: struct({ ProcessConfig: EXEC_CREATE }) },
+  'GET /exec/{id}/json': {
+    query: {},
+    response: struct({
+      ProcessConfig: struct({ Env: ENV, entrypoint: COMMAND_LINE, arguments: COMMAND }),
+    }),
+  },
   'POST /exec/{id}/start': { query: {}, body: EXEC_START },
   'POST /exec/{id}/resize': RESIZE,
   'POST /commit': {

@@ -167,6 +167,25 @@ export function list<T>(
   }
 }
 
+/**
+ * Declares a repeated field whose items have no name. If one is added or removed, positions no
+ * longer match, so a placeholder would get the value of another item.
+ */
+export function sequence<T>(item: FieldPolicy<T>, noun: string): FieldPolicy<readonly T[]> {
+  const field = list(item)
+  return {
+    ...field,
+    restore(items, stored) {
+      const restored = field.restore?.(items, stored) ?? items
+      if (restored === items || items.length === stored?.length) return restored
+      throw new StatusError(
+        'InvalidArgument',
+        `${noun} cannot be added or removed while others contain the placeholder ${HIDDEN}; set their real values`,
+      )
+    },
+  }
+}
+
 /** Applies a declaration's `redact` function, if it has one. */
 export function redacted<T>(field: FieldPolicy<T>, value: T): T {
   return field.redact ? field.redact(value) : value

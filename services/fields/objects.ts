@@ -18,6 +18,7 @@ import {
   ANNOTATIONS,
   CONFIG_SPEC,
   LOG_DRIVER,
+  NETWORK_ATTACHMENT,
   NETWORK_SPEC,
   NO_BYTES,
   SECRET_SPEC,
@@ -26,13 +27,17 @@ import {
   TASK_SPEC,
   VOLUME_SPEC,
 } from './specs.ts'
-import { LABEL_HASHES } from './label-hashes.ts'
+import { MOUNT_FIELDS } from './container.ts'
+import { DRIVER_OPTIONS, LABEL_VALUES, SHELL_COMMAND } from './hidden-values.ts'
+import { ROLLOUT, SERVICE_OUTCOME, ROLLOUT_TEXT, UPDATE_STATUS } from './rollout.ts'
 import { ROUTE } from './routes.ts'
 
 /** A repository URL may contain a user name and password. */
 export const REPOSITORY: FieldPolicy<string> = {
   hide: address => address.replace(/\/\/[^/]*@/, `//${HIDDEN}@`),
 }
+
+const BACKUP_COMMAND: FieldPolicy<string> = { hide: SHELL_COMMAND.hide }
 
 const RETENTION = message<P.BackupRetention>(
   plain('last withinMs hourly daily weekly monthly yearly'),
@@ -43,7 +48,8 @@ const REQUESTED_BACKUP = message<P.RequestedBackup>({
   extra: message<P.ExtraBackup>({
     repository: REPOSITORY,
     retention: RETENTION,
-    ...plain('secret keep autoPause pause stop before beforeService confined withContent'),
+    before: BACKUP_COMMAND,
+    ...plain('secret keep autoPause pause stop beforeService confined withContent'),
   }),
 })
 
@@ -54,7 +60,8 @@ const BACKUP = message<P.VolumeBackup>({
   ...status('cancelled readBytes manual stackSet repositoryName'),
   ...plain('copies'),
   ...status('holders copiesError copyingSinceMs holderFailures damage'),
-  ...plain('everyMs keep autoPause pause stop before secret confined'),
+  before: BACKUP_COMMAND,
+  ...plain('everyMs keep autoPause pause stop secret confined'),
   ...status('runId askedAtMs succeededAtMs scheduledAtMs stoppedSinceMs'),
   ...status('error snapshot totalBytes addedBytes late'),
   ...status('knownRepositories'),
@@ -134,15 +141,23 @@ export const NODE = message<P.Node>({
 
 const ONE_OFF_SOURCE = message<P.OneOffSource>({
   ...status('serviceId serviceName'),
-  serviceLabels: LABEL_HASHES,
+  serviceLabels: LABEL_VALUES,
 })
 
 export const SERVICE = message<P.Service>({
-  ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
-  ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
-  ...status('stopped scaling watch rollbackVersion retiring retirement predecessors identities'),
+  ...status('id meta owner previousSpecVersion endpoint jobStatus blockedBy'),
+  ...status('message runs images keptVolumes contentProblem referenceOwners confinedJoin'),
+  ...status('stopped scaling watch rollbackVersion retiring retirement identities'),
   ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases movingPorts yieldedVersion'),
   ...status('reservedStackNames dockerRequest filesChangedAtMs autoRestore'),
+  rollout: ROLLOUT,
+  updateStatus: UPDATE_STATUS,
+  predecessors: list(
+    message<P.Predecessor>({
+      ...status('serviceId aliases namesUntilMs slots lastVersion unaffectedVersion'),
+      mounts: list(MOUNT_FIELDS),
+    }),
+  ),
   movingRoutes: list(
     message<P.MovingRoute>({
       ...status('successorId handedOver lastVersion splitFromId'),
@@ -164,13 +179,19 @@ export const TASK = message<P.Task>({
   ...status('wait groupWait routeHold ignoresFailure spared priority stackCreatedAtMs displaced'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
-  ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
+  ...status('containerWorkloadId startAfterMs crashCount leaving move awaitsMove'),
   ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage portWait claim'),
   eviction: message<P.Eviction>({ forTaskId: secret('') }),
   spec: TASK_SPEC,
+  localNetworks: list(
+    message<P.LocalNetwork>({
+      ...status('networkId name driver configFrom internal aliases'),
+      driverOptions: DRIVER_OPTIONS,
+    }),
+  ),
   volumes: list(VOLUME_SPEC),
   oneOffSource: ONE_OFF_SOURCE,
-  serviceLabels: LABEL_HASHES,
+  serviceLabels: LABEL_VALUES,
   engine: secret<P.EngineContainer>(null as never),
 })
 
@@ -208,9 +229,14 @@ export const VOLUME = message<P.Volume>({
 })
 
 export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
-  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners edit outdatedFile'),
+  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners outdatedFile'),
   ...status('stoppedForMove'),
   spec: STANDALONE_CONTAINER_SPEC,
+  edit: message<P.ContainerEdit>({
+    ...status('holder steps name trialName restartsAlways needsStart newId outcome error'),
+    ...status('credentialId servedPorts'),
+    networks: list(NETWORK_ATTACHMENT),
+  }),
 })
 
 const CHECKPOINT = message<P.Checkpoint>({
@@ -243,7 +269,8 @@ export const STACK_SOURCE = message<P.StackSource>({
 
 export const REVISION = message<P.Revision>({
   ...status('announced'),
-  ...status('id meta serviceId stackId number specVersion atMs author message pinned result'),
+  ...status('id meta serviceId stackId number specVersion atMs author message pinned'),
+  result: ROLLOUT_TEXT,
   ...status('sourceId commit checkpointId restoredCheckpointId'),
   spec: SERVICE_SPEC,
   stack: message<P.StackContent>({
@@ -261,7 +288,8 @@ export const REVISION = message<P.Revision>({
     ),
   }),
   outcome: message<P.DeployOutcome>({
-    ...status('state services atomic restoredRevision obstacle obstacleDetail'),
+    services: list(SERVICE_OUTCOME),
+    ...status('state atomic restoredRevision obstacle obstacleDetail'),
     ...status('awaitedMigration rollback overtaken unchanged'),
     credentialId: secret(''),
   }),

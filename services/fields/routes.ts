@@ -3,21 +3,8 @@
 import type * as P from '../../proto/index.ts'
 import { routeId } from '../routes/identity.ts'
 import { parseMiddlewareReference } from '../routes/labels/shared.ts'
-import { each, type FieldPolicy, HIDDEN, list, message, plain, storedValue } from './field.ts'
-import { withValues } from './common.ts'
-
-type HeaderValues = Readonly<Record<string, string>>
-
-/** Header values may be credentials. An empty value, which removes the header, is public. */
-const HEADERS: FieldPolicy<HeaderValues> = {
-  hide: headers => withValues(headers, value => value && HIDDEN),
-  restore: (headers, stored = {}) =>
-    withValues(headers, (value, name) =>
-      value === HIDDEN
-        ? storedValue(Object.hasOwn(stored, name) ? stored[name] : undefined, `header ${name}`)
-        : value,
-    ),
-}
+import { each, HIDDEN, list, message, plain, storedValue } from './field.ts'
+import { HEADER_VALUES } from './hidden-values.ts'
 
 const userName = (entry: string): string => entry.split(':', 1)[0] ?? ''
 
@@ -43,7 +30,7 @@ export const ROUTE = message<P.WebRoute>({
       return stack === undefined ? [] : [{ kind: 'stack', name: stack }]
     },
   }),
-  ...each('requestHeaders responseHeaders', HEADERS),
+  ...each('requestHeaders responseHeaders', HEADER_VALUES),
   certificate: list(
     message<P.RouteSecret>({
       secretId: { references: id => [{ kind: 'secret', id }] },

@@ -1,13 +1,6 @@
 // Declares how each field of a spec affects authorization.
 import type * as P from '../../proto/index.ts'
-import {
-  DRIVER_OPTIONS,
-  hostUnless,
-  LABELS,
-  LOCAL_LOG_DRIVERS,
-  VOLUME_DRIVER,
-  VOLUME_OPTIONS,
-} from './common.ts'
+import { hostUnless, LABELS, LOCAL_LOG_DRIVERS, VOLUME_DRIVER, VOLUME_OPTIONS } from './common.ts'
 import { CONTAINER_SPEC } from './container.ts'
 import { ENGINE_CONFIG } from './docker-create.ts'
 import {
@@ -21,29 +14,30 @@ import {
   plain,
   secret,
 } from './field.ts'
+import { COMMAND, DRIVER_OPTIONS, NETWORK_OPTIONS } from './hidden-values.ts'
 import { ROUTES } from './routes.ts'
 
 export const NO_BYTES: Uint8Array = new Uint8Array()
 
-export const ANNOTATIONS = message<P.Annotations>({ ...plain('name'), labels: LABELS })
+/** No Compose file declares the cluster's own objects, and constraints refer to node labels. */
+export const ANNOTATIONS = message<P.Annotations>({ ...plain('name'), labels: PLAIN_MAP })
+const OWNED_ANNOTATIONS = message<P.Annotations>({ ...plain('name'), labels: LABELS })
 
 const RESOURCES = message<P.Resources>({
   ...plain('nanoCpus memoryBytes'),
   generic: list(message<P.GenericResource>(plain('kind count names'))),
 })
 
-const LOG_DRIVER_FIELDS = message<P.LogDriver>({
+export const LOG_DRIVER = message<P.LogDriver>({
   name: hostUnless('log driver', LOCAL_LOG_DRIVERS),
   options: DRIVER_OPTIONS,
 })
-/** Only remote log drivers have credentials in their options. */
-export const LOG_DRIVER: FieldPolicy<P.LogDriver> = {
-  ...LOG_DRIVER_FIELDS,
-  hide: driver =>
-    LOCAL_LOG_DRIVERS.includes(driver.name)
-      ? driver
-      : { ...driver, options: DRIVER_OPTIONS.hide(driver.options) },
-}
+
+export const NETWORK_ATTACHMENT = message<P.NetworkAttachmentSpec>({
+  target: { references: id => [{ kind: 'network', id }] },
+  ...plain('aliases addresses ipv6Addresses mac links gatewayPriority'),
+  driverOptions: DRIVER_OPTIONS,
+})
 
 export const TASK_SPEC = message<P.TaskSpec>({
   container: CONTAINER_SPEC,
@@ -59,13 +53,7 @@ export const TASK_SPEC = message<P.TaskSpec>({
     preferences: list(message<P.PlacementPreference>(plain('spread'))),
     platforms: list(message<P.Platform>(plain('architecture os'))),
   }),
-  networks: list(
-    message<P.NetworkAttachmentSpec>({
-      target: { references: id => [{ kind: 'network', id }] },
-      ...plain('aliases addresses ipv6Addresses mac links gatewayPriority'),
-      driverOptions: PLAIN_MAP,
-    }),
-  ),
+  networks: list(NETWORK_ATTACHMENT, ({ target }) => target),
   logDriver: LOG_DRIVER,
   forceUpdate: operational(),
 })
@@ -88,14 +76,14 @@ const ROLLOUT = message<P.RolloutConfig>({
   // A hook runs its command with the same access as the service's tasks.
   ...each(
     'before after',
-    message<P.RolloutHook>({ ...plain('command timeoutMs force'), limits: RESOURCES }),
+    message<P.RolloutHook>({ command: COMMAND, ...plain('timeoutMs force'), limits: RESOURCES }),
   ),
   canary: operational(message<P.Canary>(plain('tasks bakeMs manual'))),
 })
 
 const SERVICE_FIELDS = message<P.ServiceSpec>({
   // Templates can copy labels into environment variables and mount sources.
-  annotations: ANNOTATIONS,
+  annotations: OWNED_ANNOTATIONS,
   task: TASK_SPEC,
   endpoint: message<P.EndpointSpec>({ ...plain('mode'), ports: PORTS }),
   rollout: ROLLOUT,
@@ -134,7 +122,7 @@ export const SERVICE_SPEC: FieldPolicy<P.ServiceSpec> = {
 
 /** Only the name, the ports, the node and the networks of an existing container can change. */
 export const STANDALONE_CONTAINER_SPEC = message<P.StandaloneContainerSpec>({
-  annotations: operational(ANNOTATIONS),
+  annotations: operational(OWNED_ANNOTATIONS),
   task: { ...TASK_SPEC, behavior: ({ container, logDriver }) => ({ container, logDriver }) },
   engineConfig: ENGINE_CONFIG,
   asked: { hide: body => ENGINE_CONFIG.hide?.(body) ?? body },
@@ -151,7 +139,7 @@ export const STANDALONE_CONTAINER_SPEC = message<P.StandaloneContainerSpec>({
 })
 
 export const NETWORK_SPEC = message<P.NetworkSpec>({
-  annotations: operational(ANNOTATIONS),
+  annotations: operational(OWNED_ANNOTATIONS),
   // Networks that use the engine's native drivers attach to the host's interfaces.
   driver: hostUnless('network driver', ['', 'overlay']),
   configFrom: hostUnless('network configuration'),
@@ -162,25 +150,25 @@ export const NETWORK_SPEC = message<P.NetworkSpec>({
       list(message<P.IpamConfig>({ ...plain('subnet gateway range'), reserved: PLAIN_MAP })),
     ),
   ),
-  driverOptions: PLAIN_MAP,
+  driverOptions: NETWORK_OPTIONS,
 })
 
 export const VOLUME_SPEC = message<P.VolumeSpec>({
-  annotations: ANNOTATIONS,
+  annotations: OWNED_ANNOTATIONS,
   driver: VOLUME_DRIVER,
   options: VOLUME_OPTIONS,
 })
 
-const DRIVER = message<P.Driver>({ ...plain('name'), options: PLAIN_MAP })
+const DRIVER = message<P.Driver>({ ...plain('name'), options: DRIVER_OPTIONS })
 
 export const SECRET_SPEC = message<P.SecretSpec>({
-  annotations: ANNOTATIONS,
+  annotations: OWNED_ANNOTATIONS,
   data: secret(NO_BYTES),
   ...each('driver templating', DRIVER),
 })
 
 export const CONFIG_SPEC = message<P.ConfigSpec>({
-  annotations: ANNOTATIONS,
+  annotations: OWNED_ANNOTATIONS,
   data: { hide: () => NO_BYTES },
   templating: DRIVER,
 })

@@ -1,4 +1,7 @@
-// Masks the values of environment variables, so that they are not on screen by accident.
+// Masks values that the user may read, so that they are not on screen or in a CI log by accident.
+// The fields are those that the managers hide from other users (services/fields/hidden-values.ts).
+import type { DeployStackResponse, StackStep } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import { HIDDEN } from '../fields/field.ts'
 
 export const MASK = '••••••••'
@@ -8,29 +11,24 @@ export function maskEntry(entry: string): string {
   return entry.replace(/=(.*)/s, (all, value) => (value === HIDDEN ? all : `=${MASK}`))
 }
 
-/** A change whose path ends in an entry of an environment. Stack changes start with the service. */
-const ENTRY_CHANGE = /^((?:service \S+: )?(?:\S+\.)?env(?:\[.*?]|\.\S+?): )(.*)$/s
-/** An environment in JSON, either as a field of a larger object or as the whole changed value. */
-const JSON_LIST = /("env":|\benv: [+-] )(\[(?:"(?:[^"\\]|\\.)*",?)*])/g
-
-/** Masks the environment values in a line produced by `describeChange`. */
-export function maskChange(line: string): string {
-  const [, path, change] = ENTRY_CHANGE.exec(line) ?? []
-  if (path === undefined || change === undefined)
-    return line.replace(
-      JSON_LIST,
-      (_, key: string, list: string) =>
-        key + list.replace(/=(?:[^"\\]|\\.)*"/g, value => `${maskEntry(value.slice(0, -1))}"`),
-    )
-  const sides = change.split(' → ')
-  // If a value itself contains an arrow, the start of the second entry is unknown.
-  if (/^[+-] /.test(change) || sides.length !== 2) return path + maskEntry(change)
-  return path + sides.map(maskEntry).join(' → ')
+/** Formats a command for display. An entrypoint and its arguments are hidden together. */
+export function commandText(words: readonly string[]): string {
+  return words.includes(HIDDEN) ? HIDDEN : words.map(shellQuote).join(' ')
 }
 
-/** Formats the output of `docker inspect` as JSON, with the values in each `Env` list masked. */
-export function maskedInspect(inspected: unknown): string {
-  const mask = (key: string, value: unknown): unknown =>
-    key === 'Env' && Array.isArray(value) ? value.map(entry => maskEntry(String(entry))) : value
-  return JSON.stringify(inspected, mask, 2)
+/** Returns what to print for a step of the plan. */
+export function shownStep(
+  step: StackStep,
+  { hidesValues }: Pick<DeployStackResponse, 'hidesValues'>,
+  revealsValues = false,
+): StackStep {
+  if (revealsValues) return { ...step, ...step.revealed }
+  const mayHaveValues = step.kind === 'service' || step.kind === 'network'
+  if (hidesValues || !mayHaveValues || step.details.length === 0) return step
+  const [before, after] = [JSON.stringify(HIDDEN), JSON.stringify('(changed)')]
+  return {
+    ...step,
+    details: ['details are hidden because they may contain values, until the leader is upgraded'],
+    fields: step.fields.map(({ path }) => ({ path, before, after })),
+  }
 }

@@ -28,3 +28,13 @@ export function releasedChange({ message }: Event): { from: string; to: string }
 export function isOlderDaemonLock(text: string): boolean {
   return /^\d+ skein daemon\n$/.test(text)
 }
+
+/** Removes the command that earlier releases quoted in the stored result of a hook. */
+export function withoutHookCommand(text: string): string {
+  return text
+    .replace(
+      /("(?:before|after)" hook|pre_start step \d+) \(.*\)(?= failed| did not finish)/s,
+      '$1',
+    )
+    .replace(/\b(before|after|pre_start step \d+): .+?(?= done in \d)/gs, '$1')
+}

@@ -1,5 +1,5 @@
 // Formats rollout reasons as messages. The messages are never parsed; decisions are based on the
-// reason codes.
+// reason codes. They reach events and alerts, so they never quote a hook's command.
 import {
   DependencyObstacle,
   RolloutCode,
@@ -37,7 +37,7 @@ export function reasonText(reason: RolloutReason | null): string {
   if (reason === null) return ''
   if (reason.canary) return `canary: ${reasonDetail(reason)}`
   if (reason.code !== RolloutCode.HOOK_SUCCEEDED) return reasonDetail(reason)
-  return `${reason.step ? hookTitle(reason) : hookKind(reason)}: ${reason.command.join(' ')} ${reasonDetail(reason)}`
+  return `${reason.step ? hookTitle(reason) : `${hookKind(reason)} hook`} ${reasonDetail(reason)}`
 }
 
 /** The short message for a reason, for lists that already show the phase and its command. */
@@ -57,9 +57,9 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.HOOK_RUNNING]: r => `running ${hookTitle(r)} as ${r.name}${cause(r.detail)}`,
   [RolloutCode.HOOK_SUCCEEDED]: r => `done in ${time(r)}`,
   [RolloutCode.HOOK_FAILED]: r =>
-    `${hook(r)} failed: ${r.exitCode ? `exited with code ${r.exitCode}` : r.detail || 'it was stopped'}`,
+    `${hookTitle(r)} failed: ${r.exitCode ? `exited with code ${r.exitCode}` : r.detail || 'it was stopped'}`,
   [RolloutCode.HOOK_TIMED_OUT]: r =>
-    `${hook(r)} did not finish within ${time(r)}${cause(r.detail)}`,
+    `${hookTitle(r)} did not finish within ${time(r)}${cause(r.detail)}`,
   [RolloutCode.CANARY_STARTING]: r => `${tasks(r)}, ${r.count} not running${cause(r.detail)}`,
   [RolloutCode.CANARY_BAKING]: r => `${tasks(r)}, monitoring for ${time(r)}`,
   [RolloutCode.CANARY_AWAITING_PROMOTION]: r =>
@@ -92,8 +92,6 @@ const cause = (error: string): string => error && `: ${error}`
 const time = (r: RolloutReason): string => formatDuration(r.durationMs)
 const hookTitle = (r: RolloutReason): string =>
   r.step ? `pre_start step ${r.step}` : `the "${hookKind(r)}" hook`
-const hook = (r: RolloutReason): string =>
-  r.step && r.command.length === 0 ? hookTitle(r) : `${hookTitle(r)} (${r.command.join(' ')})`
 const unmet = (r: RolloutReason): string => r.unmet.map(unmetText).join(', ')
 const dueTo = (r: RolloutReason): string =>
   r.taskId === ''

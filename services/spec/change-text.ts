@@ -1,7 +1,7 @@
 // Writes the changes of a spec for a plan, in which no value appears as JSON.
 import { isObject } from '../../runtime/json.ts'
 import { isEmpty } from '../docker/json.ts'
-import { variableName } from '../fields/common.ts'
+import { variableName } from '../fields/hidden-values.ts'
 import { humanSize } from '../format/size.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { describeChange, type SpecChange } from './diff.ts'
@@ -26,7 +26,6 @@ export function changeLines(change: SpecChange, networkName: NetworkNames): read
   return [...own, ...variables].map(describeChange)
 }
 
-/** Variables get lines of their own, because maskChange() recognizes them by their path. */
 function variablesIn(path: string, value: unknown): readonly (readonly [string, string])[] {
   if (Array.isArray(value) && path.endsWith('.env'))
     return value.map((entry: string) => [`${path}[${variableName(entry)}]`, entry])

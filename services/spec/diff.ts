@@ -1,5 +1,5 @@
 import type { ServiceSpec, TaskSpec } from '../../proto/index.ts'
-import { variableName } from '../fields/common.ts'
+import { variableName } from '../fields/hidden-values.ts'
 import { HIDDEN, hidden, redacted } from '../fields/field.ts'
 import { SERVICE_SPEC } from '../fields/specs.ts'
 import { withoutLiveFiles } from '../model/live-files.ts'
@@ -25,16 +25,16 @@ export interface SpecChange {
 
 /**
  * Compares two specs field by field, in field order. Changed credentials are reported without their
- * values. If `hidesValues` is set, hidden fields are also reported without their values.
+ * values. Unless `revealsValues` is set, so are the fields that require the "secrets" permission.
  * @param variables how environments are compared. Paths in the JSON output have positions.
  */
 export function diffSpecs(
   before: ServiceSpec,
   after: ServiceSpec,
-  hidesValues = false,
+  revealsValues = false,
   variables: 'by-name' | 'by-position' = 'by-position',
 ): readonly SpecChange[] {
-  const shown = hidesValues ? hidden : redacted
+  const shown = revealsValues ? redacted : hidden
   const [from, to] = [withPlainBinds(before), withPlainBinds(after)]
   const [had, has] = [from, to].map(spec => withKeyedRoutes(shown(SERVICE_SPEC, spec)))
   const specs: Pair = [withKeyedRoutes(from), withKeyedRoutes(to)]
@@ -85,11 +85,12 @@ function changesAt(
   if (
     !isContainer(before) ||
     !isContainer(after) ||
-    Array.isArray(before) !== Array.isArray(after)
+    Array.isArray(before) !== Array.isArray(after) ||
+    shown.some(isHiddenCommand)
   ) {
     const [had, has] = shown.map(value => withEnumNames(path, value))
     return equal(had, has)
-      ? [{ path, before: had || HIDDEN, after: '(changed)' }]
+      ? [{ path, before: (!isHiddenCommand(had) && had) || HIDDEN, after: '(changed)' }]
       : [{ path, before: had, after: has }]
   }
   if (byName && path.endsWith('.env') && Array.isArray(before))
@@ -114,6 +115,8 @@ function variableChanges(path: string, values: Pair, shown: Pair): readonly Spec
   // Another order also replaces the tasks.
   return changes.length > 0 ? changes : [{ path, before: '(same values)', after: '(reordered)' }]
 }
+
+const isHiddenCommand = (value: unknown): boolean => Array.isArray(value) && value.includes(HIDDEN)
 
 function isContainer(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null

@@ -4,7 +4,7 @@ import { type SpecChange, describeChange, diffSpecs } from './diff.ts'
 import { summarizeSpecs } from './summary.ts'
 
 type Named = { readonly annotations: ServiceSpec['annotations'] }
-type Diff = typeof diffSpecs
+type Diff = (before: ServiceSpec, after: ServiceSpec) => readonly SpecChange[]
 
 /** An object that differs between two revisions. */
 export interface RevisionChange {
@@ -22,9 +22,10 @@ export interface RevisionChange {
 export function changesBetween(
   before: Revision | undefined,
   after: Revision,
-  diff: Diff = summarizeSpecs,
+  revealsValues = false,
+  diff: typeof summarizeSpecs = summarizeSpecs,
 ): readonly string[] {
-  const ofObjects = revisionChanges(before, after, diff).flatMap(
+  const ofObjects = revisionChanges(before, after, revealsValues, diff).flatMap(
     ({ kind, name, action, fields }) => {
       if (kind === 'unused-secrets-or-configs') return 'secrets or configs that no service uses'
       if (action !== 'update') return `${action === 'create' ? '+' : '-'} ${kind} ${name}`
@@ -44,8 +45,10 @@ export function changesBetween(
 export function revisionChanges(
   before: Revision | undefined,
   after: Revision,
-  diff: Diff = diffSpecs,
+  revealsValues = false,
+  compare: typeof summarizeSpecs = diffSpecs,
 ): readonly RevisionChange[] {
+  const diff: Diff = (had, has) => compare(had, has, revealsValues)
   if (before?.stack && after.stack) return stackChanges(before.stack, after.stack, diff)
   if (!before?.spec || !after.spec) return []
   return serviceUpdate(specName(after.spec), diff(before.spec, after.spec))

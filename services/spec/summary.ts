@@ -17,9 +17,9 @@ const HASH_LENGTH = 12
 export function summarizeSpecs(
   before: ServiceSpec,
   after: ServiceSpec,
-  hidesValues = false,
+  revealsValues = false,
 ): readonly SpecChange[] {
-  const all = withProjectFiles(diffSpecs(before, after, hidesValues, 'by-name'), [before, after])
+  const all = withProjectFiles(diffSpecs(before, after, revealsValues, 'by-name'), [before, after])
   const paths = new Set(all.map(({ path }) => path))
   const changes = all
     .filter(({ path }) => !path.endsWith('.image.version.content'))

@@ -100,10 +100,11 @@ t.test('plans and histories compare variables by name, and mask them unless aske
     'service diff shop_web',
   ]) {
     const masked = await output(line)
-    t.match(masked, /env\[C]: C=•+ → C=•+/, line)
+    t.match(masked, 'env[C]: C=(hidden) → (changed)', line)
     t.notMatch(masked, /hush|B=/, line)
     t.match(await output(`${line} --show-values`), /env\[C]: C=hush\d → C=hush\d/, line)
-    t.match(await output(`${line} --format json`), 'C=hush2', line)
+    t.notMatch(await output(`${line} --format json`), 'hush', line)
+    t.match(await output(`${line} --format json --show-values`), 'C=hush2', line)
   }
   t.match(await output('stack diff shop --format json'), '"task.container.env[2]"')
 })

@@ -183,6 +183,19 @@ t.test('records a plan, a deploy, an update and a rollback', async t => {
   await admin.control.updateService({ id: service?.id.slice(0, 8) ?? '', rollback: true })
   t.match(await latest(), { name: 'crm_web' })
   t.match(await latestFields(), /"web:2" → "web:1"/)
+  await admin.control
+    .createOneOff({ id: 'crm_web', command: ['ls', '/'], detach: true })
+    .catch(() => undefined)
+  t.same((await latest())?.command, ['ls', '/'])
+  await admin.control.updateService({
+    id: 'crm_web',
+    spec: {
+      annotations: service?.spec?.annotations ?? null,
+      task: { container: { image: 'web:1', args: ['s3cret'], labels: { a: 's3cret' } } },
+    },
+  })
+  t.match(await latestFields(), 'args: + "(hidden)"')
+  t.notMatch(await latestFields(), 's3cret')
 })
 
 t.test('records Docker API requests', async t => {

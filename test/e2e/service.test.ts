@@ -389,13 +389,13 @@ t.test(
     const migration = ['--before', 'sh -c "echo no such table; exit 3"']
     const failed = await update('--env-add', 'A=1', ...migration)
     t.equal(failed.code, 4, failed.stderr)
-    t.match(failed.stderr, /the "before" hook .* exited with code 3[^]*no such table/)
+    t.match(failed.stderr, /the "before" hook failed: exited with code 3[^]*no such table/)
     t.same(await ids(), before)
 
     const quick = ['--update-parallelism', '0', '--update-monitor', '1s']
     const good = await update('--env-add', 'A=1', '--before', 'echo done', ...quick)
     t.equal(good.code, 0, good.stderr)
-    t.match(good.stdout + good.stderr, /completed; before: echo done .*none failed/)
+    t.match(good.stdout + good.stderr, /completed; before hook done .*none failed/)
     t.match(await cluster.run(h1, 'service', 'history', 'shop'), /rolled back: the "before" hook/)
     await cluster.run(h1, 'service', 'rm', 'shop')
   },

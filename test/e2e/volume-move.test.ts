@@ -84,7 +84,7 @@ t.test('a volume moves with its task, and no line is lost', async t => {
 t.test('a backup reports the output of a failed command', async t => {
   const options = ['--to', `${(await home()).dir}/backups`, '--before', 'echo no room; exit 3']
   const { stderr } = await cluster.skein(h1, 'volume', 'backup', 'db-data', ...options)
-  t.match(stderr, /"echo no room; exit 3" exited with code 3: no room/)
+  t.match(stderr, /the --before command exited with code 3: no room/)
 })
 
 t.test("a drain with --move-data moves volumes, and keeps a task's volumes together", async t => {

@@ -70,7 +70,7 @@ t.test('steps run in order, with the volumes that the service then gets', async 
   const { cluster, take } = await observedCluster(t)
   const { exit, output } = await cluster.deploy(file())
   t.equal(exit, 0, output)
-  t.match(output, 'pre_start: [tools:1] chown')
+  t.match(output, 'pre_start: [tools:1] (hidden)')
   const [db, chown, migrate, web] = take()
   t.equal(db?.serviceName, 'app_db')
   t.match(chown?.spec?.container, { image: 'tools:1', args: ['chown'], user: /^$/ })
@@ -112,7 +112,7 @@ t.test('a failed step leaves the previous revision running', async t => {
   const failing = file({ pre_start: [CHOWN, { command: 'fail' }, { command: 'seed' }] })
   const { exit, output } = await cluster.deploy(failing)
   t.not(exit, 0)
-  t.match(output, 'pre_start step 2 (fail) failed: exited with code 3')
+  t.match(output, 'pre_start step 2 failed: exited with code 3')
   t.match(output, 'no such column')
   t.strictSame(commands(), ['chown', 'fail'])
   t.same(

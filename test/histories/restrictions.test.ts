@@ -200,18 +200,18 @@ t.test('a driver option that a network cannot enforce is rejected everywhere', a
   ]) {
     const [name = '', value] = option.split('=')
     const Options = { [name]: value }
-    const rejection = { exit: 1, output: `${option}: ` }
+    const rejection = { exit: 1, output: `${name}: ` }
     t.match(await cluster.deploy(file({}, { default: { driver_opts: Options } })), rejection)
     t.match(await cluster.skein('network', 'create', '-o', option, 'a'), rejection)
     await t.rejects(createNetwork(cluster, readNetworkSpec({ Name: 'a', Options })), {
-      message: `${option}: `,
+      message: `${name}: `,
     })
   }
   t.throws(() => readNetworkSpec({ Name: 'a', EnableIPv4: false }), /IPv4 cannot be disabled/)
   const Options = { [`${BRIDGE}trusted_host_interfaces`]: 'eth1', [`${BRIDGE}name`]: 'br0' }
   await t.resolves(createNetwork(cluster, readNetworkSpec({ Name: 'a', Options })))
   const byMode = { a: { name: 'b', driver_opts: { [`${BRIDGE}enable_icc`]: 'false' } } }
-  t.match(await cluster.deploy(file({ network_mode: 'b' }, byMode)), { output: 'enable_icc=false' })
+  t.match(await cluster.deploy(file({ network_mode: 'b' }, byMode)), { output: 'enable_icc: ' })
 })
 
 t.test('a task with a umask runs only on an engine that sets it', async t => {

@@ -97,7 +97,7 @@ t.test('a step whose container cannot start is not a failed migration', async t 
   for (const flags of [[], ['--ignore-migration-errors']]) {
     const { exit, output } = await cluster.deploy(file({ image: 'site:2' }), ...flags)
     t.equal(exit, 4)
-    t.match(output, `pre_start step 1 (migrate) failed: ${error}`)
+    t.match(output, `pre_start step 1 failed: ${error}`)
     t.match(output, `skein service ps --no-trunc ${JOB}`)
     t.notMatch(output, /128|--ignore-migration-errors/)
     t.match((await cluster.skein('why', 'app_web')).output, error)

@@ -82,7 +82,7 @@ export const RESTRICTED_VALUES: readonly RestrictedValue[] = [
     reason: 'a cluster network cannot enforce it',
     example:
       'networks:\n  default: { driver_opts: { com.docker.network.bridge.enable_icc: "false" } }',
-    message: /enable_icc=false: containers on a cluster network can always reach each other/,
+    message: /enable_icc: containers on a cluster network can always reach each other/,
   },
   {
     value: '`internal: true` or a restriction in `driver_opts` on an `external` network',

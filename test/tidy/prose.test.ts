@@ -31,6 +31,7 @@ const EXCEPTIONS = {
     'services/docker/images/named-copy.ts',
     'manager/nodes/engines/registry.ts',
     'services/docker/images/rate-limits.ts',
+    'services/model/task-error.ts',
   ],
   'the kernel': ['agent/memory/kill-log.ts'],
   'tools of the host': [

@@ -11,7 +11,6 @@ import {
   containerPath,
   containerViews,
 } from '../../web/model/containers.ts'
-import { maskedInspect } from '../../services/format/masking.ts'
 import {
   appliesTo,
   fulfils,
@@ -119,10 +118,4 @@ t.test('requests and equivalent commands have the same options', async t => {
   const shell = { container: 'c1', user: 'www:www', command: ['sh', '-c', 'a & b'] }
   t.equal(execCommand(shell), "docker exec -it --user www:www c1 sh -c 'a & b'")
   t.same(new URLSearchParams(shellQuery(shell, { rows: 1, cols: 2 })).getAll('arg'), shell.command)
-})
-
-t.test('inspect output masks environment values', async t => {
-  const text = maskedInspect({ Config: { Env: ['KEY=first=\nsecond'], Image: 'nginx' } })
-  t.notMatch(text, /first|second/)
-  t.match(text, /KEY=.*nginx/s)
 })

@@ -108,7 +108,7 @@ t.test('a rollout shows its completed and remaining phases', async t => {
   const canary = { stage: RolloutStage.STAGE_CANARY, open: true, reason, reports }
   t.same(at({ ...canary, runningAtMs: 60_000 }), [
     { look: 'done', name: 'Wait for other services', text: '' },
-    { look: 'done', name: 'Run migrate', text: 'Done in 2s' },
+    { look: 'done', name: 'Run the “before” hook', text: 'Done in 2s' },
     {
       look: 'starting',
       name: 'Run a canary with 1 task',

@@ -41,7 +41,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/stacks/new', 'Compose file'],
     ['/stacks/till', 'registry.example/cash:1 → registry.example/cash:2'],
     ['/stacks/shop', 'Volumes and backups'],
-    ['/stacks/shop/edit', 'Environment values are masked'],
+    ['/stacks/shop/edit', 'Values are masked'],
     ['/routes', 'are not included'],
     ['/routes/requests', 'POST shop.example.com/cart'],
     ['/services/site_front?tab=routes', 'renewal failing'],

@@ -5,8 +5,7 @@ import t from 'tap'
 import { type InitOf, make } from '../../proto/codec.ts'
 import type { ConsoleServiceRow, ConsoleTaskRow } from '../../proto/console.ts'
 import { PortProtocol, PublishMode, TaskState, UpdateState, v1 } from '../../proto/index.ts'
-import { describeChange, diffSpecs } from '../../services/spec/diff.ts'
-import { MASK, maskChange, maskEntry } from '../../services/format/masking.ts'
+import { MASK, maskEntry } from '../../services/format/masking.ts'
 import { policyText } from '../../web/model/policy.ts'
 import { type PortHosts, portLabel, portUrl } from '../../web/model/ports.ts'
 import { currentFailure } from '../../web/model/trouble.ts'
@@ -40,30 +39,8 @@ t.test('a port that the browser cannot open has no link', async t => {
   t.equal(url({ mode: PublishMode.HOST }, { running: [] }), '')
 })
 
-t.test('environment values are masked in every kind of change', async t => {
-  const spec = (env?: string[]) => make(v1.ServiceSpec, { task: env ? { container: { env } } : {} })
-  const changes = (before?: string[], after?: string[]) =>
-    diffSpecs(spec(before), spec(after)).map(describeChange)
-  t.same(changes(['A=1'], ['B=2']).map(maskChange), [
-    `task.container.env[0]: A=${MASK} → B=${MASK}`,
-  ])
-  for (const value of ['s3cret', 'a → s3cret=1', 'a\ns3cret', '"], s3cret\\', 'a: s3cret']) {
-    const env = [`KEY=${value}`]
-    const lines = [
-      changes([], env),
-      changes(env, []),
-      changes(['KEY=1'], env),
-      changes(env, ['KEY=1']),
-      changes(undefined, env),
-    ].flat()
-    const masked = lines.flatMap(line => [line, `service shop_web: ${line}`]).map(maskChange)
-    t.same(
-      masked.filter(line => line.includes('s3cret') || !line.includes('KEY=')),
-      [],
-      value,
-    )
-  }
-  t.equal(maskChange('args[0]: --a=1 → --a=2'), 'args[0]: --a=1 → --a=2')
+t.test('a variable is masked, unless the manager has hidden it', async t => {
+  t.equal(maskEntry('KEY=a=b\nc'), `KEY=${MASK}`)
   t.equal(maskEntry('KEY=(hidden)'), 'KEY=(hidden)')
 })
 

@@ -51,7 +51,7 @@ async function expire(next: string): Promise<string> {
 
 t.test('a stored file is masked until revealed, and its edit survives a login', async t => {
   await page.goto(`http://${host}/#/stacks/note/edit`)
-  await user.sees('Environment values are masked')
+  await user.sees('Values are masked')
   t.notMatch(await page.content(), 'hunter2')
   await user.press('Reveal and edit')
   await user.sees('hunter2')

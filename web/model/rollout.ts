@@ -16,7 +16,7 @@ import { capitalize } from '../../services/model/enum-names.ts'
 import type { DisplayState } from './display-state.ts'
 import { count } from './text.ts'
 import { span } from './time.ts'
-import { stepsOf, stepWords } from '../../services/model/pre-start.ts'
+import { stepsOf } from '../../services/model/pre-start.ts'
 
 export interface Phase {
   readonly look: DisplayState
@@ -52,19 +52,22 @@ export function phasesOf(service: ConsoleServiceRow, nowMs: number): readonly Ph
 
 function planned(spec: ServiceSpec | null): readonly { stage: RolloutStage; name: string }[] {
   const { dependsOn = [], before, canary, after } = spec?.rollout ?? {}
-  const commands = [...stepsOf(spec).map(stepWords), ...(before ? [before.command] : [])]
+  const steps = stepsOf(spec).length
+  const hooks = [steps > 0 && count(steps, 'pre_start step'), before && 'the “before” hook'].filter(
+    Boolean,
+  )
   return [
     dependsOn.length > 0 && { stage: RolloutStage.STAGE_WAITING, name: 'Wait for other services' },
-    commands.length > 0 && {
+    hooks.length > 0 && {
       stage: RolloutStage.STAGE_BEFORE,
-      name: `Run ${commands.map(words => words.join(' ')).join(', then ')}`,
+      name: `Run ${hooks.join(', then ')}`,
     },
     canary && {
       stage: RolloutStage.STAGE_CANARY,
       name: `Run a canary with ${count(canary.tasks, 'task')}`,
     },
     { stage: RolloutStage.STAGE_UPDATING, name: 'Replace the remaining tasks' },
-    after && { stage: RolloutStage.STAGE_AFTER, name: `Run ${after.command.join(' ')}` },
+    after && { stage: RolloutStage.STAGE_AFTER, name: 'Run the “after” hook' },
   ].filter(phase => !!phase)
 }
 

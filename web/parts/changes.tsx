@@ -1,25 +1,24 @@
 import { useState } from 'preact/hooks'
-import { maskChange } from '../../services/format/masking.ts'
+import type { ChangeTexts } from '../../proto/console.ts'
 import { RevealButton } from './environment.tsx'
 
 /** The number of changes shown before the rest are collapsed. */
 const SHOWN = 3
 
 /**
- * Lists changed fields, one per line. Environment values are masked until the user reveals them.
+ * Lists changed fields, one per line. Values are masked until the user reveals them.
  * @param isOpen shows all changes without collapsing
  */
 export function Changes({
-  changes,
+  changes: { masked, revealed },
   isOpen = false,
 }: {
-  readonly changes: readonly string[]
+  readonly changes: ChangeTexts
   readonly isOpen?: boolean
 }) {
   const [isRevealed, setRevealed] = useState(false)
-  if (changes.length === 0) return null
-  const masked = changes.map(maskChange)
-  const texts = isRevealed ? changes : masked
+  if (masked.length === 0) return null
+  const texts = isRevealed ? revealed : masked
   const shown = isOpen ? texts : texts.slice(0, SHOWN)
   const rest = texts.slice(shown.length)
   return (
@@ -31,7 +30,7 @@ export function Changes({
           <Lines texts={rest} />
         </details>
       )}
-      {masked.some((text, at) => text !== changes[at]) && (
+      {masked.some((text, at) => text !== revealed[at]) && (
         <RevealButton isRevealed={isRevealed} setRevealed={setRevealed} />
       )}
     </div>

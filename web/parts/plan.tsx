@@ -9,6 +9,7 @@ import {
 import { isChange } from '../../services/model/stack-steps.ts'
 import { Changes } from './changes.tsx'
 import { checkpointLines, takesCheckpoint } from '../../services/format/checkpoint.ts'
+import { shownStep } from '../../services/format/masking.ts'
 import './plan.css'
 
 const BADGES = new Map<number, readonly [word: string, look: string]>([
@@ -37,7 +38,7 @@ export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
   return (
     <div class="stack-plan">
       <h3>{changes.some(isChange) ? 'Planned changes' : 'No changes'}</h3>
-      <Steps steps={[...listed]} hasCheckpoint={takesCheckpoint(plan.checkpoint)} />
+      <Steps steps={[...listed]} plan={plan} />
       {kept > 0 && <p class="soft">{kept} unchanged</p>}
       {paths.map(({ name, location }) => (
         <p key={name}>
@@ -73,16 +74,18 @@ function Warnings({ texts }: { readonly texts: readonly string[] }) {
 
 function Steps({
   steps,
-  hasCheckpoint,
+  plan,
 }: {
   readonly steps: readonly StackStep[]
-  readonly hasCheckpoint: boolean
+  readonly plan: DeployStackResponse
 }) {
   if (steps.length === 0) return null
+  const details = (step: StackStep, revealsValues: boolean): readonly string[] =>
+    shownStep(step, plan, revealsValues).details.map(line => line.replace(/^task\.container\./, ''))
   return (
     <ul>
       {steps.map(step => {
-        const { kind, name, change, details, replacesTasks, marks, blocked } = step
+        const { kind, name, change, replacesTasks, marks, blocked } = step
         const [word = '', look = ''] = BADGES.get(change) ?? []
         return (
           <li key={`${kind} ${name}`}>
@@ -90,7 +93,7 @@ function Steps({
               {kind} <b>{name}</b> <span class={`badge ${look}`}>{word}</span>
               {replacesTasks && <span class="soft"> tasks will be replaced</span>}
             </p>
-            {effectLines(step, hasCheckpoint).map(line => (
+            {effectLines(step, takesCheckpoint(plan.checkpoint)).map(line => (
               <p key={line} class="soft">
                 {line}
               </p>
@@ -101,7 +104,10 @@ function Steps({
                 {text}
               </p>
             ))}
-            <Changes changes={details.map(line => line.replace(/^task\.container\./, ''))} isOpen />
+            <Changes
+              changes={{ masked: details(step, false), revealed: details(step, true) }}
+              isOpen
+            />
           </li>
         )
       })}

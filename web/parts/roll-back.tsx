@@ -1,4 +1,5 @@
 import { Undo2 } from 'lucide-preact'
+import type { ChangeTexts } from '../../proto/console.ts'
 import type { Revision } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { isUndecided, isUnfinished, rollbackTarget } from '../../services/model/deploy-outcome.ts'
@@ -162,12 +163,12 @@ function RollbackPlan({
   changes,
   effect,
 }: {
-  readonly changes: readonly string[]
+  readonly changes: ChangeTexts
   readonly effect: string
 }) {
   return (
     <div class="stack-plan">
-      <h3>{changes.length > 0 ? 'Planned changes' : 'No changes'}</h3>
+      <h3>{changes.masked.length > 0 ? 'Planned changes' : 'No changes'}</h3>
       <Changes changes={changes} isOpen />
       <p class="soft">{effect} Data is not restored.</p>
     </div>

@@ -21,12 +21,12 @@ export async function runHooks(
   hooks: readonly Hook[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (const hook of hooks) {
+  for (const [at, hook] of hooks.entries()) {
     const { exitCode, output } = await execute(engine, containerName, hook, signal)
     signal.throwIfAborted()
     if (!exitCode) continue
     const shown = output === '' ? '' : `: ${output}`
-    const what = `${kind} command ${hook.command[0]} exited with code ${exitCode}${shown}`
+    const what = `${kind} command ${at + 1} exited with code ${exitCode}${shown}`
     throw new StatusError('FailedPrecondition', what)
   }
 }

@@ -6,7 +6,7 @@ import { pairOf } from '../../model/revision-rows.ts'
 import { renderObject } from '../../output/object.ts'
 import { type ReportFlags, fieldReport, formatOption } from '../../output/report.ts'
 import { linesText } from '../../output/table.ts'
-import { shownChanges, showValuesOption, type ValueFlags } from '../../output/values.ts'
+import { showValuesOption, type ValueFlags } from '../../output/values.ts'
 import { listRevisions, OWNER_HELP, type OwnerKind } from './owner.ts'
 
 type Argument = string | undefined
@@ -26,14 +26,14 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
     .addOption(formatOption())
     .addOption(showValuesOption())
     .action(async (name: string, from: Argument, to: Argument, flags: ReportFlags & ValueFlags) => {
-      const { format } = flags
+      const { format, showValues } = flags
       const { revisions } = await listRevisions(await context.connect(), kind, name)
       const [before, after] = pairOf(revisions, { kind, name }, [from, to])
       if (format === undefined)
         return context.stdout.write(
-          linesText(shownChanges(changesBetween(before, after), flags).map(sanitizeLine)),
+          linesText(changesBetween(before, after, showValues).map(sanitizeLine)),
         )
-      const changes = revisionChanges(before, after).map(change => ({
+      const changes = revisionChanges(before, after, showValues).map(change => ({
         Kind: change.kind,
         Name: change.name,
         Action: change.action,

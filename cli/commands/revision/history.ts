@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { revisionFields, revisionRows } from '../../model/revision-rows.ts'
 import { renderList } from '../../output/list.ts'
-import { shownChanges, showValuesOption, type ValueFlags } from '../../output/values.ts'
+import { showValuesOption, type ValueFlags } from '../../output/values.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 import { listRevisions, OWNER_HELP, type OwnerKind } from './owner.ts'
 
@@ -19,10 +19,7 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
         listRevisions(api, kind, name),
         api.control.listNodes({}),
       ])
-      const isTable = (flags.format ?? 'table').startsWith('table')
-      const rows = revisionRows(revisions, nodes, context.clock.now()).map(row =>
-        isTable ? { ...row, changes: shownChanges(row.changes, flags) } : row,
-      )
+      const rows = revisionRows(revisions, nodes, context.clock.now(), flags.showValues)
       context.stdout.write(renderList(rows, revisionFields(!flags.trunc, kind, revisions), flags))
     })
 }

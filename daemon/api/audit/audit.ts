@@ -70,7 +70,14 @@ export function callOf(
     object: (object as string | undefined) ?? '',
     isRead: isRead(path),
     isDryRun: dryRun === true,
+    // The job's spec is recorded without its command, but what the user typed is like an exec.
+    ...(method === 'createOneOff' && { command: () => typedCommand(request) }),
   }
+}
+
+function typedCommand(request: unknown): readonly string[] {
+  const { entrypoint, command } = (request ?? {}) as Readonly<Record<string, unknown>>
+  return [entrypoint, command].flat().filter(word => typeof word === 'string')
 }
 
 /** Like callOf(), for a method path such as `/skein.v1.Control/GetNode`. */

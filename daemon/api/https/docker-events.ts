@@ -9,8 +9,7 @@ import { ignoreCodes } from '../../../runtime/errors.ts'
 import { TASK_ID_LABEL } from '../../../services/docker/containers/labels.ts'
 import type { PermissionSet } from '../../../services/model/permissions.ts'
 import type { Control } from '../docker/backend.ts'
-import { LABEL_HASHES } from '../../../services/fields/label-hashes.ts'
-import { withEventAttributes } from '../../../services/docker/engine-event.ts'
+import { withoutHiddenValues } from '../../../services/docker/engine-event.ts'
 
 interface EngineEvent {
   readonly Type?: string
@@ -41,9 +40,7 @@ export async function filterEngineEvent(
   )
   const event = JSON.parse(line) as EngineEvent
   if (!(await maySee(deps, rights, event))) return undefined
-  const given = event.Actor?.Attributes ?? {}
-  const shown = rights.allowsAllStacks('secrets') ? given : LABEL_HASHES.hide(given)
-  return shown === given ? line : withEventAttributes(line, event, shown)
+  return rights.allowsAllStacks('secrets') ? line : withoutHiddenValues(line, event)
 }
 
 /**

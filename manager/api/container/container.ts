@@ -40,7 +40,13 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition, readCommitted, requireSpec } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
 import { recordAnonymousVolumes } from './anonymous-volumes.ts'
-import { recordReplacement, requireUnreservedName, storeEditStep, checkTrialPorts } from './edit.ts'
+import {
+  recordReplacement,
+  requireUnreservedName,
+  storeEditStep,
+  checkTrialPorts,
+  withEditedValues,
+} from './edit.ts'
 import { currentFiles, withUpload } from './files.ts'
 import { withRouteHold } from '../../../services/model/route-hold.ts'
 import { awaitDownNodesForContainer } from '../../data/paths/unchecked.ts'
@@ -67,7 +73,8 @@ export async function createContainer(
   },
   caller?: Caller,
 ): Promise<{ container: StandaloneContainer }> {
-  const given = requireSpec(request.spec, 'container create')
+  const sent = requireSpec(request.spec, 'container create')
+  const given = deps.store.view(tx => withEditedValues(tx, sent, caller))
   checkContainer(given)
   const engineConfig = canonicalConfig(given.engineConfig)
   const requested = { ...given, engineConfig, asked: canonicalConfig(given.asked) }

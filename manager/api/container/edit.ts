@@ -1,11 +1,21 @@
 // Stores the steps of a console edit on the container that it replaces.
-import type { ContainerEditStep, StandaloneContainer } from '../../../proto/index.ts'
+import type {
+  ContainerEditStep,
+  StandaloneContainer,
+  StandaloneContainerSpec,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { editAfter } from '../../../services/model/container-edit.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { portsAtStart } from '../../allocator/container-ports.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../services/model/object-names.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { isObject } from '../../../runtime/json.ts'
+import { clientBody, engineBody } from '../../../services/docker/containers/client-body.ts'
+import { bodyOf } from '../../../services/fields/docker-create.ts'
+import { hidden } from '../../../services/fields/field.ts'
+import { STANDALONE_CONTAINER_SPEC } from '../../../services/fields/specs.ts'
 
 const HOLDER_MAX = 64
 
@@ -37,6 +47,44 @@ export function recordReplacement(tx: Tx, name: string, newId: string, caller?: 
   if (old.edit.outcome || old.edit.credentialId !== (caller?.person?.credentialId ?? ''))
     throw reserved(name)
   tx.update('container', { ...old, edit: { ...old.edit, newId } })
+}
+
+/**
+ * Gives a replacement the hidden values of the container that the caller is editing. The console's
+ * form has no field for most of them, so the user could not enter them again.
+ */
+export function withEditedValues(
+  tx: ReadTx,
+  given: StandaloneContainerSpec,
+  caller?: Caller,
+): StandaloneContainerSpec {
+  const { edit, spec: old } = editedAs(tx, specName(given)) ?? {}
+  if (!old || edit?.credentialId !== (caller?.person?.credentialId ?? '')) return given
+  const shown = hidden(STANDALONE_CONTAINER_SPEC, old)
+  const body = (json: Uint8Array, of: typeof clientBody): Uint8Array =>
+    json.length === 0
+      ? json
+      : Buffer.from(JSON.stringify(restored(bodyOf(json), of(shown), of(old))))
+  return {
+    ...given,
+    annotations: restored(given.annotations, shown.annotations, old.annotations),
+    task: given.task && {
+      ...given.task,
+      container: restored(given.task.container, shown.task?.container, old.task?.container),
+    },
+    engineConfig: body(given.engineConfig, engineBody),
+    asked: body(given.asked, clientBody),
+  }
+}
+
+/** Replaces each part of `given` that is still as it was shown with the stored part. */
+function restored<T>(given: T, shown: unknown, stored: unknown): T {
+  if (equal(shown, stored)) return given
+  if (equal(given, shown)) return stored as T
+  if (!isObject(given) || !isObject(shown) || !isObject(stored)) return given
+  return Object.fromEntries(
+    Object.entries(given).map(([key, part]) => [key, restored(part, shown[key], stored[key])]),
+  ) as T
 }
 
 /** @throws StatusError AlreadyExists if a port stays in use after the old container stops */

@@ -235,7 +235,7 @@ async function imagesFor(
     const isForced = requested.task?.forceUpdate !== before.task?.forceUpdate
     if (isForced && request.refreshImage === false && imageOf(before) === imageOf(requested))
       return undefined
-    const resolved = resolveReferences(tx, withHiddenValues(requested, before))
+    const resolved = resolveReferences(tx, withHiddenValues(tx, requested, before))
     const kept = withPinOf(before, keepCredentials(withChosenOrders(resolved, before), service))
     // `docker service update --image` with the current name sends nothing but an unchanged spec.
     if (equal(before, kept)) return request.dockerRequest ? 'builds' : undefined

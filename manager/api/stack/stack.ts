@@ -162,8 +162,8 @@ async function applyStack(
   const deploy = (tx: Tx): StackDeployResult => {
     const link = callingLink(tx, caller, name, deps.clock.now())
     // The output of a Git deploy can be read without the "secrets" permission.
-    const hidesValues = link !== undefined || deps.permits?.('secrets', name) === false
-    const declared = { ...declaredIn(tx), hidesValues }
+    const revealsValues = link === undefined && deps.permits?.('secrets', name) !== false
+    const declared = { ...declaredIn(tx), revealsValues }
     const { nowMs, isRollback } = declared
     recordOutcomes(tx, name, nowMs)
     const result = deployInto(tx, declared, declaredSettings(caller, nowMs))
@@ -204,6 +204,7 @@ async function applyStack(
       services,
       warnings,
       marksSteps: true,
+      hidesValues: true,
       ...(unsettled && { unsettledRevision: unsettled }),
     }
   })

@@ -18,6 +18,7 @@ import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
 import { recordReachable } from '../../state/auto-restore.ts'
+import { publicError } from '../../../services/model/task-error.ts'
 
 const BATCH_MAX = 500
 const DEBOUNCE_MS = 1
@@ -242,6 +243,7 @@ export function mergeStatus(
   const runs = reported.state === TaskState.RUNNING
   const merged: TaskStatus = {
     ...reported,
+    error: publicError(reported.error, task),
     appliedAtMs: same ? (before?.appliedAtMs ?? nowMs) : nowMs,
     runningAtMs: before?.runningAtMs || (runs ? nowMs : 0),
     monitoring: wasProven ? Monitoring.PROVEN : reported.monitoring,

@@ -60,13 +60,12 @@ function withOptions(spec: NetworkSpec): NetworkSpec {
   let { encrypted, mtu } = spec
   for (const [key, value] of Object.entries(spec.driverOptions)) {
     const support = optionSupport(key, value, spec.internal)
-    if (support.kind === 'rejected') fail(`${key}=${value}: ${support.why}`)
+    if (support.kind === 'rejected') fail(`${key}: ${support.why}`)
     if (key === 'encrypted') {
-      if (!['', 'true', 'false'].includes(value))
-        fail(`encrypted: "${value}" is not valid; must be true or false`)
+      if (!['', 'true', 'false'].includes(value)) fail('encrypted: must be true or false')
       encrypted = value !== 'false'
     } else if (key === MTU_OPTION) {
-      if (!/^[0-9]{1,5}$/.test(value)) fail(`${key}: "${value}" is not a valid number of bytes`)
+      if (!/^[0-9]{1,5}$/.test(value)) fail(`${key}: must be a number of bytes`)
       mtu = Number(value)
     } else if (support.kind === 'ignored' && spec.askedDriver === '') {
       fail(

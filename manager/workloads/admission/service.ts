@@ -1,7 +1,7 @@
 import { make } from '../../../proto/codec.ts'
 import { RolloutPhase, v1, type Service, type ServiceSpec } from '../../../proto/index.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
-import { displayName, specName, nodeName } from '../../../services/model/object-names.ts'
+import { displayName, nameOf, specName, nodeName } from '../../../services/model/object-names.ts'
 import { objectError } from '../../../runtime/errors.ts'
 import { changesMode, modeName } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
@@ -92,7 +92,7 @@ export function admitNewService(
 ): Service {
   checkFeatures(tx, requested)
   checkRestrictions(tx, requested, null)
-  const resolved = resolveReferences(tx, withHiddenValues(requested, null))
+  const resolved = resolveReferences(tx, withHiddenValues(tx, requested, null))
   const spec = withImageId(withChosenOrders(resolved, null), undefined, images)
   checkPorts(tx, spec, '', isReleased)
   checkVolumes(tx, spec)
@@ -104,9 +104,19 @@ export function admitNewService(
  * Replaces placeholders with the stored values. Clients send back complete specs, which contain
  * placeholders for the values that they are not permitted to see.
  */
-export function withHiddenValues(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
+export function withHiddenValues(
+  tx: ReadTx,
+  spec: ServiceSpec,
+  stored: ServiceSpec | null,
+): ServiceSpec {
+  // A request can refer to a network by its name.
+  const networks = (stored?.task?.networks ?? []).flatMap(each => [
+    { ...each, target: nameOf(tx.get('network', each.target)) },
+    each,
+  ])
+  const known = stored?.task ? { ...stored, task: { ...stored.task, networks } } : undefined
   const what = `service ${specName(spec)}`
-  return withErrorContext(what, () => SERVICE_SPEC.restore?.(spec, stored ?? undefined) ?? spec)
+  return withErrorContext(what, () => SERVICE_SPEC.restore?.(spec, known) ?? spec)
 }
 
 /**
@@ -121,7 +131,7 @@ export function admitServiceUpdate(
 ): Service | undefined {
   requireChangeable(service)
   const before = service.spec
-  const submitted = withHiddenValues(requested, before)
+  const submitted = withHiddenValues(tx, requested, before)
   const name = specName(before)
   const newName = specName(submitted)
   if (newName !== name) {

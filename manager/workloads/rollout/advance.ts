@@ -35,7 +35,6 @@ import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 import { migrationJobOf } from '../../../services/model/migrations.ts'
 import { hooksOf, type PhaseHook, phaseJob } from './steps.ts'
-import { stepWords } from '../../../services/model/pre-start.ts'
 
 export interface RolloutChanges {
   /** Undefined if the service is unchanged. */
@@ -187,7 +186,7 @@ function runHooks(input: RolloutInput, rollout: Rollout, kind: HookKind): Checke
 }
 
 function aboutHook(reason: RolloutReason, { step }: PhaseHook, index: number): RolloutReason {
-  return step ? { ...reason, step: index + 1, command: stepWords(step) } : reason
+  return step ? { ...reason, step: index + 1 } : reason
 }
 
 /** Waits for the rolling update to finish. Failures are handled by the update's failure action. */

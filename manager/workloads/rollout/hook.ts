@@ -140,7 +140,6 @@ export function hookResult(
   obstacle = '',
 ): RolloutStep & { readonly stop?: readonly Task[] } {
   const { service, tasks } = job
-  const { command } = hook
   const name = displayName(service)
   const startedAtMs = service.rollout?.startedAtMs ?? 0
   const own = tasks.filter(task => task.jobIteration === (service.jobStatus?.iteration ?? 0))
@@ -148,7 +147,7 @@ export function hookResult(
   if (ended && observedState(ended) === TaskState.COMPLETE) {
     const tookMs = Math.max(0, (ended.status?.appliedAtMs ?? nowMs) - startedAtMs)
     const durationMs = Math.round(tookMs / 1_000) * 1_000
-    return { kind: 'pass', reason: reasonOf(RolloutCode.HOOK_SUCCEEDED, { command, durationMs }) }
+    return { kind: 'pass', reason: reasonOf(RolloutCode.HOOK_SUCCEEDED, { durationMs }) }
   }
   if (ended && isIgnoredFailure(ended)) {
     const detail = `${name} ${ignoredErrorText(ended)}`
@@ -156,7 +155,7 @@ export function hookResult(
   }
   if (ended) {
     const { container, error, message = '' } = ended.status ?? {}
-    const fields = { name, command, exitCode: exitCodeOf(ended), detail: error || message }
+    const fields = { name, exitCode: exitCodeOf(ended), detail: error || message }
     const reason = reasonOf(RolloutCode.HOOK_FAILED, fields)
     return { kind: 'fail', reason, logLines: container?.lastLogLines }
   }
@@ -172,7 +171,7 @@ export function hookResult(
     }
     return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_RUNNING, fields), dueAtMs: deadlineMs }
   }
-  const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { name, command, durationMs, detail })
+  const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { name, durationMs, detail })
   return { kind: 'fail', reason, stop: own.filter(isRunnable) }
 }
 

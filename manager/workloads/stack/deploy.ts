@@ -36,7 +36,7 @@ export function deployInto(
   requested: DeclaredStack,
   applySettings: ApplyBackupSettings,
 ): StackDeployResult {
-  const plan = new StackPlanBuilder()
+  const plan = new StackPlanBuilder(requested.revealsValues)
   const declared = normalize(tx, requested)
   const comparison = compare(tx, declared, plan, applySettings)
   validate(tx, comparison)

@@ -16,7 +16,7 @@ export function withProjectFiles(
   const explained = steps.map(step => {
     const reason = step.kind === 'path' ? dataReasons.get(step.name) : undefined
     if (reason === undefined) return step
-    return { ...step, details: [...step.details, `treated as data, because ${reason}`] }
+    return withDetail(step, `treated as data, because ${reason}`)
   })
   const added = bundles.map(({ name, tree, state }) => {
     const location = `project files (${pluralize(tree.files.size, 'file')}, ${humanSize(tree.bytes)})`
@@ -40,9 +40,18 @@ export function withSkippedBuilds(
     const image = (step.kind === 'service' && imageOf.get(step.name)) || ''
     if (!work?.images.has(image) || step.change === StackChange.ADD) return step
     const detail = `image ${image} would be built; tasks are replaced if the image changes`
-    return { ...step, change: StackChange.CHANGE, details: [...step.details, detail] }
+    return { ...withDetail(step, detail), change: StackChange.CHANGE }
   })
   return { ...preview, steps }
+}
+
+function withDetail(step: StackStep, detail: string): StackStep {
+  const { details, revealed } = step
+  return {
+    ...step,
+    details: [...details, detail],
+    ...(revealed && { revealed: { ...revealed, details: [...revealed.details, detail] } }),
+  }
 }
 
 /** Returns warnings about relative mount paths that are replaced with an empty volume. */

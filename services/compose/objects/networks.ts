@@ -128,7 +128,7 @@ function driverOptions(network: ComposeReader): Record<string, string> {
   for (const [name, value] of Object.entries(options)) {
     const support = optionSupport(name, value, isInternal)
     if (support.kind === 'honoured') continue
-    if (support.kind === 'rejected') reader?.reportError(`${name}=${value}: ${support.why}`)
+    if (support.kind === 'rejected') reader?.reportError(`${name}: ${support.why}`)
     else reader?.remark(`${name} is ignored because it only applies to single-host networks`)
     delete options[name]
   }

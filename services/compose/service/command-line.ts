@@ -23,7 +23,7 @@ export function commandLine(line: string): CommandLine {
     const char = line[at] ?? ''
     if (char === '\\' && (quote === '' || quote === '"')) {
       at++
-      if (at >= line.length) throw new Error(`"${line}" ends with a backslash`)
+      if (at >= line.length) throw new Error('the command ends with a backslash')
       const escaped = line[at] ?? ''
       word = (word ?? '') + (ESCAPES[escaped] ?? escaped)
     } else if (quote === '' && /[ \t\r\n]/.test(char)) {
@@ -41,11 +41,11 @@ export function commandLine(line: string): CommandLine {
       word = (word ?? '') + char
       if (char === '`' && (quote === '' || quote === char)) quote = quote === '' ? char : ''
       else if (char === '(' && quote === '') {
-        if (!word.endsWith('$(')) throw new Error(`"(" must be quoted in command "${line}"`)
+        if (!word.endsWith('$(')) throw new Error('"(" must be quoted in a command')
         quote = '('
       } else if (char === ')' && quote === '(') quote = ''
     }
   }
-  if (quote !== '') throw new Error(`unclosed ${quote} in command "${line}"`)
+  if (quote !== '') throw new Error(`unclosed ${quote} in the command`)
   return { words: word === undefined ? words : [...words, word], ignored: '' }
 }

@@ -106,7 +106,7 @@ export function readCommand(reader: ComposeReader | undefined): readonly string[
   const read = reader.attempt(undefined, () => reader.parsed(commandLine))
   if (read !== undefined && read.ignored !== '')
     reader.warn(
-      `"${read.ignored.trim()}" is ignored because it requires a shell; wrap the whole command in sh -c "…"`,
+      `everything from "${read.ignored[0]}" on is ignored because it requires a shell; wrap the whole command in sh -c "…"`,
     )
   return read?.words ?? []
 }

@@ -95,7 +95,7 @@ t.test(
     await controller.start()
     await settle()
     t.same(calls, ['fail', 'stop'])
-    const error = 'post_start command fail exited with code 3: said'
+    const error = 'post_start command 1 exited with code 3: said'
     t.match(await controller.observe(), { phase: 'exited', error })
   },
 )

@@ -43,7 +43,7 @@ t.test(
     )
     await t.rejects(chosen({ confined: true, beforeService: 'db' }, ['c1']), {
       code: 'FailedPrecondition',
-      message: 'cannot run "sync": no container of db is running with volume data',
+      message: 'cannot run the --before command: no container of db is running with volume data',
     })
   },
 )
@@ -74,7 +74,7 @@ t.test('the command is abandoned after 24 hours', async t => {
   clock.advance(23 * 3_600_000)
   t.equal(await outcome(), 'still running')
   clock.advance(3_600_000)
-  t.match(await outcome(), { code: 'DeadlineExceeded', message: /pg_dump/ })
+  t.match(await outcome(), { code: 'DeadlineExceeded', message: /the --before command/ })
 })
 
 t.test('abandoning a command closes its connection to the engine', async t => {
@@ -114,7 +114,7 @@ t.test(
     const { signal } = new AbortController()
     await t.rejects(restoreVolume(deps, { volume: 'db', moveId: 'm' }, order, signal), {
       code: 'FailedPrecondition',
-      message: /mount of \/etc/,
+      message: /is a mount of a device/,
     })
   },
 )

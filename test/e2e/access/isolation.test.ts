@@ -269,7 +269,7 @@ await t.test('editing a stack in the console preserves its hidden values', async
   t.match(text, '(hidden)')
   const before = await containerOf('shop-db_x')
   const edited = await team.http('POST /api/stack', {
-    text: text.replace('1000', '2000'),
+    text: text.replace(/command:\s+- \(hidden\)/, 'command: [sleep, "2000"]'),
     dryRun: false,
   })
   t.equal(edited.status, 200)

@@ -93,6 +93,6 @@ t.test('commands run in the container after its start and before its stop', asyn
   })
   agent.assign(bad)
   const { error } = await agent.until(bad.id, TaskState.FAILED)
-  t.equal(error, 'post_start command sh exited with code 4: no schema')
+  t.equal(error, 'post_start command 1 exited with code 4: no schema')
   for (const each of [one, bad]) agent.assign({ ...each, desiredState: TaskState.REMOVE })
 })

@@ -69,7 +69,7 @@ export async function labelHashes(t: Test, { shop, admin }: World): Promise<void
   )
   t.has(await shop.skein(...words('service update -d --label-add a=b shop_login')), { code: 0 })
   const { stdout } = await shop.skein('service', 'inspect', 'shop_login')
-  t.match(stdout, 'ada:(hidden)')
+  t.match(stdout, 'users": "(hidden)')
   t.notMatch(stdout, hash)
   const stored = await admin('service', 'inspect', 'shop_login')
   t.match(stored, hash)

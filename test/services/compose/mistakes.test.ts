@@ -71,7 +71,7 @@ t.test('rejects invalid files with the file name, line, column and remedy', asyn
       service('network_mode: container:b'),
       'services.a.network_mode: no service in this file has container_name: b',
     ],
-    [service('command: echo "x'), 'services.a.command: unclosed " in command "echo "x"'],
+    [service('command: echo "x'), 'services.a.command: unclosed " in the command'],
     [
       service('links: ["db:a"]'),
       'services.a.links[0]: alias "a" conflicts with a service of the same name; refer to "db" by its service name',

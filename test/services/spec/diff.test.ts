@@ -108,7 +108,7 @@ t.test('a diff is readable and hides credentials', async t => {
   const lines = diffSpecs(before, after).map(describeChange)
   t.same(lines.toSorted(), [
     'replicated.replicas: 1 → 3',
-    'task.container.env[1]: + B=2',
+    'task.container.env[1]: + B=(hidden)',
     'task.container.image: nginx:1 → nginx:2',
     'task.container.pull.registryAuth: (hidden) → (changed)',
   ])

@@ -173,7 +173,7 @@ t.test('rejects invalid services with the field and reason', async t => {
     [web({ dir: 'x' }), 'working directory "x" must be an absolute path'],
     [
       web({ healthcheck: { test: ['curl'] } }),
-      'healthcheck.test: must start with CMD, CMD-SHELL or NONE, got "curl"',
+      'healthcheck.test: must start with CMD, CMD-SHELL or NONE',
     ],
     [
       web({ healthcheck: { intervalMs: -1 } }),

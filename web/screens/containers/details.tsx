@@ -3,7 +3,10 @@ import { useState } from 'preact/hooks'
 import { shellQuote } from '../../../runtime/text.ts'
 import type { QueryState } from '../../live/query.ts'
 import type { ContainerView } from '../../model/containers.ts'
-import { maskedInspect } from '../../../services/format/masking.ts'
+import { hidden } from '../../../services/fields/docker-field.ts'
+import { CONTAINER_INSPECT } from '../../../services/fields/docker-requests.ts'
+import { HIDDEN } from '../../../services/fields/field.ts'
+import { commandText } from '../../../services/format/masking.ts'
 import { count, size } from '../../model/text.ts'
 import { Alert } from '../../parts/alert.tsx'
 import { Command } from '../../parts/command.tsx'
@@ -43,7 +46,7 @@ export function Details({
             'Ports',
             ports.length > 0 && task.container === 'running' && <ContainerPorts view={view} />,
           ],
-          ['Command', path && code([path, ...(args ?? [])].map(shellQuote).join(' '))],
+          ['Command', path && <MaskedCommand key="command" words={[path, ...(args ?? [])]} />],
           ['User', config?.User],
           ['Restart policy', retries ? `${policy}, at most ${count(retries, 'time')}` : policy],
           ['Restarts', inspected?.RestartCount],
@@ -58,6 +61,17 @@ export function Details({
         ]}
       />
     </Section>
+  )
+}
+
+function MaskedCommand({ words }: { readonly words: readonly string[] }) {
+  const [isRevealed, setRevealed] = useState(false)
+  const text = commandText(words)
+  return (
+    <>
+      {code(isRevealed ? text : HIDDEN)}{' '}
+      {text !== HIDDEN && <RevealButton isRevealed={isRevealed} setRevealed={setRevealed} />}
+    </>
   )
 }
 
@@ -145,7 +159,7 @@ function RawInspect({
         <summary>Show JSON</summary>
         <RevealButton isRevealed={isRevealed} setRevealed={setRevealed} />
         <pre role="group" aria-label="Inspect output" tabIndex={0}>
-          {isRevealed ? JSON.stringify(inspected, null, 2) : maskedInspect(inspected)}
+          {JSON.stringify(isRevealed ? inspected : hidden(CONTAINER_INSPECT, inspected), null, 2)}
         </pre>
       </details>
       <Command line={`docker inspect ${shellQuote(name)}`} />

@@ -1,28 +1,42 @@
 // The cards that show a service's settings and environment.
+import { useState } from 'preact/hooks'
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import type { Mount, Resources } from '../../../proto/index.ts'
-import { shellQuote } from '../../../runtime/text.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { hidden } from '../../../services/fields/field.ts'
+import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
+import { commandText } from '../../../services/format/masking.ts'
 import { unboundVolumeNames, withTrueMounts } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { formatNanoCpus } from '../../../services/resource/parse.ts'
 import { tables } from '../../live/store.ts'
 import { size } from '../../model/text.ts'
-import { Environment } from '../../parts/environment.tsx'
+import { Environment, RevealButton } from '../../parts/environment.tsx'
 import { Facts, lines } from '../../parts/facts.tsx'
 import { Section } from '../../parts/section.tsx'
 
 export function ServiceSettings({ service }: { readonly service: ConsoleServiceRow }) {
+  const [isRevealed, setRevealed] = useState(false)
+  const masked = { ...service, spec: service.spec && hidden(SERVICE_SPEC, service.spec) }
+  const hasValues = !equal(valuesOf(service), valuesOf(masked))
   const entries = service.spec?.task?.container?.env ?? []
   return (
     <div class="columns">
       <Section title="Settings">
-        <Settings service={service} />
+        <Settings service={isRevealed ? service : masked} />
+        {hasValues && <RevealButton isRevealed={isRevealed} setRevealed={setRevealed} />}
       </Section>
       <Section title="Environment">
         <Environment entries={entries} />
       </Section>
     </div>
   )
+}
+
+/** Returns the fields of the settings card that can be masked. */
+function valuesOf({ spec }: ConsoleServiceRow): unknown {
+  const { command, args } = spec?.task?.container ?? {}
+  return [command, args, spec?.annotations?.labels]
 }
 
 function Settings({ service }: { readonly service: ConsoleServiceRow }) {
@@ -40,7 +54,7 @@ function Settings({ service }: { readonly service: ConsoleServiceRow }) {
     <Facts
       facts={[
         ['Image', <code key="image">{container.image}</code>],
-        ['Command', [...container.command, ...container.args].map(shellQuote).join(' ')],
+        ['Command', commandText([...container.command, ...container.args])],
         ['Networks', task.networks.map(({ target }) => network(target)).join(', ')],
         ['Addresses', (endpoint?.virtualIps ?? []).map(({ address }) => address).join(', ')],
         ['Mounts', lines(container.mounts.map(mount => `${sourceText(mount)} → ${mount.target}`))],

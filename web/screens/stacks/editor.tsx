@@ -18,7 +18,7 @@ import { confirmDiscard, useUnsavedGuard } from '../../parts/unsaved.tsx'
 import { DeployFromGit } from '../git/link-dialog.tsx'
 import { Deploy } from './deploy.tsx'
 import { type StackEdit, type UploadedPart, draftOf, readUploads, withDraft } from './edit.ts'
-import { maskedFile } from './masked-file.ts'
+import { hasPrivateKey, maskedFile } from './masked-file.ts'
 import { Origin } from './origin.tsx'
 import { UploadButton, useDroppedFiles } from './upload.tsx'
 import { Variables } from './variables.tsx'
@@ -105,7 +105,7 @@ function useEdit(stack: string, files: StackFiles | undefined) {
 function Form({ stack, files }: { readonly stack: string; readonly files?: StackFiles }) {
   const { edit, change, isGenerated, uploadError, leave, choose, upload } = useEdit(stack, files)
   const [isRevealed, setRevealed] = useState(false)
-  const isCovered = !isRevealed && /\benvironment\b/.test(savedEdit(stack, files, isGenerated).text)
+  const isCovered = !isRevealed && hasPrivateKey(savedEdit(stack, files, isGenerated).text)
   const { place, goTo: moveCursor } = useYamlEditor(edit.text, text => change({ text }), !isCovered)
   const goTo = (line: number, column: number): void => {
     setRevealed(true)
@@ -131,7 +131,7 @@ function Form({ stack, files }: { readonly stack: string; readonly files?: Stack
           {isCovered && (
             <>
               <div class="notice origin">
-                <p>Environment values are masked.</p>
+                <p>Values are masked.</p>
                 <Button icon={Eye} onClick={() => setRevealed(true)}>
                   Reveal and edit
                 </Button>

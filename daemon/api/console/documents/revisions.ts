@@ -1,4 +1,4 @@
-import type { PastRevision } from '../../../../proto/console.ts'
+import type { ChangeTexts, PastRevision } from '../../../../proto/console.ts'
 import type {
   ListRevisionsResponse,
   Revision,
@@ -39,10 +39,10 @@ export function describeRevisions({
         result: resultText(revision),
         isOpen: revision.outcome !== null && isUndecided(revision.outcome),
         isPinned: pinned,
-        changes: changesBetween(revisions[at - 1], revision, shortDiff),
-        back: changesBetween(revisions.at(-1), revision, shortDiff),
+        changes: changeTexts(revisions[at - 1], revision),
+        back: changeTexts(revisions.at(-1), revision),
         ...(number === rollbackTarget?.number && {
-          backByDefault: changesBetween(revisions.at(-1), rollbackTarget, shortDiff),
+          backByDefault: changeTexts(revisions.at(-1), rollbackTarget),
         }),
         ...(service &&
           at === revisions.length - 1 &&
@@ -63,15 +63,26 @@ function rolloutRollback(
   // Resuming an update increments the spec version without adding a revision.
   const version = releasedService(service).meta?.specVersion ?? 0
   const number = revisions.findLast(({ specVersion }) => specVersion <= version)?.number ?? 0
-  const changes = changesBetween({ ...newest, spec: service.spec }, { ...newest, spec }, shortDiff)
+  const changes = changeTexts({ ...newest, spec: service.spec }, { ...newest, spec })
   return { backFromRollout: { number, changes } }
+}
+
+function changeTexts(before: Revision | undefined, after: Revision): ChangeTexts {
+  return {
+    masked: changesBetween(before, after, false, shortDiff),
+    revealed: changesBetween(before, after, true, shortDiff),
+  }
 }
 
 const PREFIX = /^(?:task\.container\.|task\.|annotations\.)/
 
 /** Diffs two specs and shortens the paths, for example `task.container.image` to `image`. */
-function shortDiff(before: ServiceSpec, after: ServiceSpec): readonly SpecChange[] {
-  return summarizeSpecs(before, after).map(each => ({
+function shortDiff(
+  before: ServiceSpec,
+  after: ServiceSpec,
+  revealsValues = false,
+): readonly SpecChange[] {
+  return summarizeSpecs(before, after, revealsValues).map(each => ({
     ...each,
     path: each.path.replace(PREFIX, ''),
   }))

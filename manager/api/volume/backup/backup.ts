@@ -57,6 +57,7 @@ import { volumePasswordWarnings } from '../../../access/backup-password.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
 import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
+import { SHELL_COMMAND } from '../../../../services/fields/hidden-values.ts'
 
 /**
  * Backs up a volume immediately. Later backups follow the volume's schedule.
@@ -159,7 +160,11 @@ export function authorizedSettings(
   stored: VolumeBackup,
   request: SettingsRequest,
 ): ReturnType<typeof mergeSettings> {
-  const specified = specifiedSettings(request)
+  const given = specifiedSettings(request)
+  const specified = {
+    ...given,
+    ...(given.before && { before: SHELL_COMMAND.restore(given.before, stored.before) }),
+  }
   const { repository } = specified
   // If the caller may not choose a repository, the request is denied before the repository is
   // validated.

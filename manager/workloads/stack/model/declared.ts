@@ -106,8 +106,8 @@ export interface DeclaredStack {
   readonly isUnattended?: boolean
   /** Whether the deploy continues if a migration or hook exits with an error. */
   readonly ignoresMigrationErrors?: boolean
-  /** Whether the plan is for a user without the `secrets` permission. */
-  readonly hidesValues?: boolean
+  /** Whether the plan may include the values that require the `secrets` permission. */
+  readonly revealsValues?: boolean
   /** The current time in Unix ms, used as the start time of jobs. */
   readonly nowMs: number
   readonly message: string

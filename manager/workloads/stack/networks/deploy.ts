@@ -1,7 +1,13 @@
 // Deploys a stack's networks. A network is changed in place if possible, and otherwise replaced.
 // @see docs/design/network.md#changing-a-stacks-network
 import { make } from '../../../../proto/codec.ts'
-import { type Network, type NetworkSpec, StackChange, v1 } from '../../../../proto/index.ts'
+import {
+  type Network,
+  type NetworkSpec,
+  StackChange,
+  type StackStep,
+  v1,
+} from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { objectError } from '../../../../runtime/errors.ts'
 import { namesText } from '../../../../services/format/counted.ts'
@@ -22,11 +28,10 @@ import { partsOf, stackOf } from '../model/labels.ts'
 import { addedSubnets, changedInPlace, changedSettings, replacementSpec } from './settings.ts'
 import { outsideWorkloads } from '../../networks/users.ts'
 import { requireOwnedByStack, requireExternalExists, nodesWithNetwork } from '../model/ownership.ts'
+import { stepContent } from '../model/plan.ts'
 
-interface DeployedNetwork {
+interface DeployedNetwork extends Pick<StackStep, 'change' | 'details' | 'revealed'> {
   readonly id: string
-  readonly change: StackChange
-  readonly details: readonly string[]
 }
 
 /** @returns undefined if the network is external */
@@ -66,11 +71,14 @@ export function deployNetwork(
   storeNetwork(tx, stack, { ...next, declaredSubnets: declaredSubnets(stack, found, spec) })
 
   if (!found?.spec || !next.spec) return { id: next.id, change: StackChange.ADD, details: [] }
-  const details = [...changedSettings(found.spec, next.spec)]
-  const isUndeclared = spec.ipam.length === 0 && !equal(found.spec.ipam, next.spec.ipam)
-  if (isUndeclared && next.subnet !== '') details.push(`keeps subnet ${next.subnet}`)
-  const isSame = details.length === 0 && next.id === found.id
-  return { id: next.id, change: isSame ? StackChange.KEEP : StackChange.CHANGE, details }
+  const [before, after] = [found.spec, next.spec]
+  const isUndeclared = spec.ipam.length === 0 && !equal(before.ipam, after.ipam)
+  const kept = isUndeclared && next.subnet !== '' ? [`keeps subnet ${next.subnet}`] : []
+  const content = stepContent(revealsValues => ({
+    details: [...changedSettings(before, after, revealsValues), ...kept],
+  }))
+  const isSame = content.details.length === 0 && next.id === found.id
+  return { id: next.id, change: isSame ? StackChange.KEEP : StackChange.CHANGE, ...content }
 }
 
 /** @throws StatusError InvalidArgument if a subnet is not available */

@@ -13,6 +13,8 @@ import { virtualIpsOf } from '../../../allocator/held-addresses.ts'
 import { isToBeEncrypted } from '../../../allocator/networks.ts'
 import { subnetsOverlap } from '../../../allocator/replaced-networks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { hidden } from '../../../../services/fields/field.ts'
+import { NETWORK_SPEC } from '../../../../services/fields/specs.ts'
 
 /**
  * Returns the network with the declared settings, or undefined if only a new network can have them.
@@ -59,11 +61,21 @@ export function addedSubnets(network: Network): readonly IpamConfig[] {
 }
 
 /** Lists the settings that differ with their old and new values, by their keys in a Compose file. */
-export function changedSettings(before: NetworkSpec, after: NetworkSpec): readonly string[] {
+export function changedSettings(
+  before: NetworkSpec,
+  after: NetworkSpec,
+  revealsValues = false,
+): readonly string[] {
+  const shown = (spec: NetworkSpec) =>
+    composeSettings(revealsValues ? spec : hidden(NETWORK_SPEC, spec))
   const [had, has] = [composeSettings(before), composeSettings(after)]
+  const [from, to] = [shown(before), shown(after)]
   return Object.keys(has)
     .filter(key => had[key] !== has[key])
-    .map(key => `${key}: ${had[key] || 'none'} → ${has[key] || 'none'}`)
+    .map(
+      key =>
+        `${key}: ${from[key] || 'none'} → ${from[key] === to[key] ? '(changed)' : to[key] || 'none'}`,
+    )
 }
 
 function composeSettings(spec: NetworkSpec): Readonly<Record<string, string>> {

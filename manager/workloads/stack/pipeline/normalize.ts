@@ -9,12 +9,13 @@ import { ErrorCollector } from '../../../../runtime/error-collector.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { checkDefaultBridge, checkEngineDefaults } from '../../admission/engine-defaults.ts'
 import { withPortAddresses } from '../../admission/port-addresses.ts'
+import { withStoredValues } from './stored-values.ts'
 
 /** A revision stores no registry logins, and its paths may have moved since, so both are updated. */
 export function normalize(tx: Tx, declared: DeclaredStack): DeclaredStack {
   requireNoRollback(tx, declared.name)
   finishRemoval(tx, tx.byName('stack', declared.name)[0])
-  if (!declared.isRollback) return withNetworkDefaults(tx, declared)
+  if (!declared.isRollback) return withNetworkDefaults(tx, withStoredValues(tx, declared))
   const services = declared.services.map(each => ({
     ...each,
     spec: withRestoredLogin(tx, declared.name, withRelocatedPaths(tx, each.spec)),

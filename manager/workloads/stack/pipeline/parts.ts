@@ -14,12 +14,11 @@ import { settingsText } from '../../../../services/model/checkpoint.ts'
 import { withCheckpointSettings } from './checkpoint.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { displayName, nameOf, specName } from '../../../../services/model/object-names.ts'
-import { phaseTexts } from '../../../../services/model/rollout.ts'
 import { checkPorts } from '../../../allocator/ports.ts'
 import type { Tables, Tx } from '../../../state/store/types.ts'
 import { withLogins } from '../../admission/logins.ts'
 import { admitNewService } from '../../admission/service.ts'
-import { changeStep, newPortTexts } from '../services/change-step.ts'
+import { changeStep, createStep } from '../services/change-step.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from '../model/declared.ts'
 import { PART_KINDS, type PartKind, partsOf, stackOf } from '../model/labels.ts'
 import { deployNetwork } from '../networks/deploy.ts'
@@ -61,9 +60,9 @@ export class StackParts {
   network(part: DeclaredResource<NetworkSpec>): void {
     const deployed = deployNetwork(this.#tx, this.#declared, part)
     if (!deployed) return
-    const { id, change, details } = deployed
+    const { id, ...step } = deployed
     this.#kept.network.add(id)
-    this.#plan.add({ kind: 'network', change, name: part.name, details })
+    this.#plan.add({ kind: 'network', name: part.name, ...step })
   }
 
   payload(kind: PayloadKind, part: DeclaredResource<SecretSpec | ConfigSpec>): void {
@@ -167,8 +166,7 @@ export class StackParts {
     const fresh = admitNewService(this.#tx, newId, versioned, this.updates.origin(spec))
     const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
     this.#tx.create('service', service)
-    const details = [...newPortTexts(null, spec), ...phaseTexts(service.rollout && spec)]
-    this.#plan.add({ kind: 'service', change: StackChange.ADD, name: specName(spec), details })
+    this.#plan.add(createStep(spec, service.rollout !== null))
   }
 
   #update(found: Service, declared: DeclaredService): void {
@@ -185,13 +183,13 @@ export class StackParts {
       !this.#declared.isRollback &&
       next.rollout !== found.rollout &&
       next.rollout?.startedAtMs === this.#declared.nowMs
-    const step = changeStep(tx, found, next, isRollout, this.#declared.hidesValues)
     const causes = changedFileTargets(tx, this.#declared, found).map(
       target => `restarts because ${target} changes`,
     )
+    const step = changeStep(tx, found, next, isRollout, causes)
     if (step.replacesTasks)
       this.replaced.push({ requested: declared.spec, before: found, after: next })
-    this.#plan.add({ ...step, details: [...causes, ...step.details] })
+    this.#plan.add(step)
   }
 
   /** Keeps a pruned service that is declared again. */

@@ -15,49 +15,67 @@ import { summarizeSpecs } from '../../../../services/spec/summary.ts'
 import { desiredReplicas } from '../../../../services/model/service.ts'
 import { changeLines } from '../../../../services/spec/change-text.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { hidden } from '../../../../services/fields/field.ts'
+import { SERVICE_SPEC } from '../../../../services/fields/specs.ts'
+import { stepContent } from '../model/plan.ts'
 
 const DETAILS_MAX = 8
 
-/** Lists the ports that a deploy opens. Unlike other changes, they are never left out of a plan. */
-export function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): readonly string[] {
-  const published = new Set(before?.endpoint?.ports.map(portText))
-  const added = after.endpoint?.ports.filter(port => !published.has(portText(port))) ?? []
-  return added.length > 0 ? [`publishes ${taskPortsText(added)}`] : []
+export function createStep(spec: ServiceSpec, isRollout: boolean): StackStep {
+  const content = stepContent(revealsValues => ({
+    details: [...newPortTexts(null, spec), ...(isRollout ? phasesOf(spec, revealsValues) : [])],
+  }))
+  const step = { kind: 'service', change: StackChange.ADD, name: specName(spec) }
+  return make(v1.StackStep, { ...step, ...content })
 }
 
+/** @param causes are listed before the changes */
 export function changeStep(
   tx: ReadTx,
   { spec: before, scaling }: Service,
   { spec: after, scaling: carried }: Service,
   isRollout: boolean,
-  hidesValues: boolean | undefined,
+  causes: readonly string[],
 ): StackStep {
   const step = { kind: 'service', change: StackChange.CHANGE, name: specName(after) }
   if (!before || !after) return make(v1.StackStep, step)
   const kept = new Set(after.routes.map(routeId))
   const removed = before.routes.map(routeId).filter(id => !kept.has(id))
-  const summary = summarizeSpecs(before, after, hidesValues).filter(
-    ({ path }) => !removed.some(id => path === `routes[${id}]`),
-  )
   const networkName = (id: string): string => nameOf(tx.get('network', id)) || id
-  const more = summary.length - DETAILS_MAX
   const [had, has] = [desiredReplicas(before, scaling), desiredReplicas(after, carried)]
   const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
-  return make(v1.StackStep, {
-    ...step,
-    details: [
-      ...removed.map(id => `stops serving ${id} (route removed)`),
-      ...newPortTexts(before, after),
-      ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
-      ...summary.slice(0, DETAILS_MAX).flatMap(change => changeLines(change, networkName)),
-      ...(more > 0 ? [`and ${more} more`] : []),
-      ...(isRollout ? phaseTexts(after) : []),
-    ],
-    replacesTasks: replacesTasks(before, after),
-    fields: diffSpecs(before, after, hidesValues).map(change => ({
-      path: change.path,
-      before: JSON.stringify(change.before ?? null),
-      after: JSON.stringify(change.after ?? null),
-    })),
+  const content = stepContent(revealsValues => {
+    const summary = summarizeSpecs(before, after, revealsValues).filter(
+      ({ path }) => !removed.some(id => path === `routes[${id}]`),
+    )
+    const more = summary.length - DETAILS_MAX
+    return {
+      details: [
+        ...causes,
+        ...removed.map(id => `stops serving ${id} (route removed)`),
+        ...newPortTexts(before, after),
+        ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
+        ...summary.slice(0, DETAILS_MAX).flatMap(change => changeLines(change, networkName)),
+        ...(more > 0 ? [`and ${more} more`] : []),
+        ...(isRollout ? phasesOf(after, revealsValues) : []),
+      ],
+      fields: diffSpecs(before, after, revealsValues).map(change => ({
+        path: change.path,
+        before: JSON.stringify(change.before ?? null),
+        after: JSON.stringify(change.after ?? null),
+      })),
+    }
   })
+  return make(v1.StackStep, { ...step, ...content, replacesTasks: replacesTasks(before, after) })
+}
+
+/** Lists the ports that a deploy opens. Unlike other changes, they are never left out of a plan. */
+function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): readonly string[] {
+  const published = new Set(before?.endpoint?.ports.map(portText))
+  const added = after.endpoint?.ports.filter(port => !published.has(portText(port))) ?? []
+  return added.length > 0 ? [`publishes ${taskPortsText(added)}`] : []
+}
+
+function phasesOf(spec: ServiceSpec, revealsValues: boolean): readonly string[] {
+  return phaseTexts(revealsValues ? spec : hidden(SERVICE_SPEC, spec))
 }

@@ -81,7 +81,10 @@ t.test('the plan of a service rollback hides values without the "secrets" permis
     await deploy(`${TEXT}    environment: [A=${value}]`, 'TAG=1')
   const history = async (token: string): Promise<string> =>
     (await ask('GET /api/history/service/shop_db', { token })).text
-  t.match(await history(admin), /"backByDefault":\["[^"]*A=private/)
+  t.match(
+    await history(admin),
+    /"backByDefault":\{"masked":\["env\[A]: A=\(hidden\) → \(changed\)"],"revealed":\["[^"]*A=private/,
+  )
   const hidden = await history(await tokenOf('d', 'deployer'))
   t.match(hidden, 'backByDefault')
   t.notMatch(hidden, 'private')

@@ -152,7 +152,7 @@ t.test('a hook runs once before the update, and its failure changes nothing', as
   )
   t.match(service('web'), {
     spec: { task: { container: { image: 'web:1' } } },
-    rollout: { failed: true, message: /^rolled back: the "before" hook \(migrate\) failed: / },
+    rollout: { failed: true, message: /^rolled back: the "before" hook failed: / },
   })
   t.equal(runs().filter(task => ofImage('web:2')(task)).length, 1, 'it is not restarted')
   const { revisions } = await control.listRevisions({ id: 'web' }, caller)
@@ -201,7 +201,7 @@ t.test('a hook after the update runs when it is complete', async t => {
     phase: RolloutPhase.ROLLOUT_ENDED,
     verdict: RolloutVerdict.ROLLOUT_PROMOTED,
     failed: true,
-    message: /^completed; the "after" hook \(warm\) failed/,
+    message: /^completed; the "after" hook failed/,
   })
   t.same(images('web'), ['web:2', 'web:2'])
 })
@@ -333,7 +333,7 @@ t.test('a deploy shows the phases and restarts the dependents of a replaced serv
     return Object.fromEntries((answer.steps ?? []).map(step => [step.name, step.details]))
   }
   t.same(await stack('db:1', true), {
-    shop_web: ['waits for shop_db healthy', 'before: migrate all'],
+    shop_web: ['waits for shop_db healthy', 'before: (hidden)'],
     shop_db: [],
   })
   await stack('db:1')
