@@ -19,7 +19,7 @@ LIBRARIES='libatomic.so.1 libstdc++.so.6'
 PROGRAMS='ip bridge nft iptables conntrack ping flock sysctl nsenter modprobe groupadd base64 basename cat chmod chown comm cp cut date dd df dirname du env head id ln ls mkdir mktemp mv nice readlink rm rmdir seq sha256sum sleep sort stat sync tail timeout touch tr uname chattr find xargs grep gzip awk mount umount tar fallocate ionice setpriv unshare'
 
 # These are the lines of programCheck() in runtime/shell-script.ts. A test keeps them up to date.
-for needed in cat:coreutils cp:coreutils dirname:coreutils env:coreutils 'getent:libc-bin (Fedora, RHEL: glibc-common)' grep:grep id:coreutils ln:coreutils mkdir:coreutils mv:coreutils readlink:coreutils rm:coreutils sed:sed sync:coreutils uname:coreutils; do
+for needed in cat:coreutils cp:coreutils dirname:coreutils env:coreutils 'getent:libc-bin (Fedora, RHEL: glibc-common)' grep:grep id:coreutils ln:coreutils mkdir:coreutils mv:coreutils readlink:coreutils rm:coreutils sed:sed sync:coreutils timeout:coreutils uname:coreutils; do
   command -v "${needed%%:*}" >/dev/null && continue
   echo "${needed%%:*} is not installed on this host; install the package ${needed#*:}" >&2
   exit 97

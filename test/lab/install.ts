@@ -92,7 +92,6 @@ const SPECIAL: readonly Package[] = [
   'mmdebstrap',
   'qemu-system-x86',
   'qemu-utils',
-  'e2fsprogs',
   'xfsprogs',
   'btrfs-progs',
   'acl',

@@ -63,6 +63,7 @@ const DEPENDENCIES: readonly TestDependency[] = [
   { files: /^test\/manual\/site\//, fetch: installGenerator },
   { files: /^test\/e2e\/examples\/wordpress\./, packages: ['chromium', 'libnss3-tools'] },
   { files: /\/(production|replays|total-loss)\./, packages: ['e2fsprogs', 'postgresql'] },
+  { files: /^test\/e2e\/image\./, packages: ['acl', 'e2fsprogs', 'rsync', 'xfsprogs'] },
   { files: /^test\/e2e\/checkpoints\//, packages: ['e2fsprogs', 'postgresql', 'xfsprogs'] },
   { files: /^test\/agent\/volumes\/restic\//, conda: 'restic', fetch: resticDirectories },
   { files: /^test\/(cli\/sops\.|e2e\/git\/)/, conda: 'sops', fetch: installSops },

@@ -30,6 +30,7 @@ const OWN_SHELLS = {
     'cli/upgrade/hosts.ts',
     'daemon/watchdog/shell.ts',
   ],
+  'only looks for a program': ['daemon/doctor/wireguard.ts'],
   "runs in a user's container": [
     'agent/executor/docker/startup-probe.ts',
     'agent/volumes/engine-volumes.ts',
@@ -83,8 +84,8 @@ t.test('the check covers every command of every script', async t => {
 
 t.test('the installer, which is copied as it is, contains the check', async t => {
   const text = read('deploy/package/install.sh')
-  // Only some hosts need these, and each is a command of its own, which `set -e` covers.
-  const later = ['groupadd', 'ip', 'systemctl', 'useradd']
+  // The installer looks for these itself, or runs them as commands that `set -e` covers.
+  const later = ['apt-get', 'dnf', 'groupadd', 'ip', 'modprobe', 'systemctl', 'useradd']
   const names = commandsOf(text).filter(name => !later.includes(name))
   const programs = names.toSorted().flatMap(name => SCRIPT_PROGRAMS.get(name) ?? [])
   t.strictSame(
