@@ -12,9 +12,15 @@ const file = join(project, 'compose.json')
 mkdirSync(project)
 writeFileSync(join(project, 'Dockerfile'), 'FROM skein/tools:1\nCOPY text /\n')
 
-const skein = (line: string): Promise<string> => cluster.run(h1, ...line.split(' '))
-const docker = (line: string): Promise<string> =>
-  h1.docker('-H', 'unix:///run/skein/skein.sock', ...line.split(' '))
+/** Runs a command on the host, which has Buildx, with Docker pointed at the cluster. */
+async function onHost(argv: readonly string[]): Promise<string> {
+  const env = { DOCKER_HOST: 'unix:///run/skein/skein.sock', DOCKER_CONFIG: join(h1.dir, 'config') }
+  const { code, stdout, stderr } = await h1.exec(argv, { env, timeoutMs: 120_000 })
+  if (code !== 0) throw new Error(`${argv.join(' ')} exited with ${code}: ${stderr}${stdout}`)
+  return stdout.trimEnd()
+}
+const skein = (line: string): Promise<string> => onHost(cluster.command(...line.split(' ')))
+const docker = (line: string): Promise<string> => onHost(['docker', ...line.split(' ')])
 const containersOf = (stack: string): Promise<string> => h1.docker('ps', '-qf', `name=^/${stack}_`)
 
 function deploy(stack: string, text: string, web: object, ...flags: string[]): Promise<string> {
@@ -26,7 +32,7 @@ function deploy(stack: string, text: string, web: object, ...flags: string[]): P
   }
   writeFileSync(join(project, 'text'), text)
   writeFileSync(file, JSON.stringify({ services: { web: { ...app, ...web }, worker: app } }))
-  return cluster.run(h1, 'deploy', '--name', stack, '-f', file, ...flags)
+  return onHost(cluster.command('deploy', '--name', stack, '-f', file, ...flags))
 }
 
 async function textsOf(stack: string): Promise<string> {
