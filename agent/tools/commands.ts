@@ -3,6 +3,7 @@ import { systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { MISSING_PROGRAM } from '../../runtime/shell-script.ts'
 import { atLowPriority, dropOomProtection } from './priority.ts'
+import { keepAwake } from './wake.ts'
 
 /** A tool is killed if its output exceeds this size. */
 export const MAX_OUTPUT_BYTES = 64 * 2 ** 20
@@ -28,6 +29,8 @@ export interface BulkCommandOptions {
    * out.
    */
   readonly giveUpOn?: RegExp | undefined
+  /** Set for a script that may run rsync (see wake.ts). */
+  readonly staysAwake?: boolean
   /** The tool name to show in errors, if the tool is started through a shell. */
   readonly name?: string
   /**
@@ -112,6 +115,7 @@ export const hostCommands: Commands = {
       const [program = '', ...args] = job && job.isUrgent !== true ? atLowPriority(argv) : argv
       const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'], env: toolEnv() })
       if (job) dropOomProtection(child)
+      if (job?.staysAwake === true) keepAwake(child)
       const stdout: Buffer[] = []
       const stderr: Buffer[] = []
       let bytes = 0

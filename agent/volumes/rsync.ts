@@ -192,10 +192,10 @@ function runClient(
 
 /**
  * Returns the byte count from rsync's last progress line, such as ` 1,234,567 45% 100.00MB/s
- * 0:00:01`.
+ * 0:00:01`. Since rsync 3.5.2, the count ends in `B`.
  */
 export function progressOf(text: string): number | undefined {
-  const found = [...text.matchAll(/([\d,.]+)\s+\d+%/g)].at(-1)?.[1]
+  const found = [...text.matchAll(/([\d,.]+)B?\s+\d+%/g)].at(-1)?.[1]
   return found === undefined ? undefined : Number(found.replace(/[,.]/g, ''))
 }
 

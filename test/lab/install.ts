@@ -37,6 +37,8 @@ const PROGRAMS = {
   iperf3: 'iperf3',
   'nghttp2-client': 'h2load',
   rsync: 'rsync',
+  gcc: 'gcc',
+  'libc6-dev': '/usr/include/poll.h',
   restic: 'restic',
   python3: 'python3',
   'python3-dbus': '/usr/lib/python3/dist-packages/dbus',

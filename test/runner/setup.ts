@@ -57,6 +57,7 @@ const DEPENDENCIES: readonly TestDependency[] = [
   { files: /^test\/daemon\/git\/.*\.slow\./, packages: ['git-lfs', 'patchelf'] },
   { files: /^test\/agent\/network\//, packages: ['nftables'] },
   { files: /^test\/agent\/volumes\//, packages: ['restic', 'rsync'] },
+  { files: /^test\/agent\/volumes\/rsync-exit\./, packages: ['gcc', 'libc6-dev'] },
   { files: /\/(docker\/ecosystem|deploy\/monitoring)\./, packages: ['prometheus'] },
   { files: /^test\/manager\/state\/etcd\//, packages: ['etcd-server'] },
   { files: /^test\/(web|manual\/site)\//, packages: ['chromium-headless-shell'] },
@@ -67,7 +68,7 @@ const DEPENDENCIES: readonly TestDependency[] = [
   { files: /^test\/e2e\/checkpoints\//, packages: ['e2fsprogs', 'postgresql', 'xfsprogs'] },
   { files: /^test\/agent\/volumes\/restic\//, conda: 'restic', fetch: resticDirectories },
   { files: /^test\/(cli\/sops\.|e2e\/git\/)/, conda: 'sops', fetch: installSops },
-  { files: /\/(total-loss|restic\/s3)\./, conda: 'rclone', fetch: rcloneWithS3 },
+  { files: /\/(total-loss|restic\/(s3|password))\./, conda: 'rclone', fetch: rcloneWithS3 },
   {
     files: /^test\/e2e\/(alerts|tutorial)/,
     conda: 'ntfy',

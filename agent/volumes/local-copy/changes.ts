@@ -4,6 +4,10 @@
 // write keep the ctime: one in the same clock tick as the previous write, and one to a
 // memory-mapped page that is already dirty. A flush makes all pages clean, so both can affect only
 // files whose ctime is later than the flush that preceded their copy. These are copied again.
+//
+// A write sets the ctime when it begins, and can last through both the flush and the copy. A
+// reflink waits for it, but an ordinary read on ext4 does not. Without reflinks, the files that
+// were written shortly before the flush are therefore copied again too.
 import type { LinkedFile } from './files.ts'
 import type { ListedEntry } from './listing.ts'
 
@@ -11,6 +15,8 @@ import type { ListedEntry } from './listing.ts'
 export const LARGE_BYTES: number = 8 * 2 ** 20
 /** A file that was written this recently will probably be written again before the last pass. */
 const BUSY_S = 10
+/** How long one write is assumed to last at most. */
+const WRITE_S = 10
 /** File timestamps can lag behind the clock by one kernel tick. */
 const TICK_S = 0.05
 /** The same for file systems that store only whole seconds. */
@@ -76,11 +82,12 @@ export function changesOf(listed: readonly ListedEntry[], situation: Situation):
   return { remove, directories, copy, patch }
 }
 
-function isCurrent(entry: ListedEntry, { stamps, flush }: Situation): boolean {
+function isCurrent(entry: ListedEntry, { stamps, flush, hasReflinks }: Situation): boolean {
   if (stamps.get(entry.path) !== stampOf(entry)) return false
   if (entry.type !== 'f') return true
   const tickS = /\.0+$/.test(entry.changed) ? COARSE_TICK_S : TICK_S
-  return entry.device === flush?.device && Number(entry.changed) < flush.atS - tickS
+  const marginS = tickS + (hasReflinks ? 0 : WRITE_S)
+  return entry.device === flush?.device && Number(entry.changed) < flush.atS - marginS
 }
 
 /** A mostly sparse file is faster to copy than to compare. */

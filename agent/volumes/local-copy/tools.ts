@@ -30,7 +30,7 @@ export async function runScript(
 ): Promise<string> {
   // A cancellation reaches the script's children only if they are in their own process group.
   const argv = [...(isInUse ? [] : ['setsid', '--wait']), ...shellCommand(script, ...args)]
-  const job = { signal, isUrgent: !isInUse, name: 'copying files', onOutput }
+  const job = { signal, isUrgent: !isInUse, name: 'copying files', onOutput, staysAwake: true }
   const { code, stdout, stderr } = await commands.run(argv, undefined, TOOL_MS, job)
   if (code === 0) return stdout
   throw copyError(stderr.trim() || `copying files failed with exit code ${code}`)

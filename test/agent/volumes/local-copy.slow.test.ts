@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, statfsSync, statSync } from 'node:fs'
+import { setTimeout } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { type Commands, hostCommands } from '../../../agent/tools/commands.ts'
 import { LocalCopy, supportsReflinks } from '../../../agent/volumes/local-copy.ts'
@@ -56,6 +57,8 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     const [before, outside] = [describeTree(source), describeTree(`${disk}/outside`)]
     t.equal(await supportsReflinks(deps, source, copy), type !== 'ext4')
     const local = new LocalCopy(deps, source, copy)
+    // Without reflinks, a file is trusted only if it was written over ten seconds before a pass.
+    if (type === 'ext4') await setTimeout(10_100)
     await local.update(IN_USE)
     await local.update(LAST)
     t.same(describeTree(copy), before)
@@ -106,6 +109,33 @@ for line in sys.stdin: pages[0:1] = line[0].encode(); print(flush=True)`
     writer.stdin.end()
     await once(writer, 'close')
   }
+})
+
+t.test('a write that lasts through the flush and the copy is copied', async t => {
+  const { source, copy } = aSource(t, 'ext4')
+  sh(source, 'head -c 4096 /dev/urandom > slow')
+  // The write's buffer is a page that the kernel cannot read until the userfaultfd is closed.
+  const program = `import ctypes, fcntl, mmap, os, platform, struct, sys, threading
+faults = ctypes.CDLL(None).syscall({'x86_64': 323, 'aarch64': 282}[platform.machine()], 0)
+fcntl.ioctl(faults, 0xc018aa3f, struct.pack('3Q', 0xaa, 0, 0))
+page = mmap.mmap(-1, mmap.PAGESIZE, mmap.MAP_PRIVATE)
+address = ctypes.addressof(ctypes.c_char.from_buffer(page))
+fcntl.ioctl(faults, 0xc020aa00, struct.pack('4Q', address, mmap.PAGESIZE, 1, 0))
+threading.Thread(target=os.write, args=(os.open('slow', os.O_WRONLY), page)).start()
+os.read(faults, 32); print(flush=True); sys.stdin.read(); os.close(faults)`
+  const writer = spawn('python3', ['-c', program], { cwd: source })
+  const local = new LocalCopy(deps, source, copy)
+  try {
+    await once(writer.stdout, 'data', { signal: AbortSignal.timeout(30_000) })
+    await setTimeout(200)
+    await local.update(IN_USE)
+  } finally {
+    writer.stdin.end()
+  }
+  await once(writer, 'close')
+  t.not(sh(copy, 'cksum slow'), sh(source, 'cksum slow'), 'the first pass has the old content')
+  await local.update(LAST)
+  t.equal(sh(copy, 'cksum slow'), sh(source, 'cksum slow'))
 })
 
 t.test('a directory that becomes a symbolic link after it was listed is not followed', async t => {
