@@ -15,7 +15,8 @@ import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 
 const PASSWORD = "the password of the cluster's backups"
-const ROTATION = 'skein cluster backup --to NEW_DESTINATION --secret NEW_SECRET --every INTERVAL'
+export const ROTATION =
+  'skein cluster backup --to NEW_DESTINATION --secret NEW_SECRET --every INTERVAL'
 
 export interface SecretMounts {
   readonly what: string

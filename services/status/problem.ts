@@ -74,6 +74,7 @@ export const PROBLEM_CODES = {
   'backup-unprotected': 'warning',
   'backup-pause-long': 'warning',
   'backup-incomplete': 'warning',
+  'backup-default-password': 'warning',
   'route-failing': 'critical',
   'certificate-invalid': 'critical',
   'certificate-expiring': 'warning',

@@ -44,6 +44,8 @@ export interface StatusFacts {
   /** Returns why a group cannot spare the tasks that use the volume, or ''. */
   readonly groupWaitOf: (volume: Volume) => string
   readonly backupGapsOf: (volume: Volume) => readonly BackupGap[]
+  readonly volumePasswordOf: (volume: Volume) => Finding | undefined
+  readonly clusterPassword: Finding | undefined
   /** Returns the command that undoes the service's failed release with its data, or ''. */
   readonly undoOf: (service: StoreTables['service']) => string
   readonly newerData: readonly NewerData[]
@@ -73,6 +75,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       drill && DRILL,
       caError !== '' && { ...CA_FAILING, output: [caError] },
       ...backupFindings(backup ? [backup] : [], () => 'skein cluster backup'),
+      facts.clusterPassword,
     ])
   yield* problemsOfKind(state, 'network', network => [
     encryptionFinding(network, nodes),
@@ -88,6 +91,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     outdatedOptionsFinding(each, nodes),
     ...volumeFindings(each, facts.groupWaitOf, nowMs),
     backupGapFinding(facts.backupGapsOf(each)),
+    facts.volumePasswordOf(each),
   ])
   for (const stack of state.list('stack'))
     yield problemsFrom('stack', stack.id, displayName(stack), displayName(stack), [

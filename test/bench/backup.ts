@@ -44,7 +44,8 @@ async function measure(rounds: number, hasCache: boolean): Promise<readonly Samp
   const undo: (() => unknown)[] = []
   try {
     const s3 = await delayedS3({ teardown: act => undo.push(act) }, join(root, 's3'))
-    const volume = new S3Volume(root, s3)
+    const environment = { ...s3.environment, RESTIC_PASSWORD: 'benchmark' }
+    const volume = new S3Volume(root, { ...s3, environment })
     if (!hasCache) volume.freeBytes = 0
     for (let index = 0; index < DIRECTORIES; index++) volume.write(`${index}/file`)
     await volume.backUp()

@@ -5,6 +5,7 @@ import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
 import { aNode } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../support/backup-secret.ts'
 
 async function setUp(t: Test, logFormat = 6) {
   const { skein, store } = await realControl(t)
@@ -25,7 +26,8 @@ async function setUp(t: Test, logFormat = 6) {
 }
 
 t.test('a command affects only the destination that it specifies', async t => {
-  const { backup, schedules } = await setUp(t)
+  const { store, backup, schedules } = await setUp(t)
+  await addBackupSecret(store)
   await backup('--to cluster --every 1m')
   await backup('--to /a/ --every 2h')
   await backup('--to /usb')
@@ -34,7 +36,7 @@ t.test('a command affects only the destination that it specifies', async t => {
   t.match(await backup('--replace /a --to cluster --every 1h'), 'only one schedule for cluster')
   t.match(await backup('--remove='), 'has no backup destination "" (destinations: cluster, /a)')
   t.match(await backup('--remove /a --every 1h'), '--remove cannot be combined')
-  await backup('--replace /a --to rest:https://me:old@b --every 1h')
+  await backup(`--replace /a --to rest:https://me:old@b --every 1h --secret ${BACKUP_SECRET}`)
   await backup('--to rest:https://me:new@b --every 3h')
   t.match(await backup('--remove cluster'), 'deleted after 7 days')
   t.equal(await schedules(), 'rest:https://b=3h0m0s')

@@ -13,6 +13,7 @@ import { errorFrame } from '../../proto/status.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { lacksPassword } from '../../services/model/backup-password.ts'
 import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
 import type { Disk } from './disk.ts'
 import { sha256 } from './node-requests.ts'
@@ -72,7 +73,14 @@ export class SimulatedBackups {
 
   #backUp({ moveId: setId, volume, backup, backupSet }: VolumeOrder): readonly Report[] {
     this.onStep('backup')
-    return (backupSet?.members ?? [{ volume, order: backup }]).map(({ volume: name, order }) => {
+    const members = backupSet?.members ?? [{ volume, order: backup }]
+    for (const { order } of members)
+      if (
+        lacksPassword(keyOf(order), order?.environment ?? {}) &&
+        !this.repositories?.has(keyOf(order))
+      )
+        throw new StatusError('FailedPrecondition', 'a new repository needs its own password')
+    return members.map(({ volume: name, order }) => {
       const content = this.#disk.contents.get(order?.directory || name) ?? ''
       const [id, key] = [sha256(setId + name), keyOf(order)]
       const snapshot = { id, setId, atMs: this.#clock.now(), dataId: order?.dataId ?? '', content }

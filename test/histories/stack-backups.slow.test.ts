@@ -13,9 +13,11 @@ import { mountsOf } from './node.ts'
 import { newId } from '../../runtime/random.ts'
 import { composeText } from '../../services/compose/write/compose-text.ts'
 import { readExportedStack } from '../../services/compose/write/stack-objects.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../support/backup-secret.ts'
 
 const MINUTE = 60_000
 const NAS = { to: '/mnt/nas', every: '10m' }
+const BUCKET = { ...NAS, to: 's3://backups', secret: BACKUP_SECRET }
 const all = (value: string) => [value, value, value]
 
 interface ShopOptions {
@@ -32,7 +34,8 @@ function shopFile({ backup, db = {}, dbNode = '== n2', more }: ShopOptions) {
     web: { image: 'site:1', volumes: ['./uploads:/uploads'] },
     ...more,
   }
-  const file = { 'x-skein': { backup }, services, volumes: { db, cache: {} } }
+  const secrets = { [BACKUP_SECRET]: { external: true } }
+  const file = { 'x-skein': { backup }, services, volumes: { db, cache: {} }, secrets }
   return { 'compose.yml': JSON.stringify(file) }
 }
 
@@ -41,6 +44,7 @@ async function aShop(t: Test, options: ShopOptions, repositories: Repositories =
   // All simulated clusters have the same seed, but a new one must not repeat the IDs of another.
   for (const snapshots of repositories.values()) snapshots.forEach(() => newId(cluster.random))
   for (const node of cluster.nodes) node.backups.repositories = repositories
+  await addBackupSecret(cluster.store)
   const { output: plan } = await cluster.deploy(shopFile(options))
   await cluster.run(20_000)
   /** The disk and key of the data that the running tasks mount. */
@@ -283,7 +287,7 @@ async function aShopWithLostNode(t: Test, options: ShopOptions) {
 }
 
 t.test("a failover restores only the lost node's volume", async t => {
-  const backup = { ...NAS, to: 's3://backups' }
+  const backup = BUCKET
   const shop = await aShopWithLostNode(t, { backup, db: { 'x-skein': { backup, failover: {} } } })
   t.match(await shop.cluster.skein('volume', 'failover', 'app_db', '--force'), { exit: 0 })
   await shop.cluster.run(MINUTE)
@@ -291,7 +295,7 @@ t.test("a failover restores only the lost node's volume", async t => {
 })
 
 t.test('the volumes of a removed node are restored', async t => {
-  const shop = await aShopWithLostNode(t, { backup: { ...NAS, to: 's3://backups' } })
+  const shop = await aShopWithLostNode(t, { backup: BUCKET })
   await shop.cluster.store.update(tx => tx.delete('node', shop.homeId))
   await shop.cluster.run(MINUTE)
   t.match(await shop.stack('restore', '--yes'), { exit: 0 })

@@ -93,6 +93,7 @@ export async function deployFailoverService(world: World): Promise<boolean> {
     target: `/${source}`,
     volumeDriver: 'local',
   }))
+  const secret = `${FAILOVER_SERVICE}_backups`
   const request = make(v1.DeployStackRequest, {
     name: FAILOVER_SERVICE,
     services: [
@@ -102,9 +103,10 @@ export async function deployFailoverService(world: World): Promise<boolean> {
         task: { container: { image: 'web:1', mounts }, restart: { delayMs: 100 } },
       },
     ],
+    secrets: [{ name: secret, spec: { data: Buffer.from('RESTIC_PASSWORD=sim') } }],
     volumes: FAILOVER_VOLUMES.map(name => ({
       spec: { annotations: { name } },
-      backup: { repository: 's3:backups/sim', everyMs: 60_000 },
+      backup: { repository: 's3:backups/sim', everyMs: 60_000, secret },
       failover: { afterMs: FENCED_AFTER_MS, maxAgeMs: MAX_AGE_MS },
     })),
   })

@@ -98,7 +98,7 @@ export function resticFailure(
     return new StatusError('NotFound', `there is no backup repository at ${where}`)
   if (/wrong password/i.test(unmasked))
     return failed(
-      `wrong password for ${where}; check RESTIC_PASSWORD in the secret (--secret or --secret-file)`,
+      `wrong password for ${where}; check RESTIC_PASSWORD in the secret (--secret or --secret-file), or change the repository's password to it with: restic key passwd`,
     )
   if (FULL.test(reason)) return new StatusError('ResourceExhausted', `the disk is full: ${reason}`)
   if (UNREACHABLE.test(reason)) return failed(`cannot reach ${where}: ${reason}`)

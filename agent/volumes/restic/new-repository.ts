@@ -4,7 +4,7 @@
 // https://restic.readthedocs.io/en/stable/100_references.html#repository-format
 import { createCipheriv, createHash, scryptSync } from 'node:crypto'
 import type { Random } from '../../../runtime/random.ts'
-import { DEFAULT_PASSWORD } from './process.ts'
+import { DEFAULT_PASSWORD } from '../../../services/model/backup-password.ts'
 
 const CHEAP = { N: 2, r: 1, p: 1 }
 /**

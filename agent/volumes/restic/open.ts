@@ -3,13 +3,9 @@ import type { KnownRepository, VolumeBackup } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { validateCache } from './files.ts'
 import { keyFile, type MasterKey } from './new-repository.ts'
-import {
-  DEFAULT_PASSWORD,
-  LIST_MS,
-  REQUEST_MS,
-  type ResticProcess,
-  type RunOptions,
-} from './process.ts'
+import { DEFAULT_PASSWORD, OWN_PASSWORD } from '../../../services/model/backup-password.ts'
+import { isRemoteLocation } from '../../../services/model/backup-repository.ts'
+import { LIST_MS, REQUEST_MS, type ResticProcess, type RunOptions } from './process.ts'
 
 const MAX_KNOWN = 16
 const THIRD_RETRY = /(retrying after.*\n.*){3}/
@@ -64,12 +60,17 @@ export async function openRepository(
 
 /**
  * A directory with the public password gets a key that is cheap to derive (see new-repository.ts).
- * restic cannot add such a key, so this is not possible in a bucket.
+ * @throws StatusError FailedPrecondition if a remote repository would get the public password
  */
 async function create(restic: ResticProcess): Promise<void> {
+  const { cache, repository, hasDefaultPassword } = restic
+  if (hasDefaultPassword && isRemoteLocation(repository))
+    throw new StatusError(
+      'FailedPrecondition',
+      `${restic.name} would be a new repository, which needs its own password; give the destination a secret that contains ${OWN_PASSWORD}, after changing the password of its other repositories with: restic key passwd`,
+    )
   await restic.run(['init'], { limitMs: LIST_MS })
-  const { cache, repository } = restic
-  if (!cache || !repository.startsWith('/') || !restic.hasDefaultPassword) return
+  if (!cache || !hasDefaultPassword) return
   const printed = await restic.run(['cat', 'masterkey', '--no-lock'], { limitMs: REQUEST_MS })
   const [name, key] = keyFile(cache.deps.random, DEFAULT_PASSWORD, JSON.parse(printed) as MasterKey)
   const options = { input: String(key), limitMs: REQUEST_MS }

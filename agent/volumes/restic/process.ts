@@ -1,6 +1,7 @@
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
+import { DEFAULT_PASSWORD, hasOwnPassword } from '../../../services/model/backup-password.ts'
 import {
   type CommandResult,
   type Commands,
@@ -10,11 +11,6 @@ import {
 import type { ResticCache } from './cache.ts'
 import { RETRYING_DAMAGE, resticFailure, withoutPassword } from './errors.ts'
 
-/**
- * The default repository password. It is publicly known, so a repository that uses it is protected
- * only by the access controls on its storage.
- */
-export const DEFAULT_PASSWORD = 'skein'
 /**
  * Hostname prefix for the locks that Skein's backups create. It distinguishes them from locks
  * created by users who run restic manually.
@@ -123,8 +119,7 @@ export class ResticProcess {
   }
 
   get hasDefaultPassword(): boolean {
-    const { RESTIC_PASSWORD, RESTIC_PASSWORD_FILE, RESTIC_PASSWORD_COMMAND } = this.#environment
-    return RESTIC_PASSWORD === DEFAULT_PASSWORD && !RESTIC_PASSWORD_FILE && !RESTIC_PASSWORD_COMMAND
+    return !hasOwnPassword(this.#environment)
   }
 
   /** The hostname prefix of this cluster's locks. */

@@ -23,8 +23,7 @@ import { requestBackup } from '../volume/backup/request.ts'
 import { diskWarnings } from '../volume/backup/warnings.ts'
 import { reserveClusterSecret, sharedPasswordWarnings } from '../../access/backup-password.ts'
 import { listLineage } from '../../../services/model/backup-lineage.ts'
-
-const PASSWORD = 'RESTIC_PASSWORD'
+import { hasOwnPassword, OWN_PASSWORD } from '../../../services/model/backup-password.ts'
 
 /**
  * Backs up the cluster state immediately. Later backups follow the backup schedule.
@@ -119,10 +118,13 @@ function validateSettings(
     throw failedPrecondition(
       'no backup destination is configured; specify a file, or set a destination with: skein cluster backup --to …',
     )
-  if (!environmentFrom(tx, secret)[PASSWORD])
+  // A restore on a new host reads the password from the secret's file, so it cannot be elsewhere.
+  const { RESTIC_PASSWORD } = environmentFrom(tx, secret)
+  const isExisting = merged.settings.repository === stored.repository && secret === stored.secret
+  if (!hasOwnPassword({ RESTIC_PASSWORD }) && !(isExisting && RESTIC_PASSWORD))
     throw new StatusError(
       'InvalidArgument',
-      `a cluster backup contains all secrets and the CA key, so it must be encrypted; use --secret NAME with a secret that contains the line ${PASSWORD}=…`,
+      `a cluster backup contains all secrets and the CA key, so it must be encrypted; use --secret NAME with a secret that contains ${OWN_PASSWORD}`,
     )
   return { ...merged, settings: { ...merged.settings, withContent } }
 }

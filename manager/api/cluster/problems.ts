@@ -36,6 +36,10 @@ import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
 import { listRoutes } from '../route/list.ts'
 import { managerReports } from './manager-status.ts'
+import {
+  clusterPasswordFinding,
+  defaultPasswordFinding,
+} from '../../data/volumes/backup/default-password.ts'
 import { backupGaps } from '../../data/volumes/backup/gaps.ts'
 import { unstartedGaps } from '../../workloads/stack/backup/unstarted.ts'
 import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
@@ -101,6 +105,9 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
         ...backupGaps(latest, volume),
         ...unstartedGaps(latest, volume, deps.clock.now()),
       ]),
+    volumePasswordOf: (volume: Volume): Finding | undefined =>
+      deps.store.view(latest => defaultPasswordFinding(latest, volume)),
+    clusterPassword: clusterPasswordFinding(tx),
     undoOf: (service: Service): string =>
       deps.store.view(latest => serviceUndoCommand(latest, service)),
     newerFilesOf: (service: Service): Finding | undefined =>

@@ -96,9 +96,10 @@ async function withSecret<T>(
 /** The inputs for a backup location and its credentials. */
 export function RepositoryInputs(props: RepositoryDraft & { readonly needsPassword?: boolean }) {
   const { form, fields, secretName, needsPassword } = props
-  const none = needsPassword
-    ? []
-    : [['', 'None (anyone with access can read the backups)'] as const]
+  const none =
+    needsPassword || form.kind !== 'directory'
+      ? []
+      : [['', 'None (anyone with access can read the backups)'] as const]
   return (
     <>
       <SelectInput label="Storage type" options={KINDS} {...fields.kind} />

@@ -54,6 +54,7 @@ import { diskWarnings, passwordWarnings } from './warnings.ts'
 import { withStorableRetention } from '../../../data/volumes/backup/retention.ts'
 import { requestedDestination, scheduleWarnings, withRequested } from './destinations.ts'
 import { volumePasswordWarnings } from '../../../access/backup-password.ts'
+import { requireOwnPassword } from '../../../data/volumes/backup/default-password.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
 import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
@@ -83,6 +84,7 @@ export async function backupVolume(
     const { settings, isExtra } = authorizedSettings(tx, user, volume, stored, request)
     const opened = resolveRepository(tx, settings, displayName(volume))
     requireUsableSecret(tx, volume, stored, settings)
+    requireOwnPassword(tx, volume, stored, settings)
     requireDirectoryBackup(tx, volume, { ...settings, repository: opened.repository })
     if (settings.repository === CLUSTER_REPOSITORY) requireHolders(tx, volume)
     const wanted = { ...run, settings, isExtra, update: request.update ?? null }

@@ -12,6 +12,10 @@ import type { ApplyBackupSettings } from '../../../workloads/stack/data/backup-s
 import { nameOf } from '../../../state/store/kinds.ts'
 import { withSettings } from '../../../data/volumes/backup/settings.ts'
 import { resolveRepository } from '../../../data/volumes/backup/repository.ts'
+import {
+  requireOwnPassword,
+  usesDefaultPassword,
+} from '../../../data/volumes/backup/default-password.ts'
 import { authorizedSettings } from './backup.ts'
 import { declaredRetention } from '../../../data/volumes/backup/retention.ts'
 import { requireUsableSecret } from './access.ts'
@@ -21,7 +25,7 @@ import { requireUsableSecret } from './access.ts'
  * administrator configured.
  */
 export function declaredSettings(caller: CallerIdentity, nowMs: number): ApplyBackupSettings {
-  return (tx, volume, declared) => {
+  return (tx, volume, declared, isRollback = false) => {
     const name = nameOf('volume', volume)
     const stored = volume.backup ?? make(v1.VolumeBackup, {})
     const current = policyOf(volume).backup
@@ -36,14 +40,24 @@ export function declaredSettings(caller: CallerIdentity, nowMs: number): ApplyBa
     const isLive = volume.backup !== null && backupMode(stored) === 'live'
     const mode = declared.defaultMode && { autoPause: !isLive }
     const request = { settings: { ...declared, repository, ...kept, ...mode } }
-    const settingsFor = (user: Principal | undefined): VolumeBackup =>
-      authorizedSettings(tx, user, volume, stored, request).settings
+    const settingsFor = (user: Principal | undefined): VolumeBackup => {
+      const { settings } = authorizedSettings(tx, user, volume, stored, request)
+      // A rollback does not undo the change of a repository's password.
+      const keepsSecret =
+        isRollback &&
+        settings.repository === stored.repository &&
+        usesDefaultPassword(tx, volume, settings) &&
+        !usesDefaultPassword(tx, volume, stored)
+      return keepsSecret ? { ...settings, secret: stored.secret } : settings
+    }
     const wanted = settingsFor(undefined)
     const isSame = equal(current, policyOf({ ...volume, backup: wanted }).backup)
     if (isSame && wanted.repository === stored.repository) return stored
     const settings = settingsFor(userOf(tx, caller, nowMs))
     resolveRepository(tx, settings, name)
     requireUsableSecret(tx, volume, stored, settings)
+    // A rollback brings back only a destination that the stack has had.
+    if (!isRollback) requireOwnPassword(tx, volume, stored, settings)
     return withSettings(stored, settings, nowMs)
   }
 }

@@ -12,6 +12,8 @@ import { environmentOf, locationOf } from '../../../../services/model/backup-rep
 import type { ControlDeps } from '../../deps.ts'
 import { type BackedUpData, diskWarnings, passwordWarnings } from './warnings.ts'
 import { requireVolumePassword } from '../../../access/backup-password.ts'
+import { lacksPassword } from '../../../../services/model/backup-password.ts'
+import { missingPassword } from '../../../data/volumes/backup/default-password.ts'
 
 const RESERVED_NAME = 'cluster'
 /** These limits ensure that all backup targets fit in one transaction. */
@@ -40,9 +42,12 @@ export async function createBackupTarget(
       )
     const secretId = secret === '' ? '' : requirePrivateSecret(tx, secret)
     requireVolumePassword(tx, `backup target ${name}`, tx.get('secret', secretId))
+    const variables = environmentOf(tx.get('secret', secretId)?.spec?.data ?? new Uint8Array())
+    if (lacksPassword(repository, variables))
+      throw missingPassword(`backup target ${name}: backups to ${repository}`, 'set --secret to')
     const backupTargets = [...cluster.backupTargets, { name, repository, secretId, stacks }]
     tx.update('cluster', { ...cluster, backupTargets })
-    return environmentOf(tx.get('secret', secretId)?.spec?.data ?? new Uint8Array())
+    return variables
   })
   const onSameDisk = await diskWarnings(deps, repository, store.view(dataOfNodes))
   return { warnings: [...passwordWarnings(environment), ...onSameDisk] }

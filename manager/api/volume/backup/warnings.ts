@@ -1,5 +1,6 @@
 // Warnings about a new backup destination.
 import type { Node } from '../../../../proto/index.ts'
+import { hasOwnPassword } from '../../../../services/model/backup-password.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { probeStorage } from '../../../data/volumes/backup/probe.ts'
 import type { ControlDeps } from '../../deps.ts'
@@ -16,8 +17,7 @@ export interface BackedUpData {
 }
 
 export function passwordWarnings(environment: Readonly<Record<string, string>>): string[] {
-  const sources = ['RESTIC_PASSWORD', 'RESTIC_PASSWORD_FILE', 'RESTIC_PASSWORD_COMMAND']
-  if (sources.some(name => environment[name])) return []
+  if (hasOwnPassword(environment)) return []
   return [
     'the backups use the default password, so anyone with access to the destination can read them; use --secret with a secret that sets RESTIC_PASSWORD',
   ]

@@ -8,6 +8,7 @@ import type { Tx } from '../../../state/store/types.ts'
 import { isTransient, type NodeLoopDeps, orderNodes } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
 import { homeNodeIds } from '../restore/state.ts'
+import { mayLackRepository } from './default-password.ts'
 import { GROUP_POLL_MS } from './groups.ts'
 import { storableSummary } from './known-repositories.ts'
 import {
@@ -128,7 +129,9 @@ async function runBackup(
   // Each attempt captures a different point in time, so snapshots from different attempts must not
   // share a set ID.
   const ownId = members.length > 1 ? newId(random) : first.backup.runId
-  const setId = isStackRun(first.backup) ? stackSetId(newId(random), members.length) : ownId
+  const isOfStack =
+    isStackRun(first.backup) && !store.view(tx => mayLackRepository(tx, first, first.backup))
+  const setId = isOfStack ? stackSetId(newId(random), members.length) : ownId
   const orderedAtMs = clock.now()
   const orders = store.view(tx => setOrders(tx, parts, { setId, atMs: orderedAtMs }))
   const stopping = members.filter(({ backup }) => backup.stop)

@@ -9,6 +9,8 @@ import { foldName, nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { backupsOf } from '../../../../services/model/backup-destinations.ts'
+import { requireUpgraded } from '../../../state/peer-release.ts'
+import { lacksPassword } from '../../../../services/model/backup-password.ts'
 import { resolveRepository, writableRepository } from './repository.ts'
 import { tasksUsing } from '../users.ts'
 import { markOn } from '../marks.ts'
@@ -27,6 +29,13 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   const name = nameOf('volume', volume)
   const { repository: configured, environment } = resolveRepository(tx, volume.backup, name)
   const repository = writableRepository(tx, configured)
+  // Only the node can tell whether the repository exists, and an outdated one would create it.
+  const mayCreate = volume.backup.succeededAtMs === 0 || volume.backup.newRepository
+  if (mayCreate && lacksPassword(repository, environment))
+    requireUpgraded(
+      tx.list('node').filter(({ id }) => id === nodeId),
+      'a first backup with the default password',
+    )
   const snapshot = needsRecordedSnapshot(tx, volume) ? volume.backup.snapshot : ''
   const retention = orderedRetention(volume, isStackRun(volume.backup))
   const backup = { ...volume.backup, ...retention, repository, snapshot }

@@ -6,6 +6,7 @@ import { supports } from '../../../../proto/log-format.ts'
 import { isSmallHost } from '../../../../services/model/small-host.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { mayLackRepository } from './default-password.ts'
 import { runningExtra, runSettings } from './requests.ts'
 import {
   CLUSTER_REPOSITORY,
@@ -37,7 +38,12 @@ export function perDestination(volume: Volume): readonly SetMember[] {
  * to another destination covers only the given volume.
  */
 export function backupSet(tx: ReadTx, volume: SetMember): readonly SetMember[] {
-  if (isStackRun(volume.backup)) return [volume, ...otherStackMembers(tx, volume)]
+  if (isStackRun(volume.backup)) {
+    // A volume that may be denied a repository must not fail the backups of the rest of its stack.
+    const isApart = (each: SetMember): boolean => mayLackRepository(tx, each, each.backup)
+    if (isApart(volume)) return [volume]
+    return [volume, ...otherStackMembers(tx, volume).filter(each => !isApart(each))]
+  }
   const nodeId = soleNode(volume)
   if (nodeId === undefined || runningExtra(volume.backup)) return [volume]
   const key = setKey(volume)

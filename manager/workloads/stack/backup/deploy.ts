@@ -9,11 +9,16 @@ import {
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { backupsOf, mapBackups } from '../../../../services/model/backup-destinations.ts'
+import {
+  backupsOf,
+  destinationName,
+  mapBackups,
+} from '../../../../services/model/backup-destinations.ts'
 import { PATH_LABEL, volumeOfMount } from '../../../../services/model/bound-volume.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { isGlobal } from '../../../../services/model/service.ts'
 import { settingsVolume, withBackupSettings } from '../../../../services/model/stack-backup.ts'
+import { usesDefaultPassword } from '../../../data/volumes/backup/default-password.ts'
 import { canSplit } from '../../../data/volumes/backup/single-copy.ts'
 import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
 import { earlierManager } from '../../../state/earlier-manager.ts'
@@ -114,6 +119,9 @@ export function adviseStackBackup(
     if (each.isSplit && !omitted.has(each.name)) omitted.set(each.name, SEVERAL_NODES)
   plan.remark([...omissionWarnings(stack, omitted), ...holderRisks(tx, stack, data)])
   plan.warn(holderWarnings(tx, settingsVolume(stack)))
+  const known = new Set([...omitted.keys(), ...data.volumes.map(each => each.name)])
+  const added = new Set(expected.map(each => each.name)).difference(known)
+  if (added.size > 0) plan.warn(passwordWarnings(tx, stack, [...added]))
   if (!plan.step({ kind: 'backup', name })) return
   const names = new Set([...expected, ...data.volumes].map(each => each.name))
   const covered = [...names].filter(each => !omitted.has(each))
@@ -122,6 +130,16 @@ export function adviseStackBackup(
     ...(omitted.size > 0 ? [`leaves out ${[...omitted.keys()].join(', ')}`] : []),
   ]
   plan.add({ kind: 'backup', name, details })
+}
+
+function passwordWarnings(tx: ReadTx, stack: Stack, added: readonly string[]): readonly string[] {
+  const settings = settingsVolume(stack)
+  return backupsOf(settings)
+    .filter(each => usesDefaultPassword(tx, settings, each))
+    .map(
+      each =>
+        `stack ${nameOf(stack)}: ${added.join(', ')} cannot get a repository in ${destinationName(settings, each)} until that destination has its own password; for the steps, run: skein status`,
+    )
 }
 
 /** The volumes need not exist yet. */

@@ -45,6 +45,7 @@ export type ApplyBackupSettings = (
   tx: ReadTx,
   volume: Volume,
   settings: VolumeBackup,
+  isRollback?: boolean,
 ) => VolumeBackup
 
 export interface VolumeDeploy {

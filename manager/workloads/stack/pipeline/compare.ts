@@ -35,8 +35,10 @@ export function compare(
   tx: Tx,
   declared: DeclaredStack,
   plan: StackPlanBuilder,
-  applySettings: ApplyBackupSettings,
+  applyBackupSettings: ApplyBackupSettings,
 ): StackComparison {
+  const applySettings: ApplyBackupSettings = (current, volume, settings) =>
+    applyBackupSettings(current, volume, settings, declared.isRollback)
   const { name, nowMs } = declared
   const parts = new StackParts(tx, declared, plan)
   const { before, replaced, updates } = parts

@@ -107,11 +107,11 @@ t.test('each destination requires its own permissions', async t => {
   const { shop, userOf } = await setUp(t)
   const [admin, crm] = [await userOf('root', ['host'], '*'), await userOf('crm', [], 'crm')]
   const [id, repository] = ['shop_data', 'rest:https://far']
-  const update = { fields: ['repository', 'everyMs'], severalDestinations: true }
+  const update = { fields: ['repository', 'everyMs', 'secret'], severalDestinations: true }
   const add = {
     id,
     update,
-    settings: { repository: 'rest:https://me:private@far', everyMs: 600_000 },
+    settings: { repository: 'rest:https://me:private@far', everyMs: 600_000, secret: 'restic' },
   }
   await shop.backup({ everyMs: 60_000 })
   await t.rejects(shop.request('backupVolume', add), DENIED)

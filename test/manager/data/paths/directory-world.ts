@@ -11,6 +11,7 @@ import { withUnboundMounts } from '../../../../services/model/bound-volume.ts'
 import { SECOND } from '../../world.ts'
 import { NODES, PathWorld, service } from './path-world.ts'
 import { DataWorld } from '../volumes/data-world.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
 export const DB: string = service('db', ['./data:/data'])
 export const VOLUME = 'shop_path-data'
@@ -62,7 +63,9 @@ export class DirectoryWorld extends PathWorld {
   }
 
   async backUp(id: string, more: Partial<VolumeBackup> = {}, node = ''): Promise<Volume> {
-    const settings = make(v1.VolumeBackup, { repository: 's3://backups/shop', ...more })
+    await this.during(addBackupSecret(this.deps.store))
+    const remote = !more.repository && { repository: 's3://backups/shop', secret: BACKUP_SECRET }
+    const settings = make(v1.VolumeBackup, { ...remote, ...more })
     const { volume } = await this.during(backupVolume(this.deps, { id, node, settings }, LOCAL))
     await this.world.run(SECOND)
     return volume

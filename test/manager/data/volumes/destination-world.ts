@@ -9,10 +9,11 @@ import { requireDestination } from '../../../../services/model/backup-destinatio
 import { caller } from '../../api/fixture.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
 export const MINUTE = 60 * SECOND
-export const NEAR = { repository: 's3:near', everyMs: MINUTE }
-export const FAR = { repository: 's3:far', everyMs: 1_440 * MINUTE }
+export const NEAR = { repository: 's3:near', everyMs: MINUTE, secret: BACKUP_SECRET }
+export const FAR = { repository: 's3:far', everyMs: 1_440 * MINUTE, secret: BACKUP_SECRET }
 
 /** @param services the volumes that each service mounts */
 export async function destinationWorld(t: Test, services = [['db-data']], logFormat = LOG_FORMAT) {
@@ -27,6 +28,7 @@ export async function destinationWorld(t: Test, services = [['db-data']], logFor
   }
   const disks = new DataWorld(w)
   disks.write()
+  await addBackupSecret(w.store)
   await w.store.update(tx => {
     tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT })
     for (const node of tx.list('node'))

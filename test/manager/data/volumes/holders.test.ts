@@ -17,6 +17,7 @@ import { randomBelow, seededRandom } from '../../../../runtime/random.ts'
 import { SECOND } from '../../world.ts'
 import { HolderWorld } from './holder-world.ts'
 import { volumeFindings } from '../../../../services/status/backups.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
 async function cluster(t: Test, nodes: number, volumes = ['data']): Promise<HolderWorld> {
   const h = new HolderWorld()
@@ -210,7 +211,8 @@ t.test('copies are needed until another destination has a backup', async t => {
   await h.changeVolumes(({ backup }) => ({ backup: backup && elsewhere(backup) }))
   await h.world.run(SECOND)
   t.same(h.holders(), ['n2'])
-  await h.backUp({ repository: 's3:b/data' })
+  await addBackupSecret(h.world.store)
+  await h.backUp({ repository: 's3:b/data', secret: BACKUP_SECRET })
   t.same([h.holders(), h.stored()], [[], ['n2']], 'the node removes it after the grace period')
 })
 

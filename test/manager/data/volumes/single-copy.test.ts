@@ -8,7 +8,7 @@ import { stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
 import { aNode } from '../../api/fixture.ts'
 
-const BACKUP = 'backup: { to: s3://b/x, every: 1m }'
+const BACKUP = 'backup: { to: cluster, every: 1m }'
 const SETTLE = /skein volume settle shop_data --node/
 const id = 'shop_data'
 

@@ -93,7 +93,10 @@ t.test(
     const own =
       "backup: { to: 'rest:https://me:private@backups/x', every: 1h, keep: 3, secret: key }"
     const text = `${file(own)}secrets: { key: { external: true } }`
-    const spec = make(v1.SecretSpec, { annotations: { name: 'key' }, data: Buffer.from('A=b') })
+    const spec = make(v1.SecretSpec, {
+      annotations: { name: 'key' },
+      data: Buffer.from('RESTIC_PASSWORD=b'),
+    })
     await manager.control.createSecret({ spec }, ROOT)
     await t.rejects(manager.deployAs('shop', text), /requires the \\"host\\" permission/)
     await t.rejects(
@@ -145,7 +148,7 @@ t.test('a policy that cannot work is rejected', async t => {
   await manager.store.update(tx =>
     tx.update('volume', { ...stored(manager), copies: [make(v1.VolumeCopy, { nodeId: 'm1' })] }),
   )
-  const settings = make(v1.VolumeBackup, { repository: 's3://bucket' })
+  const settings = make(v1.VolumeBackup, { repository: '/mnt/nas' })
   const request = make(v1.BackupVolumeRequest, { id: 'shop_data', settings })
   await t.rejects(manager.control.backupVolume(request, ROOT), /requires scheduled backups/)
   await t.rejects(

@@ -9,16 +9,19 @@ import { parseCompose } from '../../../../services/compose/parse.ts'
 import { roundTrip, stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
 import { ignoredDestinations } from '../../../../services/compose/deploy/warnings.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
 const CLUSTER = '{ to: cluster, every: 1m }'
-const BOTH = `[{ to: 'rest:https://me:private@far', every: 24h }, ${CLUSTER}]`
+const BOTH = `[{ to: 'rest:https://me:private@far', every: 24h, secret: ${BACKUP_SECRET} }, ${CLUSTER}]`
 
 async function setUp(t: Test) {
   const manager = await stackConsole(t)
+  await addBackupSecret(manager.store)
   const deploy = async (backup: string, role: 'admin' | 'shop' = 'admin'): Promise<string> => {
     const text = `name: shop
 services: { db: { image: 'db:1', volumes: ['data:/data'] } }
-volumes: { data: { x-skein: { backup: ${backup} } } }`
+volumes: { data: { x-skein: { backup: ${backup} } } }
+secrets: { ${BACKUP_SECRET}: { external: true } }`
     return (await manager.deployAs(role, text)).steps.flatMap(({ details }) => details).join('\n')
   }
   const volume = () => manager.store.view(tx => tx.resolve('volume', 'shop_data'))
@@ -57,19 +60,19 @@ t.test('a deploy keeps the schedules that commands added before and after it', a
   await manager.store.update(tx =>
     tx.create('volume', make(v1.Volume, { id: 'v', spec, copies: [{ nodeId: 'm1' }] })),
   )
-  await add('s3:before')
+  await add('/before')
   await deploy(CLUSTER)
-  await add('s3:after')
+  await add('/after')
   const before = volume()
   await deploy(CLUSTER)
   t.equal(volume(), before)
-  t.strictSame(scheduled(), ['cluster', 's3:before', 's3:after'])
+  t.strictSame(scheduled(), ['cluster', '/before', '/after'])
   await deploy('[]')
-  t.strictSame(scheduled(), ['s3:before', 's3:after'])
+  t.strictSame(scheduled(), ['/before', '/after'])
 })
 
 t.test('the CLI warns if the leader is too old to apply a second destination', async t => {
-  const text = `name: shop\nservices: { db: { image: db, volumes: ['data:/d'] } }\nvolumes: { data: { x-skein: { backup: ${BOTH} } } }`
+  const text = `name: shop\nservices: { db: { image: db, volumes: ['data:/d'] } }\nvolumes: { data: { x-skein: { backup: ${BOTH} } } }\nsecrets: { ${BACKUP_SECRET}: { external: true } }`
   const stack = parseCompose(text, { fileName: 'compose.yaml', env: {} })
   const warnings = (logFormat: number) =>
     ignoredDestinations({ cluster: async () => ({ logFormat }) }, stack)

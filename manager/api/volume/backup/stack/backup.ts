@@ -28,6 +28,7 @@ import {
   requireBackupsEnabled,
   resolveRepository,
 } from '../../../../data/volumes/backup/repository.ts'
+import { requireOwnPassword } from '../../../../data/volumes/backup/default-password.ts'
 import { enqueueBackup } from '../../../../data/volumes/backup/requests.ts'
 import { updateRun } from '../../../../data/volumes/backup/set.ts'
 import { specifiedSettings, withSettings } from '../../../../data/volumes/backup/settings.ts'
@@ -119,6 +120,7 @@ function requestedSettings(
   const { settings } = authorizedSettings(tx, user, before, stored, request)
   const { environment } = resolveRepository(tx, settings, nameOf(stack))
   requireUsableSecret(tx, before, stored, settings)
+  requireOwnPassword(tx, before, stored, settings)
   const backup = withSettings(stored, settings, nowMs)
   const isNew = settings.repository !== stored.repository || settings.secret !== stored.secret
   const hasOwnPassword = isNew && /^(\/|\w+:)/.test(settings.repository)
