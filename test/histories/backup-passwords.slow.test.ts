@@ -2,6 +2,8 @@
 // working until the user changes it.
 // Method: run the real CLI and leader against simulated nodes.
 import t from 'tap'
+import { make } from '../../proto/codec.ts'
+import { v1 } from '../../proto/index.ts'
 import { aBackupCluster, KEYS, MINUTE } from './backup-passwords.ts'
 
 const TO = 's3://backups/app'
@@ -119,5 +121,17 @@ t.test('a backup target with the default password accepts no new volumes', async
   t.match(problem?.remedy, 'restic --repo LOCATION/_stacks/app/app_data key passwd')
   await skein('backup-target rm far')
   await skein(`${create} own`)
+  t.same(await problems('backup-default-password'), [])
+})
+
+t.test('a cluster backup whose secret spells out the default password is reported', async t => {
+  const { cluster, dropPassword, problems, skein } = await aBackupCluster(t)
+  await dropPassword('RESTIC_PASSWORD=skein')
+  const repository = `${REPOSITORY}/skein-cluster`
+  const backup = make(v1.VolumeBackup, { repository, secret: 'old', succeededAtMs: 1 })
+  await cluster.store.update(tx => tx.update('cluster', { ...tx.cluster(), backup }))
+  t.match(await problems('backup-default-password'), { length: 1, 0: { kind: 'cluster' } })
+  t.match(await skein('cluster backup --detach'), { exit: 0 })
+  t.match(await skein('cluster backup --detach --to s3://new --secret own --every 1h'), { exit: 0 })
   t.same(await problems('backup-default-password'), [])
 })

@@ -39,7 +39,7 @@ export async function aBackupCluster(t: Test, repositories: Repositories = new M
     problems,
     /** Runs a command whose arguments contain no spaces. */
     skein: (line: string) => cluster.skein(...line.split(' ')),
-    async deploy({ stack, volume, volumes = ['data'], image = 'store:1' }: BackupFile) {
+    deploy: async ({ stack, volume, volumes = ['data'], image = 'store:1' }: BackupFile) => {
       const own = volume && { 'x-skein': { backup: volume } }
       const file = {
         'x-skein': { backup: stack },

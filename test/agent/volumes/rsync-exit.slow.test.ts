@@ -4,7 +4,7 @@
 // if that had arrived just before the call. An affected rsync then idles for 60 s every time.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { PassThrough, Duplex } from 'node:stream'
+import { duplexPair } from 'node:stream'
 import { setTimeout } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { hostCommands } from '../../../agent/tools/commands.ts'
@@ -51,13 +51,13 @@ t.test("a checkpoint's last pass does not wait for a finished rsync", async t =>
 t.test("a move's last pass waits for a silent peer, but not for a finished rsync", async t => {
   const { dir, source, copy } = withLateRsync(t)
   writeFileSync(`${dir}/config`, moduleConfig(source))
-  const [up, down] = [new PassThrough(), new PassThrough()]
+  const [near, far] = duplexPair()
   const signal = AbortSignal.timeout(LIMIT_MS)
   const pass = { path: copy, isInUse: false, hasHoles: false, signal, onProgress: () => undefined }
-  const fetched = fetchByRsync(Duplex.from({ readable: down, writable: up }), pass)
+  const fetched = fetchByRsync(near, pass)
   t.equal(await Promise.race([fetched, setTimeout(2_000, 'waiting')]), 'waiting')
   t.notOk(existsSync(`${copy}/file`))
-  serveRsync(`${dir}/config`, Duplex.from({ readable: up, writable: down }), false)
+  serveRsync(`${dir}/config`, far, false)
   await fetched
   t.equal(readFileSync(`${copy}/file`, 'utf8'), 'content')
 })

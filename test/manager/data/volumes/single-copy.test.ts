@@ -7,8 +7,9 @@ import { TaskState, v1 } from '../../../../proto/index.ts'
 import { stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
 import { aNode } from '../../api/fixture.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
-const BACKUP = 'backup: { to: cluster, every: 1m }'
+const BACKUP = `backup: { to: s3://b/x, every: 1m, secret: ${BACKUP_SECRET} }`
 const SETTLE = /skein volume settle shop_data --node/
 const id = 'shop_data'
 
@@ -21,8 +22,10 @@ async function setUp(t: Test, homes: readonly string[], image = 'db:1') {
       'admin',
       `name: shop
 services: { db: { image: '${image}', volumes: ['data:/data'], deploy: { ${settings} } } }
-volumes: { data: { x-skein: { ${policy} } } }`,
+volumes: { data: { x-skein: { ${policy} } } }
+secrets: { ${BACKUP_SECRET}: { external: true } }`,
     )
+  await addBackupSecret(store)
   await deploy('')
   await store.update(tx => {
     tx.create('node', aNode('n2'))
