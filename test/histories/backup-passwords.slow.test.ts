@@ -4,7 +4,7 @@
 import t from 'tap'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
-import { aBackupCluster, KEYS, MINUTE } from './backup-passwords.ts'
+import { aBackupCluster, commandsIn, KEYS, MINUTE } from './backup-passwords.ts'
 
 const TO = 's3://backups/app'
 const REPOSITORY = 's3:s3.amazonaws.com/backups/app'
@@ -119,8 +119,11 @@ t.test('a backup target with the default password accepts no new volumes', async
   t.match(await skein('volume backup app_other --to far'), { exit: 1, output: /an administrator/ })
   const [problem] = await problems('backup-default-password')
   t.match(problem?.remedy, 'restic --repo LOCATION/_stacks/app/app_data key passwd')
-  await skein('backup-target rm far')
-  await skein(`${create} own`)
+  for (const line of commandsIn(problem?.remedy ?? '').slice(1)) {
+    const filled = line.replace('LOCATION', TO).replace('PATTERN', 'app')
+    t.match(await skein(filled.replace('NEW_SECRET', 'own')), { exit: 0 }, line)
+  }
+  t.match(await skein('volume backup app_data'), { exit: 0 })
   t.same(await problems('backup-default-password'), [])
 })
 

@@ -17,6 +17,13 @@ export interface BackupFile {
   readonly image?: string
 }
 
+/** Returns the arguments of the `skein` commands that a remedy says to run. */
+export function commandsIn(remedy: string): readonly string[] {
+  return [...remedy.matchAll(/(?:run:|&&) skein (.*?)(?=;| &&| \()/g)].map(([, line = '']) =>
+    line.replaceAll("'", ''),
+  )
+}
+
 export async function aBackupCluster(t: Test, repositories: Repositories = new Map()) {
   const cluster = await aCluster(t)
   for (const node of cluster.nodes) node.backups.repositories = repositories

@@ -27,6 +27,8 @@ const READS =
  * reason that it is untested.
  */
 const TRIED: Readonly<Record<string, string>> = {
+  'backup-target create': 'test/histories/backup-passwords.slow.test.ts',
+  'backup-target rm': 'test/histories/backup-passwords.slow.test.ts',
   'certificate renew': 'test/e2e/commands/certificates.ts',
   'certificate rm': 'test/e2e/commands/certificates.ts',
   'cluster recover': 'test/e2e/backup.test.ts',
@@ -48,6 +50,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'node update': 'test/e2e/operators.slow.test.ts',
   rebalance: 'test/e2e/commands/general.ts',
   run: 'test/e2e/commands/containers.ts',
+  'secret create': 'test/agent/volumes/restic/password.slow.test.ts',
   'service promote': 'test/e2e/commands/services.ts',
   'service replace': 'test/e2e/commands/cluster.ts',
   'service revert': 'test/e2e/commands/services.ts',

@@ -16,6 +16,7 @@ const BANNED =
  */
 const EDGES = new Set([
   'agent/tools/persistent-process.ts',
+  'agent/tools/wake.ts',
   'packages/raft-ts/src/node-fs.ts',
   'packages/raft-ts/src/tcp/system-clock.ts',
   'proto/generate.ts',

@@ -86,7 +86,8 @@ export function defaultPasswordFinding(tx: ReadTx, volume: Volume): Finding | un
   const steps = [
     `with the storage credentials in your environment, set a new password: ${commands.join('; ')}`,
     ...(group ? [`do the same for the other volumes of ${group}`] : []),
-    `put the credentials and RESTIC_PASSWORD=… in a file, and ${settingsStep(volume, backup)}`,
+    `put the credentials and RESTIC_PASSWORD=… in a file, and run: skein secret create NEW_SECRET FILE`,
+    settingsStep(volume, backup),
   ]
   return {
     code: CODE,
@@ -108,15 +109,14 @@ export function clusterPasswordFinding(tx: ReadTx): Finding | undefined {
 }
 
 function settingsStep(volume: Volume, backup: VolumeBackup): string {
-  const create = 'run: skein secret create NEW_SECRET FILE &&'
   const target = parseTargetReference(backup.repository)?.target
   if (target)
-    return `${create} skein backup-target rm ${target} && skein backup-target create ${target} --to LOCATION --secret NEW_SECRET --stack PATTERN (see skein backup-target ls for LOCATION and PATTERN)`
+    return `run: skein backup-target rm ${target} && skein backup-target create ${target} --to LOCATION --secret NEW_SECRET --stack PATTERN (see skein backup-target ls for LOCATION and PATTERN)`
   const to = masked(destinationOf(backup.repository, backup.repositoryName ?? nameOf(volume)))
-  const subject = isStackOnly(backup)
-    ? `stack backup ${backup.stackSet?.stack}`
-    : `volume backup ${shellQuote(displayName(volume))}`
-  return `${create} skein ${subject} --to ${shellQuote(to)} --secret NEW_SECRET (if a Compose file declares the destination, set its "secret" and deploy instead)`
+  const command = isStackOnly(backup)
+    ? `skein stack backup ${backup.stackSet?.stack} --to ${shellQuote(to)} --secret NEW_SECRET`
+    : `skein volume backup ${shellQuote(displayName(volume))} --to ${shellQuote(to)} --secret NEW_SECRET`
+  return `run: ${command} (if a Compose file declares the destination, set its "secret" and deploy instead)`
 }
 
 const changeCommand = (repository: string): string =>

@@ -10,7 +10,7 @@ import { hostCommands as commands } from '../../../../agent/tools/commands.ts'
 import { Restic } from '../../../../agent/volumes/restic/restic.ts'
 import { systemClock as clock } from '../../../../runtime/clock.ts'
 import { restoredRepository } from '../../../../services/model/backup-lineage.ts'
-import { aBackupCluster, KEYS } from '../../../histories/backup-passwords.ts'
+import { aBackupCluster, commandsIn, KEYS } from '../../../histories/backup-passwords.ts'
 import { cheapRepository, withEachRestic } from '../../../support/restic.ts'
 import { delayedS3 } from '../../../support/s3.ts'
 
@@ -54,16 +54,15 @@ await withEachRestic(t, t => {
     const before = latestOrder()
     const first = await backUp(before)
 
-    const [{ remedy = '' } = {}] = await problems('backup-default-password')
-    const [, change = '', settings = ''] = /password: (.*?); then .*run: (.*) \(/.exec(remedy) ?? []
+    const remedy = (await problems('backup-default-password'))[0]?.remedy ?? ''
+    const change = /password: (.*?); then /.exec(remedy)?.[1] ?? ''
     const env = { ...process.env, ...s3.environment, RESTIC_CACHE_DIR: join(root, 'cache') }
     const changing = promisify(execFile)('sh', ['-c', change], { env, timeout: 60_000 })
     changing.child.stdin?.end('new one\n')
     await changing
     cluster.write({ 'new.env': `${KEYS}RESTIC_PASSWORD=new one\n` })
-    const filled = settings.replace('FILE', join(cluster.project, 'new.env'))
-    for (const line of filled.replaceAll("'", '').split(' && '))
-      t.match(await skein(line.replace(/^skein /, '')), { exit: 0 }, line)
+    for (const line of commandsIn(remedy.replace('FILE', join(cluster.project, 'new.env'))))
+      t.match(await skein(line), { exit: 0 }, line)
 
     await t.rejects(before.list(), { message: /^wrong password/ })
     const after = latestOrder()
