@@ -22,7 +22,7 @@ function checkObjects(t: Test, objects: Objects): void {
     checkpoints: { length: 1 },
   })
   const volumes = directory(t)
-  const archive = releaseFile(RELEASE, 'engine-volumes.tar.xz')
+  const archive = releaseFile(RELEASE, 'engine-volumes.tar.gz')
   execFileSync('tar', ['-xf', archive, '--strip-components=1', '-C', volumes])
   t.strictSame(
     stack?.checkpoints[0]?.data.map(({ copy }) =>
