@@ -86,7 +86,8 @@ export class Preflight {
     } catch (error) {
       // A host that was a node before may still have its tunnel.
       const isOwn = WIREGUARD_DEVICE in networkInterfaces()
-      return { ...tunnel, isPortInUse: !isOwn && messageOf(error).includes('EADDRINUSE') }
+      const isInUse = (error as NodeJS.ErrnoException).code === 'EADDRINUSE'
+      return { ...tunnel, isPortInUse: isInUse && !isOwn }
     }
   }
 
