@@ -119,9 +119,11 @@ t.test('a backup target with the default password accepts no new volumes', async
   t.match(await skein('volume backup app_other --to far'), { exit: 1, output: /an administrator/ })
   const [problem] = await problems('backup-default-password')
   t.match(problem?.remedy, 'restic --repo LOCATION/_stacks/app/app_data key passwd')
-  for (const line of commandsIn(problem?.remedy ?? '').slice(1)) {
+  const [, ...steps] = commandsIn(problem?.remedy ?? '')
+  t.match(steps, ['backup-target rm far', 'backup-target create far'])
+  for (const line of steps) {
     const filled = line.replace('LOCATION', TO).replace('PATTERN', 'app')
-    t.match(await skein(filled.replace('NEW_SECRET', 'own')), { exit: 0 }, line)
+    t.match(await skein(filled.replace('NAME', 'own')), { exit: 0 }, line)
   }
   t.match(await skein('volume backup app_data'), { exit: 0 })
   t.same(await problems('backup-default-password'), [])

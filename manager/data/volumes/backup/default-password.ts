@@ -86,7 +86,7 @@ export function defaultPasswordFinding(tx: ReadTx, volume: Volume): Finding | un
   const steps = [
     `with the storage credentials in your environment, set a new password: ${commands.join('; ')}`,
     ...(group ? [`do the same for the other volumes of ${group}`] : []),
-    `put the credentials and RESTIC_PASSWORD=… in a file, and run: skein secret create NEW_SECRET FILE`,
+    `put the credentials and RESTIC_PASSWORD=… in a file, and run: skein secret create NAME FILE`,
     settingsStep(volume, backup),
   ]
   return {
@@ -111,11 +111,11 @@ export function clusterPasswordFinding(tx: ReadTx): Finding | undefined {
 function settingsStep(volume: Volume, backup: VolumeBackup): string {
   const target = parseTargetReference(backup.repository)?.target
   if (target)
-    return `run: skein backup-target rm ${target} && skein backup-target create ${target} --to LOCATION --secret NEW_SECRET --stack PATTERN (see skein backup-target ls for LOCATION and PATTERN)`
+    return `run: skein backup-target rm ${target} && skein backup-target create ${target} --to LOCATION --secret NAME --stack PATTERN (see skein backup-target ls for LOCATION and PATTERN)`
   const to = masked(destinationOf(backup.repository, backup.repositoryName ?? nameOf(volume)))
   const command = isStackOnly(backup)
-    ? `skein stack backup ${backup.stackSet?.stack} --to ${shellQuote(to)} --secret NEW_SECRET`
-    : `skein volume backup ${shellQuote(displayName(volume))} --to ${shellQuote(to)} --secret NEW_SECRET`
+    ? `skein stack backup ${backup.stackSet?.stack} --to ${shellQuote(to)} --secret NAME`
+    : `skein volume backup ${shellQuote(displayName(volume))} --to ${shellQuote(to)} --secret NAME`
   return `run: ${command} (if a Compose file declares the destination, set its "secret" and deploy instead)`
 }
 

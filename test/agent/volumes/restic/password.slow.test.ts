@@ -61,8 +61,9 @@ await withEachRestic(t, t => {
     changing.child.stdin?.end('new one\n')
     await changing
     cluster.write({ 'new.env': `${KEYS}RESTIC_PASSWORD=new one\n` })
-    for (const line of commandsIn(remedy.replace('FILE', join(cluster.project, 'new.env'))))
-      t.match(await skein(line), { exit: 0 }, line)
+    const steps = commandsIn(remedy.replace('FILE', join(cluster.project, 'new.env')))
+    t.match(steps, ['secret create', 'volume backup'])
+    for (const line of steps) t.match(await skein(line), { exit: 0 }, line)
 
     await t.rejects(before.list(), { message: /^wrong password/ })
     const after = latestOrder()
