@@ -15,6 +15,8 @@ scrape_configs:
   - job_name: skein
     scheme: https
     authorization: &token
+      # Some versions of Prometheus have no default type for discovery requests.
+      type: Bearer
       credentials_file: credentials/token
     tls_config: &manager
       ca_file: credentials/ca.pem

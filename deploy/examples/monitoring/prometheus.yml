@@ -18,6 +18,8 @@ scrape_configs:
   - job_name: skein
     scheme: https
     authorization: &token
+      # Some versions of Prometheus have no default type for discovery requests.
+      type: Bearer
       credentials_file: /run/secrets/token
     tls_config: &manager
       ca_file: /run/secrets/ca.pem
