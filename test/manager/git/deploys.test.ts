@@ -49,6 +49,22 @@ t.test('a push is deployed and reported, and idle polls write nothing', async t 
   )
 })
 
+t.test('the output and problems of a link have no hidden value, whatever its role', async t => {
+  const s = await deployed(t, { roles: ['admin'] })
+  const withPassword = (image: string, password: string) =>
+    aSpec('shop_web', {
+      task: { container: { image, args: [password], labels: { password } } },
+      rollout: { before: { command: [password] } },
+    })
+  await s.push('c2', [withPassword('v2', 'hunter-one')], 30 * SECOND)
+  await s.push('c3', [withPassword('bad', 'hunter-two')], 120 * SECOND)
+  const problems = await s.control.listProblems(make(v1.ListProblemsRequest, {}), caller)
+  const text = JSON.stringify([s.server.plans, await s.status(), problems, s.w.store.events])
+  t.match(text, 'task.container.args: (hidden) → (changed)')
+  t.match(text, 'hook failed')
+  t.notMatch(text, 'hunter')
+})
+
 t.test('a bad commit is rolled back once, and a revert makes the link healthy', async t => {
   const s = await deployed(t)
   await s.push('c2', [web('bad')], 120 * SECOND)

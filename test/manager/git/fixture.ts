@@ -60,6 +60,8 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     statusUrls: [] as string[],
     statuses: [] as string[],
     deploys: [] as GitDeployRequest[],
+    /** The plans that the deploy commands would print. */
+    plans: [] as unknown[],
     /** Deploy commands wait for it, as if they were building. */
     building: Promise.resolve(),
     hasStalled: false,
@@ -72,10 +74,12 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     const credentialId = parseUserToken(token)?.id ?? ''
     return { ...caller, role: 'person', person: { credentialId, name: 'git:shop', via: 'cli' } }
   }
-  const send = (request: GitDeployRequest, services: readonly ServiceSpec[]) => {
+  const send = async (request: GitDeployRequest, services: readonly ServiceSpec[]) => {
     const fields = { name: request.stack, atomic: true, prune: true, message: request.message }
     const whole = { ...make(v1.DeployStackRequest, fields), services }
-    return control.deployStack(whole, callerOf(request))
+    const response = await control.deployStack(whole, callerOf(request))
+    server.plans.push(response.steps, response.warnings)
+    return response
   }
   const git: GitRunner = {
     async heads(_remote, branches) {
