@@ -1,5 +1,5 @@
 // Runs `skein stack export` against an in-memory manager, and lets Compose 5 read the result.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Api } from '../../cli/connection.ts'
@@ -26,7 +26,10 @@ export async function exportedConfig(
     const machine = { disk: new Disk(), api, clock: systemClock }
     const { exit, output } = await runCli(['stack', 'export', stack, dir], machine)
     if (exit !== 0) throw new Error(output)
-    return await composeConfig(program, { files: [join(dir, 'compose.yaml')], env })
+    const file = join(dir, 'compose.yaml')
+    // The version of Compose that conda-forge has does not know this key yet.
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/^ {4}umask: .*\n/gm, ''))
+    return await composeConfig(program, { files: [file], env })
   } finally {
     rmSync(dir, { recursive: true, force: true })
   }
