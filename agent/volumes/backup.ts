@@ -79,8 +79,11 @@ async function runSteps(
     requireCurrentData(deps, [volume], order?.directory || volume, order?.dataMark)
   await forEach(members, requireMember)
   const opened = await forEach(members, member => open(deps, acquire, member, signal))
+  const commands = new Map<string, Partial<VolumeReport>>()
   const capture = await withCommandOutput(deps, members, signal, async () => {
-    await forEach(opened, ({ volume, order }) => runBefore(deps, volume, order, signal))
+    await forEach(opened, async ({ volume, order }) =>
+      commands.set(volume, await runBefore(deps, volume, order, signal)),
+    )
     const set = { id, atMs: clock.now() }
     const sources = await forEach(opened, each => sourceOf(deps, each, set))
     return captureVolumes(deps, sources, { signal, onPhase, barrier: deps.barrier })
@@ -98,6 +101,7 @@ async function runSteps(
     const report = {
       ...summary,
       ...capture.fallback,
+      ...commands.get(volume),
       volume,
       knownRepositories,
       capturedAfterMs: Math.floor(capture.atMs - orderedAtMs),

@@ -1,9 +1,10 @@
 // Runs the `--before` command in one of the containers that use the volume.
-import type { BackupOrder, VolumeBackup, BackupMember } from '../../proto/index.ts'
+import type { BackupOrder, VolumeBackup, BackupMember, VolumeReport } from '../../proto/index.ts'
 import { abortable } from '../../runtime/abort.ts'
 import { type Clock, sleep } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { hasCode, StatusError } from '../../runtime/errors.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import type { EngineVolumes, VolumeUser } from './engine-volumes.ts'
 import { claim, recordKey, type SuspensionDeps } from './suspension.ts'
 
@@ -13,6 +14,16 @@ import { claim, recordKey, type SuspensionDeps } from './suspension.ts'
  */
 const BEFORE_MS = 24 * 3_600_000
 const POLL_MS = 200
+/**
+ * The ways to run a command so that any failure in a pipeline fails it, best first. An image whose
+ * `sh` lacks the option has dash, and `xpg_echo` makes bash treat backslashes as dash does.
+ */
+const WITH_PIPEFAIL: readonly ((command: string) => string)[] = [
+  command => `set -o pipefail; ${command}`,
+  command => `exec bash -O xpg_echo -o pipefail -c ${shellQuote(command)}`,
+]
+
+type CommandOutcome = Pick<VolumeReport, 'uncheckedCommand'>
 
 /**
  * Runs `work`, which runs the commands and reads the volumes. A backup to another destination must
@@ -46,20 +57,44 @@ export async function runBefore(
   volume: string,
   { backup, containerIds }: BackupOrder,
   signal: AbortSignal,
-): Promise<void> {
-  if (!backup || backup.before === '') return
+): Promise<CommandOutcome> {
+  if (!backup || backup.before === '') return {}
   const abandoned = new AbortController()
   const cancelled = (): StatusError => new StatusError('Cancelled', 'the backup was cancelled')
-  const run = async (): Promise<void> => {
+  const run = async (): Promise<CommandOutcome> => {
     const users = await volumes.running(volume)
     const allowed = users.filter(({ id }) => !backup.confined || containerIds.includes(id))
-    await volumes.exec(choose(allowed, volume, backup).id, backup.before, abandoned.signal)
+    const { id } = choose(allowed, volume, backup)
+    return runChecked(command => volumes.exec(id, command, abandoned.signal), backup.before)
   }
   try {
-    await withTimeout(clock, BEFORE_MS, 'the --before command', abortable(run(), signal, cancelled))
+    return await withTimeout(
+      clock,
+      BEFORE_MS,
+      'the --before command',
+      abortable(run(), signal, cancelled),
+    )
   } finally {
     abandoned.abort()
   }
+}
+
+async function runChecked(
+  exec: (command: string) => Promise<void>,
+  command: string,
+): Promise<CommandOutcome> {
+  for (const wrap of WITH_PIPEFAIL) {
+    try {
+      await exec(wrap(':'))
+    } catch (error) {
+      if (hasCode(error, 'FailedPrecondition')) continue
+      throw error
+    }
+    await exec(wrap(command))
+    return {}
+  }
+  await exec(command)
+  return { uncheckedCommand: true }
 }
 
 /**

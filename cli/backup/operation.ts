@@ -8,7 +8,7 @@ import { waitOf } from '../../services/model/wait.ts'
 
 type BackupResult = Pick<
   VolumeBackup,
-  'snapshot' | 'repository' | 'totalBytes' | 'addedBytes' | 'torn'
+  'snapshot' | 'repository' | 'totalBytes' | 'addedBytes' | 'torn' | 'uncheckedCommand'
 >
 
 /** Watches a cluster backup. The result is a one-line summary. */
@@ -54,10 +54,11 @@ export function backupState(
     )
   // Fall back to the overall backup state, because individual requests are not stored until all
   // managers have been upgraded.
-  const { error, snapshot, totalBytes, addedBytes, torn } = request ?? backup
+  const { error, snapshot, totalBytes, addedBytes, torn, uncheckedCommand } = request ?? backup
   if (error !== '') throw failure(error)
   const { repository } = request?.extra ?? backup
-  return { result: { snapshot, repository, totalBytes, addedBytes, ...(torn && { torn }) } }
+  const flaws = { ...(torn && { torn }), ...(uncheckedCommand && { uncheckedCommand }) }
+  return { result: { snapshot, repository, totalBytes, addedBytes, ...flaws } }
 }
 
 /** Estimates progress, using the size of the previous backup as the total. */

@@ -13,7 +13,7 @@ import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { leftDirectoryNote } from '../../services/model/bound-volume.ts'
 import { backupsOf } from '../../services/model/backup-destinations.ts'
-import { TORN_BACKUP } from '../../services/model/backup-mode.ts'
+import { backupWarning } from '../../services/model/backup-mode.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
 import { bytesText } from '../output/pretty.ts'
@@ -123,8 +123,10 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
       const copies = repository === backup?.repository ? backup.copies : 0
       const rest =
         copies > 1 ? `; 1 of ${copies} copies done, the rest continue in the background` : ''
-      const warning = state.result.torn ? `; ${TORN_BACKUP}` : ''
-      return { result: `${snapshot} in ${repository}: ${sizes}; verified${rest}${warning}` }
+      const warning = backupWarning(state.result)
+      return {
+        result: `${snapshot} in ${repository}: ${sizes}; verified${rest}${warning && `; ${warning}`}`,
+      }
     },
   }
 }

@@ -45,6 +45,7 @@ const RETENTION = message<P.BackupRetention>(
 
 const REQUESTED_BACKUP = message<P.RequestedBackup>({
   ...status('id startedAtMs ended error snapshot totalBytes addedBytes newRepository torn'),
+  ...status('uncheckedCommand'),
   extra: message<P.ExtraBackup>({
     repository: REPOSITORY,
     retention: RETENTION,
@@ -66,7 +67,7 @@ const BACKUP = message<P.VolumeBackup>({
   ...status('error snapshot totalBytes addedBytes late'),
   ...status('knownRepositories'),
   ...plain('newRepository defaultMode'),
-  ...status('setId capturedAtMs pausedMs torn nextPauseAtMs'),
+  ...status('setId capturedAtMs pausedMs torn nextPauseAtMs uncheckedCommand'),
   ...plain('beforeService withContent'),
 })
 

@@ -6,6 +6,14 @@ export type BackupMode = 'auto' | 'live' | 'pause' | 'stop'
 export const TORN_BACKUP =
   'the latest backup may be inconsistent, because a database changed while it was read; back it up with --pause, or dump it with --before'
 
+const UNCHECKED_COMMAND =
+  'the --before command was not fully checked: the image has no shell with pipefail, so only the last command of a pipeline can fail the backup; write the dump without a pipe, or add bash to the image'
+
+/** Returns why a successful backup may be unusable, or an empty string. */
+export function backupWarning({ torn, uncheckedCommand }: Partial<VolumeBackup>): string {
+  return [torn && TORN_BACKUP, uncheckedCommand && UNCHECKED_COMMAND].filter(Boolean).join('; ')
+}
+
 export function backupMode({ stop, pause, autoPause }: Partial<VolumeBackup>): BackupMode {
   return stop ? 'stop' : pause ? 'pause' : autoPause ? 'auto' : 'live'
 }

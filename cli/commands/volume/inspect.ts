@@ -10,7 +10,7 @@ import type { CommandContext } from '../../context.ts'
 import { renderObjects } from '../../output/object.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
 import { getVolume } from '../get.ts'
-import { backupMode, TORN_BACKUP } from '../../../services/model/backup-mode.ts'
+import { backupMode, backupWarning } from '../../../services/model/backup-mode.ts'
 import { describeRetention } from '../../../services/model/retention.ts'
 import { inspectFormatOption } from '../../output/report.ts'
 
@@ -139,7 +139,7 @@ function backupObject(backup: VolumeBackup, node: (nodeId: string) => string): o
         CreatedAt: timestamp(succeededAtMs),
         Size: totalBytes,
         ...captureFields(backup),
-        ...(backup.torn && { Warning: TORN_BACKUP }),
+        ...(backupWarning(backup) !== '' && { Warning: backupWarning(backup) }),
       },
     }),
     ...(backup.copies > 0 && { Copies: backup.copies }),

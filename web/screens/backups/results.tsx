@@ -1,7 +1,7 @@
 // Shows the age and the result of the last backup, and lists the available backups.
 import type { ComponentChildren } from 'preact'
 import type { VolumeBackup, VolumeSnapshot } from '../../../proto/index.ts'
-import { TORN_BACKUP } from '../../../services/model/backup-mode.ts'
+import { backupWarning } from '../../../services/model/backup-mode.ts'
 import type { QueryState } from '../../live/query.ts'
 import { now } from '../../live/store.ts'
 import { exactTime } from '../../model/time.ts'
@@ -38,7 +38,7 @@ export function Outcome({ backup }: { readonly backup: VolumeBackup }) {
         </div>
       )}
       {copiesError !== '' && <p class="soft">Copies are missing: {copiesError}</p>}
-      {backup.torn && <p class="soft">Warning: {TORN_BACKUP}</p>}
+      {backupWarning(backup) !== '' && <p class="soft">Warning: {backupWarning(backup)}</p>}
       {backup.damage.map(({ nodeId, detail }) => (
         <p key={nodeId} class="soft">
           Damage was found: {detail}

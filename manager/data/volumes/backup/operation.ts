@@ -169,6 +169,7 @@ async function runBackup(
         holderId: destination.holderId,
         damage: report.damage,
         ...(torn && { torn }),
+        ...(report.uncheckedCommand && { uncheckedCommand: true }),
         ...(nextPauseAtMs && { nextPauseAtMs }),
       })
       if (summaries.size === members.length) onVerified(summaries)

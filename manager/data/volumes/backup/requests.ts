@@ -15,7 +15,10 @@ const ENDED_MAX = 4
 const CANCELLED = 'the backup was cancelled'
 
 type Result = Partial<
-  Pick<RequestedBackup, 'error' | 'snapshot' | 'totalBytes' | 'addedBytes' | 'torn'>
+  Pick<
+    RequestedBackup,
+    'error' | 'snapshot' | 'totalBytes' | 'addedBytes' | 'torn' | 'uncheckedCommand'
+  >
 >
 
 /**
@@ -122,12 +125,20 @@ function withoutRun(backup: VolumeBackup): VolumeBackup {
 function endRequests(
   requests: readonly RequestedBackup[],
   isEnding: (request: RequestedBackup) => boolean,
-  { error = '', snapshot = '', totalBytes = 0, addedBytes = 0, torn }: Result,
+  { error = '', snapshot = '', totalBytes = 0, addedBytes = 0, torn, uncheckedCommand }: Result,
 ): readonly RequestedBackup[] {
   const ending = requests.filter(isEnding)
   if (ending.length === 0) return requests
   const expired = requests.filter(({ ended }) => ended).slice(0, 1 - ENDED_MAX)
-  const result = { ended: true, error, snapshot, totalBytes, addedBytes, ...(torn && { torn }) }
+  const result = {
+    ended: true,
+    error,
+    snapshot,
+    totalBytes,
+    addedBytes,
+    ...(torn && { torn }),
+    ...(uncheckedCommand && { uncheckedCommand }),
+  }
   return requests
     .filter(request => !expired.includes(request))
     .map(request => (ending.includes(request) ? { ...request, ...result } : request))

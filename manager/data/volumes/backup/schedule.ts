@@ -17,7 +17,13 @@ export type BackupRunSummary = Pick<VolumeBackup, 'snapshot' | 'totalBytes' | 'a
   Partial<
     Pick<
       VolumeBackup,
-      'setId' | 'capturedAtMs' | 'pausedMs' | 'knownRepositories' | 'torn' | 'nextPauseAtMs'
+      | 'setId'
+      | 'capturedAtMs'
+      | 'pausedMs'
+      | 'knownRepositories'
+      | 'torn'
+      | 'nextPauseAtMs'
+      | 'uncheckedCommand'
     >
   > & {
     /** The node that holds the backup, if the repository is `cluster`. */
@@ -126,7 +132,7 @@ export function withSnapshot(
   if (result.snapshot === backup.snapshot && result.setId === backup.setId) return backup
   // The backup started after it was requested, so it includes all data written before the request.
   const capture = { setId: backup.runId, capturedAtMs: backup.askedAtMs, pausedMs: 0 }
-  const { torn: _torn, ...earlier } = backup
+  const { torn: _torn, uncheckedCommand: _unchecked, ...earlier } = backup
   const succeeded = {
     ...earlier,
     ...capture,
