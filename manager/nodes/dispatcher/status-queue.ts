@@ -18,7 +18,7 @@ import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
 import { recordReachable } from '../../state/auto-restore.ts'
-import { publicError } from '../../../services/model/task-error.ts'
+import { publicError } from './public-error.ts'
 
 const BATCH_MAX = 500
 const DEBOUNCE_MS = 1
