@@ -1,10 +1,8 @@
-// Detects that a backup which ran beside its containers may mix a database's older and newer data.
+// Detects that a backup which ran beside its containers may mix older and newer data.
 import { basename, relative } from 'node:path'
-import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
 import { DATABASE_FILE } from '../../services/model/databases.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
-import { findDatabases } from './find-databases.ts'
 import type { UnverifiedSnapshot } from './restic/read.ts'
 import { FLUSHED_TAG, tagValue } from './restic/snapshots.ts'
 import type { TransferDeps } from './transfer.ts'
@@ -25,13 +23,13 @@ const CHANGED_BYTES = String.raw`find "$1" -ignore_readdir_race -type f -newerct
 const RATE_MIN = 50_000
 const RATE_MAX = 1_000_000
 
-type TornReadDeps = Pick<TransferDeps, 'commands' | 'volumes'> & {
-  readonly pinDirectory: PinDirectory
-}
-
-/** Whether a database's file was written, or a file in a database's directory changed in place. */
+/**
+ * Whether an existing file was modified in place, or a database's file was created. Appending
+ * counts, because a file that has grown may also have been overwritten. Other new files do not,
+ * such as uploads and files that are replaced by renaming.
+ */
 export async function mayBeTorn(
-  { commands, volumes, pinDirectory }: TornReadDeps,
+  { commands, volumes }: Pick<TransferDeps, 'commands' | 'volumes'>,
   { name, path, original = path }: LocalEngineVolume,
   startedAtMs: number,
 ): Promise<boolean> {
@@ -42,19 +40,10 @@ export async function mayBeTorn(
   const fileOf = (entry: string): string => entry.slice(entry.indexOf(' ') + 1)
   // A volume that is a single file has no relative path.
   const nameOf = (entry: string): string => relative(original, fileOf(entry)) || basename(original)
-  // A list that was cut short may lack the database's files.
+  // A list that was cut short may lack the files that matter.
   if (entries.length === FILES_MAX || entries.some(entry => DATABASE_FILE.test(nameOf(entry))))
     return true
-  const changed = entries.filter(entry => Number.parseFloat(entry) * 1_000 <= startedAtMs)
-  if (changed.length === 0) return false
-  const root = await pinDirectory(path)
-  try {
-    const isChanged = (at: string): boolean =>
-      at === '' || changed.some(entry => nameOf(entry).startsWith(`${at}/`))
-    return (await findDatabases(root)).some(isChanged)
-  } finally {
-    await root.close()
-  }
+  return entries.some(entry => Number.parseFloat(entry) * 1_000 <= startedAtMs)
 }
 
 /** Estimates how long it takes to read the files that have changed since the first pass began. */

@@ -1,5 +1,6 @@
 import type { VolumeSnapshot } from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
+import { requireConsistent } from '../../services/model/inconsistent-backup.ts'
 import { Failure, usage } from '../failure.ts'
 import { parseTime } from '../flags/values.ts'
 
@@ -14,7 +15,7 @@ export function restoreTime(text: string, nowMs: number): number {
  * Returns the last backup that was created at or before a time.
  * @param subject such as "volume db"
  * @param backups newest first
- * @throws Failure if there is none
+ * @throws Failure if there is none, or StatusError from requireConsistent()
  */
 export function backupAt(
   subject: string,
@@ -22,7 +23,10 @@ export function backupAt(
   atMs: number,
 ): VolumeSnapshot {
   const found = backups.find(backup => backup.atMs <= atMs)
-  if (found) return found
+  if (found) {
+    requireConsistent(found, backups)
+    return found
+  }
   const oldest = backups.at(-1)
   throw new Failure(`${subject} has no backup that old`, {
     why: oldest ? [`the oldest backup is from ${timestamp(oldest.atMs)}`] : [],

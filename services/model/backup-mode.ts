@@ -1,10 +1,10 @@
 // What a backup does with the containers that use its volume.
 import type { VolumeBackup } from '../../proto/index.ts'
+import { MAY_BE_INCONSISTENT } from './inconsistent-backup.ts'
 
 export type BackupMode = 'auto' | 'live' | 'pause' | 'stop'
 
-export const TORN_BACKUP =
-  'the latest backup may be inconsistent, because a database changed while it was read; back it up with --pause, or dump it with --before'
+export const TORN_BACKUP = `the latest backup ${MAY_BE_INCONSISTENT}; back it up with --pause, or dump it with --before`
 
 const UNCHECKED_COMMAND =
   'the --before command was not fully checked: the image has no shell with pipefail, so only the last command of a pipeline can fail the backup; write the dump without a pipe, or add bash to the image'

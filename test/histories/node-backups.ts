@@ -102,7 +102,9 @@ export class SimulatedBackups {
       return { setAside: this.#disk.volumes.has(setAsideName(volume, moveId)) }
     }
     const backup = make(v1.VolumeBackup, { repository: restore.repository })
-    const found = this.#snapshots({ backup, link }).find(({ id }) => id === restore.snapshot)
+    const found = this.#snapshots({ backup, link }).find(({ id }) =>
+      id.startsWith(restore.snapshot),
+    )
     if (!found) throw new StatusError('NotFound', `no backup ${restore.snapshot}`)
     this.#workspaces.set(moveId, { content: found.content, isSwapped: false })
     return { snapshot: found.id }

@@ -26,7 +26,7 @@ const AUTO_PAUSE_MS = 20_000
 /** After such a pause has failed, the next one waits for this time and this many intervals. */
 const PAUSE_RETRY_MS = 6 * 3_600_000
 const PAUSE_RETRY_INTERVALS = 10
-/** A database that was written this recently would probably be written during a first pass. */
+/** A file that was modified this recently would probably be modified during a first pass. */
 const ACTIVE_MS = 60_000
 /** Number of volumes that the final backup pass reads concurrently. */
 const CONCURRENT_READS = 4
@@ -38,7 +38,7 @@ export interface Capture {
   /** The backup includes all writes made before this monotonic time. */
   readonly atMs: number
   readonly pausedMs: number
-  /** Set if the first pass is kept although a database changed during it. */
+  /** Set if the first pass is kept although a file was modified during it. */
   readonly fallback?: Pick<VolumeReport, 'torn' | 'nextPauseAtMs'>
 }
 
@@ -187,7 +187,7 @@ function needsPause(torn: readonly CaptureSource[]): boolean {
   return torn.some(({ backup }) => pausesIfNeeded(backup))
 }
 
-/** Returns the volumes that have no dump, and whose database has been written since that time. */
+/** Returns the volumes that have no dump, and whose files have been modified since that time. */
 async function tornSources(
   deps: CaptureDeps,
   sources: readonly CaptureSource[],

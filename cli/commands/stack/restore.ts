@@ -40,7 +40,7 @@ export function command(context: CommandContext): Command {
   return addSourceOptions(restore)
     .option(
       '--force',
-      "restore even though the backup may be inconsistent, user ID ranges differ, or a volume's node is down (make sure that it is powered off)",
+      "restore even though user ID ranges differ or a volume's node is down (make sure that it is powered off)",
     )
     .option('--dry-run', 'show what would be restored and discarded, without changing anything')
     .option('-y, --yes', 'do not prompt for confirmation')

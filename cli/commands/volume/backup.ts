@@ -26,7 +26,7 @@ export function command(context: CommandContext): Command {
   return addBackupOptions(backup, "the volume's")
     .option(
       '--auto-pause',
-      'pause for up to 20s if a database changed during the backup, unless --before is set (default for new backups)',
+      'pause for up to 20s if a file was modified during the backup, unless --before is set (default for new backups)',
     )
     .option(
       '--before <command>',

@@ -59,7 +59,7 @@ export function command(context: CommandContext): Command {
     )
     .option(
       '--force',
-      "restore even though the latest backup may be inconsistent, a container loses files, user ID ranges differ, or the volume's node is down (make sure that it is powered off)",
+      "restore even though a container loses files, user ID ranges differ, or the volume's node is down (make sure that it is powered off)",
     )
     .option('--cancel', 'cancel a restore that is in progress; removes an incomplete new volume')
     .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')

@@ -21,7 +21,8 @@ import {
   observedState,
   taskName,
 } from '../../../services/model/task.ts'
-import { backupMode, TORN_BACKUP } from '../../../services/model/backup-mode.ts'
+import { backupMode } from '../../../services/model/backup-mode.ts'
+import { MAY_BE_INCONSISTENT } from '../../../services/model/inconsistent-backup.ts'
 
 /** Delay before retrying a failover whose restore failed. */
 export const RETRY_MS = 30_000
@@ -95,12 +96,13 @@ export function decideFailover(input: FailoverInput): FailoverDecision {
   const chosen = set ?? members.map(member => withSet(member, member.sources[0]?.setId ?? ''))
   const capturedAtMs = Math.min(...chosen.map(({ sources }) => sources[0]?.capturedAtMs ?? 0))
   const lostMs = Math.max(0, outageStartMs(input) - capturedAtMs)
+  const torn = tornObstacle(chosen)
+  if (torn !== '') return { do: 'block', obstacle: torn }
   const risk =
     fenceRisk(input) ||
     restoreRisk(input) ||
     (set ? '' : setRisk(members)) ||
-    ageRisk(input, lostMs) ||
-    tornRisk(chosen)
+    ageRisk(input, lostMs)
   if (risk !== '' && mode !== 'forced') return { do: 'block', obstacle: risk, isForcible: true }
   return { do: 'restore', members: chosen, capturedAtMs, lostMs }
 }
@@ -193,12 +195,14 @@ function setRisk(members: readonly FailoverMember[]): string {
   return `the backups of volumes ${members.map(nameIn).join(', ')} were not taken at the same point in time`
 }
 
-/** The mode `live` accepts this risk. */
-function tornRisk(members: readonly FailoverMember[]): string {
+/** The mode `live` accepts this risk. `--force` does not, because an older backup may be good. */
+function tornObstacle(members: readonly FailoverMember[]): string {
   const torn = members.find(
     ({ volume, sources }) => sources[0]?.torn && backupMode(volume.backup ?? {}) !== 'live',
   )
-  return torn ? `volume ${nameIn(torn)}: ${TORN_BACKUP}` : ''
+  return torn
+    ? `the latest backup of volume ${nameIn(torn)} ${MAY_BE_INCONSISTENT}; to choose a backup, run: skein volume restore ${nameIn(torn)}`
+    : ''
 }
 
 function ageRisk({ members, mode }: FailoverInput, lostMs: number): string {

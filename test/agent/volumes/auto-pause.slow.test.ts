@@ -1,4 +1,4 @@
-// Goal: by default, a backup pauses the containers only if a database changed during the read.
+// Goal: by default, a backup pauses the containers only if a file was modified during the read.
 // Method: run real restic on a directory, and change a file when its first pass has ended.
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -16,20 +16,15 @@ import { twoNodes } from './two-nodes.ts'
 
 await ensurePackages(['restic'])
 
-const EXISTING = [
-  'pg/postmaster.opts',
-  'pg/16384',
-  'a.db',
-  'status.json',
-  'access.log',
-  '000003.log',
-]
+const EXISTING = ['pg/postmaster.opts', 'pg/16384', 'a.db', 'status.json', '000003.log']
 const CASES = [
   { written: ['pg/16384'], pauses: true },
   { written: ['a.db'], isFile: true, pauses: true },
   { written: ['000003.log'], pauses: true },
   { written: ['new.aof'], pauses: true },
-  { written: ['access.log', 'status.json', 'new.jpg'], pauses: false },
+  { written: ['status.json'], pauses: true },
+  { written: ['status.json'], settings: { autoPause: false }, pauses: false, torn: true },
+  { written: ['new.jpg'], pauses: false },
   { written: ['pg/16384'], settings: { autoPause: false }, pauses: false, torn: true },
   { written: ['pg/16384'], settings: { before: 'dump' }, pauses: false },
 ]

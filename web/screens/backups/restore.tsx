@@ -161,8 +161,11 @@ function SnapshotChoice({
   const noteOf = (dataId = 'unknown'): string =>
     isMixed ? ` (data: ${dataId.slice(0, SHORT_SNAPSHOT)})` : ''
   const listed = (data?.backups ?? []).map(
-    ({ id, atMs, dataId }) =>
-      [id, `${exactTime(atMs)}, ${ago(atMs, now.value)}${noteOf(dataId)}`] as const,
+    ({ id, atMs, dataId, torn }) =>
+      [
+        id,
+        `${exactTime(atMs)}, ${ago(atMs, now.value)}${noteOf(dataId)}${torn ? ' (may be inconsistent)' : ''}`,
+      ] as const,
   )
   const pending = data || value === '' ? [] : [[value, value.slice(0, SHORT_SNAPSHOT)] as const]
   return (

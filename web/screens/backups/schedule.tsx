@@ -35,7 +35,7 @@ export const CUSTOM = '(custom)'
 const NAMED_TARGET = '(target)'
 
 const MODES = [
-  ['auto', 'Pause briefly if a database changed'],
+  ['auto', 'Pause briefly if a file was modified'],
   ['live', 'Keep running (unsafe for databases)'],
   ['pause', 'Pause briefly (consistent)'],
   ['stop', 'Stop and restart (consistent)'],

@@ -169,7 +169,7 @@ function BackupSettings({
                 : backup.stop
                   ? 'Stopped and restarted'
                   : pausesIfNeeded(backup)
-                    ? 'Paused briefly if a database changed'
+                    ? 'Paused briefly if a file was modified'
                     : 'Keep running'),
           ],
           ['Runs first', backup?.before && <code>{backup.before}</code>],

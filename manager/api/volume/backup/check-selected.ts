@@ -1,11 +1,17 @@
 // Checks that an application will be able to use the backup that a restore has selected.
 import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
 import { backupMode } from '../../../../services/model/backup-mode.ts'
+import {
+  inconsistencyText,
+  MAY_BE_INCONSISTENT,
+  requireConsistent,
+} from '../../../../services/model/inconsistent-backup.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { needsForce } from '../../../data/risks.ts'
 import { rootIdsOf } from '../../../data/volumes/id-ranges.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { failedPrecondition } from '../../sequence.ts'
 import { isLatest, type ListedBackup } from './choose-data.ts'
 
 interface RestoreSelection {
@@ -18,8 +24,7 @@ interface RestoreSelection {
 
 interface BackupFlaw {
   readonly text: string
-  /** Set if the flaw rejects the restore. */
-  readonly remedy?: string
+  readonly remedy: string
 }
 
 /**
@@ -36,12 +41,12 @@ export function checkSelected(
   const backup = selection.backups.find(
     ({ id }) => isLatest({ snapshot }) || id.startsWith(snapshot),
   )
-  const flaws = [...wrongOwners(tx, volume, backup, selection), ...inconsistency(backup, selection)]
-  // `--force` accepts all of them, so the user has to see them together.
-  const fatal = flaws.flatMap(({ text, remedy }) => (remedy ? `${text}; ${remedy}` : []))
+  const warnings = inconsistency(backup, selection)
+  const flaws = wrongOwners(tx, volume, backup, selection)
+  const fatal = flaws.map(({ text, remedy }) => `${text}; ${remedy}`)
   if (fatal.length > 0 && !selection.request.force)
     throw needsForce(fatal.join('\n'), 'skein volume restore --force VOLUME')
-  return flaws.map(({ text }) => text)
+  return [...flaws.map(({ text }) => text), ...warnings]
 }
 
 export function wrongOwners(
@@ -61,22 +66,26 @@ export function wrongOwners(
   return [{ text: problem, remedy }]
 }
 
+/**
+ * @returns warnings
+ * @throws StatusError FailedPrecondition if the user must choose a backup
+ */
 function inconsistency(
   backup: ListedBackup | undefined,
   { request, source, backups }: RestoreSelection,
-): readonly BackupFlaw[] {
+): readonly string[] {
   const isDefault = isLatest(request)
-  if (!(backup ? backup.torn : isDefault && source?.backup?.torn)) return []
-  const problem = `the ${isDefault ? 'latest' : 'selected'} backup may be inconsistent, because a database changed while it was read`
-  const good = backups.find(each => !each.torn && each.dataId === backup?.dataId)
-  if (!backup || !good) return [{ text: problem }]
-  const other = `the last backup without this warning is ${flagFor(good)}`
-  const isAccepted = source?.backup && backupMode(source.backup) === 'live'
-  const text = `${problem}; ${other}`
-  if (!isDefault || isAccepted) return [{ text }]
-  return [{ text, remedy: `this one is ${flagFor(backup)}` }]
-}
-
-function flagFor({ id, atMs }: ListedBackup): string {
-  return `--snapshot ${id.slice(0, 8)} (${new Date(atMs).toISOString()})`
+  // The mode `live` declares that such backups are acceptable.
+  const isAccepted = !isDefault || (source?.backup && backupMode(source.backup) === 'live')
+  if (backup) {
+    if (!isAccepted) requireConsistent(backup, backups)
+    return backup.torn ? [inconsistencyText(backup, backups)] : []
+  }
+  if (!isDefault || !source?.backup?.torn) return []
+  const problem = `the latest backup ${MAY_BE_INCONSISTENT}`
+  if (isAccepted) return [problem]
+  // The repository could not be listed, so it may have a good backup.
+  throw failedPrecondition(
+    `${problem}; this one is --snapshot ${source.backup.snapshot.slice(0, 8)}, and to list the others, run: skein volume backups ${nameOf(source)}`,
+  )
 }

@@ -8,11 +8,12 @@ import {
   backupSources,
   recordedSnapshot,
 } from '../../../data/volumes/backup/sources.ts'
+import { backupMode } from '../../../../services/model/backup-mode.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
 import type { RestorePlan } from '../../../data/volumes/restore/begin.ts'
 
-type BackupRef = Pick<BackupSource, 'snapshot' | 'holderId' | 'setId'>
+type BackupRef = Pick<BackupSource, 'snapshot' | 'holderId' | 'setId' | 'torn'>
 
 export interface BackupSelection {
   /** The requested volume and the volumes that are restored with it. */
@@ -53,7 +54,12 @@ export function selectBackups(
     const all = listedOf(volume)
     if (!all) return isForeign ? [] : recorded(tx, volume)
     const eligible = isDefault ? defaultBackups(nameOf('volume', volume), all, volume) : all
-    return eligible.map(({ id, setId, holderId }) => ({ snapshot: id, setId, holderId }))
+    return eligible.map(({ id, setId, holderId, torn }) => ({
+      snapshot: id,
+      setId,
+      holderId,
+      ...(torn && { torn }),
+    }))
   }
   const [first, ...others] = together.map((volume, at) => ({
     volume,
@@ -72,9 +78,11 @@ export function selectBackups(
   const members = others.flatMap(({ volume, known }) => {
     const set = inSet(known, setId)
     if (set.length > 0) return { volume, known: set, isInSet: true }
-    return chosen && isElsewhere && known.length > 0
-      ? { volume, known: knownOf(volume, true), isInSet: false }
-      : []
+    if (!chosen || !isElsewhere || known.length === 0) return []
+    const latest = knownOf(volume, true)
+    // The user must choose that volume's backup, which takes a restore of its own.
+    const isDoubtful = latest[0]?.torn && backupMode(volume.backup ?? {}) !== 'live'
+    return isDoubtful ? [] : { volume, known: latest, isInSet: false }
   })
   const left = others
     .map(({ volume }) => volume)
@@ -116,7 +124,8 @@ export function selectBackups(
           const backup = newest.find(({ holderId }) => holderId === nodeId) ?? newest[0]
           if (!backup) return []
           const data = restoredData(restore, backup.snapshot, listedOf(volume), request.id)
-          return [[volume.id, { ...backup, ...data }] as const]
+          const { torn: _, ...reference } = backup
+          return [[volume.id, { ...reference, ...data }] as const]
         }),
       ),
   }
@@ -127,7 +136,14 @@ function recorded(tx: ReadTx, volume: Volume): readonly BackupRef[] {
   const { backup } = volume
   if (backup?.repository === CLUSTER_REPOSITORY) return backupSources(tx, volume)
   return backup?.snapshot
-    ? [{ snapshot: recordedSnapshot(backup), setId: backup.setId, holderId: '' }]
+    ? [
+        {
+          snapshot: recordedSnapshot(backup),
+          setId: backup.setId,
+          holderId: '',
+          ...(backup.torn && { torn: true }),
+        },
+      ]
     : []
 }
 

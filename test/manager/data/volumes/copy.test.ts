@@ -87,7 +87,6 @@ const KINDS = {
 for (const [kind, target] of Object.entries(KINDS))
   for (const [flaw, problem, choice] of [
     [{ torn: true, rootIds: '' }, /inconsistent.*--snapshot a1/, { snapshot: 'a2' }],
-    [{ torn: true, rootIds: '' }, /inconsistent.*--snapshot a1/, { force: true }],
     [{ rootIds: '9:9' }, /9:9 in the backup but n.:0/, { force: true }],
   ] as const)
     t.test(

@@ -160,12 +160,12 @@ t.test('a volume whose engine is down fails over only after its writers have exi
   )
 })
 
-t.test('a backup that may be inconsistent needs --force, or the mode live', async t => {
+t.test('a backup that may be inconsistent needs the mode live, even with --force', async t => {
   const membersWith = (autoPause: boolean): FailoverMember[] => {
     const { volume, sources } = aMember('db', [1], { backup: { autoPause } })
     return [{ volume, sources: sources.map(each => ({ ...each, torn: true })) }]
   }
   t.match(decided({ members: membersWith(true) }), 'may be inconsistent')
-  t.match(decided({ members: membersWith(true), mode: 'forced' }), 'restore db-1')
+  t.match(decided({ members: membersWith(true), mode: 'forced' }), 'may be inconsistent')
   t.match(decided({ members: membersWith(false) }), 'restore db-1')
 })

@@ -1,6 +1,7 @@
 // Selects the set that a stack's restore brings back.
 import type { VolumeSnapshot } from '../../../../../proto/index.ts'
 import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
+import { requireConsistent } from '../../../../../services/model/inconsistent-backup.ts'
 import { dataIdOf } from '../../../../data/volumes/identity.ts'
 import { failedPrecondition } from '../../../sequence.ts'
 import { defaultBackups, isLatest } from '../choose-data.ts'
@@ -24,6 +25,7 @@ export function chooseSet(stack: string, listing: StackListing, snapshot: string
         ...warnings,
       ].join('\n'),
     )
+  if (set && isDefault) requireConsistent(set, matching)
   if (set && (isDefault || !other)) return set
   const problem = isDefault
     ? 'has no complete backup in this destination'

@@ -7,6 +7,7 @@ import type {
 import type { Caller } from '../../../../../proto/service.ts'
 import { newId } from '../../../../../runtime/random.ts'
 import { redact } from '../../../../../services/kinds/redact.ts'
+import { inconsistencyText } from '../../../../../services/model/inconsistent-backup.ts'
 import { isLostNode } from '../../../../../services/model/node.ts'
 import { userOf } from '../../../../access/principal.ts'
 import { needsForce } from '../../../../data/risks.ts'
@@ -37,10 +38,7 @@ export async function restoreStack(
   const listing = await listStack(deps, request, caller)
   const set = chooseSet(name, listing, request.snapshot)
   const backups = new Map<string, SourcedBackup>()
-  const risks = set.torn
-    ? ['the backup may be inconsistent, because a database changed while it was read']
-    : []
-  const notes = [...listing.warnings]
+  const notes = [...listing.warnings, ...(set.torn ? [inconsistencyText(set, listing.sets)] : [])]
   for (const member of listing.members) {
     const backup = member.backups.find(({ setId }) => setId === set.id)
     if (!backup) continue
@@ -67,7 +65,7 @@ export async function restoreStack(
     const plan = { id, nowMs, toNodeId: '', ignoresGroup: true, stack: name }
     const begun = beginRestore(tx, members, { ...plan, reason: `backup of stack ${name}` }, planOf)
     const owners = begun.flatMap(each => wrongOwners(tx, each, backups.get(each.id), {}))
-    const all = [...risks, ...owners.map(({ text }) => text)]
+    const all = owners.map(({ text }) => text)
     if (all.length > 0 && !force)
       throw needsForce(
         all.join('\n'),
