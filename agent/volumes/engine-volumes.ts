@@ -41,6 +41,8 @@ export interface VolumeUser {
 }
 
 export interface EngineVolumes {
+  /** Returns the host directory in which the engine creates volumes. */
+  directory(): Promise<string>
   /** Looks up a volume by name. Returns undefined if it does not exist in the engine. */
   inspect(name: string): Promise<LocalEngineVolume | undefined>
   create(volume: Pick<LocalEngineVolume, 'name' | 'labels' | 'options'>): Promise<LocalEngineVolume>
@@ -99,6 +101,11 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
   }
   return {
     inspect,
+
+    async directory() {
+      const { DockerRootDir } = (await docker.info()) as { readonly DockerRootDir: string }
+      return posix.join(DockerRootDir, 'volumes')
+    },
 
     async create({ name, labels, options }) {
       await docker.createVolume({ Name: name, Labels: { ...labels }, DriverOpts: { ...options } })

@@ -2,6 +2,7 @@
 // have room for both, files are overwritten in place instead.
 import { shellCommand } from '../../runtime/shell-script.ts'
 import type { Commands } from '../tools/commands.ts'
+import { diskOf, diskSpace, type SpaceDeps } from './space.ts'
 import { runTool, LONG_MS } from './workspace.ts'
 
 /**
@@ -16,14 +17,14 @@ while IFS= read -r name; do printf './%b\0' "$name"; done |
 find . -type f -links +1 -printf '/%i/%p\0' | grep -zaFf "$inodes" | cut -zd/ -f3- | xargs -0 -r rm -f`
 
 /**
- * Whether any file under `path` is larger than half of the free disk space. The margin allows for
- * the source file to have grown.
+ * Whether any file under `path` is larger than half of the space above the disk's reserve. The
+ * margin allows for the source file to have grown.
  */
-export async function isSpaceShort(commands: Commands, path: string): Promise<boolean> {
-  const df = await runTool(commands, LONG_MS, ['df', '-B1', '--output=avail', path])
-  const halfBytes = Math.floor(Number(df.split('\n')[1]) / 2)
+export async function isSpaceShort(deps: SpaceDeps, path: string): Promise<boolean> {
+  const { freeBytes, reserveBytes } = await diskSpace(deps, diskOf(path))
+  const halfBytes = Math.floor(Math.max(0, freeBytes - reserveBytes) / 2)
   const findLarge = ['find', path, '-type', 'f', '-size', `+${halfBytes}c`, '-print', '-quit']
-  return (await runTool(commands, LONG_MS, findLarge)) !== ''
+  return (await runTool(deps.commands, LONG_MS, findLarge)) !== ''
 }
 
 /**

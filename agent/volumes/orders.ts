@@ -29,7 +29,7 @@ import { LatestWork } from './latest-work.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
 import { checkCurrentData, clearMoved, recordMoved, requireCurrentData } from './moved.ts'
 import { probeStorage } from './probe.ts'
-import { restoreVolume } from './restore.ts'
+import { measureRestore, restoreVolume } from './restore.ts'
 import { RollbackPriority } from './seed/priority.ts'
 import { Seeder, type SeederDeps } from './seed/seeder.ts'
 import { isSeedWrite } from './seed/step.ts'
@@ -117,6 +117,8 @@ export class VolumeOrders {
   async #route(order: VolumeOrder, { open, abort, report, barrier }: OrderContext): Promise<void> {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
+    else if (order.kind === 'measure')
+      report({ space: await measureRestore(this.#deps, order.measure, abort.signal) })
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
     else if (order.kind === 'check') report({ checked: await this.#check(order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })

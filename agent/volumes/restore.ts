@@ -1,10 +1,11 @@
-import { type RestoreOrder, v1, type VolumeReport } from '../../proto/index.ts'
+import { type RestoreOrder, type RestoreSpace, v1, type VolumeReport } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
 import { type BackupDeps, SEEDED_TAG } from './backup.ts'
 import { Replacement } from './replacement.ts'
 import { Restic } from './restic/restic.ts'
 import { RECORD_DIRECTORY, recordPath } from './seed/record.ts'
+import { diskSpace, fillWithinReserve, type SpaceDeps } from './space.ts'
 import { requireLocalVolume } from './transfer.ts'
 import { runTool, Workspace, QUICK_MS, LONG_MS } from './workspace.ts'
 import { withDataIds } from './restic/history.ts'
@@ -22,7 +23,7 @@ const TAKE_RECORD = 'rm -rf "$2" && if [ -d "$1" ] && [ ! -L "$1" ]; then mv -T 
  * @throws StatusError if the step fails
  */
 export async function restoreVolume(
-  deps: BackupDeps,
+  deps: BackupDeps & SpaceDeps,
   { volume, moveId }: { readonly volume: string; readonly moveId: string },
   order: RestoreOrder,
   signal: AbortSignal,
@@ -35,7 +36,7 @@ export async function restoreVolume(
   // mistaken for the restored volume.
   if (await deps.volumes.inspect(volume)) await requireLocalVolume(deps.volumes, volume)
   const workspace = new Workspace(deps, volume, moveId)
-  const snapshot = await fill(await workspace.prepare(0)).catch(async (error: unknown) => {
+  const snapshot = await fill(await workspace.prepare()).catch(async (error: unknown) => {
     await workspace.undo()
     throw error
   })
@@ -43,16 +44,30 @@ export async function restoreVolume(
   return { snapshot }
 }
 
+/** Reports the space that a restore needs and that this node has, without changing anything. */
+export async function measureRestore(
+  deps: BackupDeps & SpaceDeps,
+  { restore, environment }: RestoreOrder,
+  signal: AbortSignal,
+): Promise<RestoreSpace> {
+  if (!restore)
+    throw new StatusError('InvalidArgument', 'the restore request does not specify a backup')
+  const restic = new Restic(deps, { repository: restore.repository, environment }, signal)
+  const size = await restic.restoreSize(await restic.find(restore.snapshot))
+  return { ...size, ...(await diskSpace(deps, await deps.volumes.directory())) }
+}
+
 /** Restores a backup, verifies the data and flushes it to disk. @returns the snapshot's ID */
 async function restoreInto(
-  deps: BackupDeps,
+  deps: BackupDeps & SpaceDeps,
   { restore, environment, dataId, noLock = false }: RestoreOrder,
   path: string,
   signal: AbortSignal,
 ): Promise<string> {
   if (!restore)
     throw new StatusError('InvalidArgument', 'the restore request does not specify a backup')
-  const restic = new Restic(deps, { repository: restore.repository, environment }, signal)
+  const location = { repository: restore.repository, environment }
+  const restic = new Restic(deps, location, signal)
   const isUnconfirmed = restore.unconfirmed === true || restore.snapshot === ''
   if (isUnconfirmed) {
     const all = withDataIds(await restic.list())
@@ -63,9 +78,16 @@ async function restoreInto(
     )
   }
   const snapshot = await restic.find(restore.snapshot, isUnconfirmed ? undefined : dataId)
-  await restic.restore(snapshot, path, { noLock }).catch(async (error: unknown) => {
-    if (!signal.aborted) await deps.caches.distrust(restore.repository)
-    throw error
+  // The restore explains a damaged repository, and survives a concurrent prune.
+  const size = await restic.restoreSize(snapshot).catch(() => undefined)
+  const totalBytes = size && !size.sparse ? size.bytes : 0
+  await fillWithinReserve(deps, { path, totalBytes }, signal, async signal => {
+    try {
+      await new Restic(deps, location, signal).restore(snapshot, path, { noLock })
+    } catch (error) {
+      if (!signal.aborted) await deps.caches.distrust(restore.repository)
+      throw error
+    }
   })
   if (snapshot.tags.includes(SEEDED_TAG)) {
     const places = [`${path}/${RECORD_DIRECTORY}`, recordPath(path)]

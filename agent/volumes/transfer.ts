@@ -11,6 +11,7 @@ import type { VolumeLinks } from './links.ts'
 import { fetchByRsync, listChanged, moduleConfig, serveRsync } from './rsync.ts'
 import { listMovedFiles } from './seed/moved-files.ts'
 import { hasRecord, recordPath } from './seed/record.ts'
+import { fillWithinReserve, type SpaceDeps } from './space.ts'
 import {
   requireUnused,
   runTool,
@@ -90,7 +91,7 @@ const seconds = (ms: number): string => (ms / 1_000).toFixed(3)
  * @throws StatusError if the copy fails
  */
 export async function fetchVolume(
-  deps: TransferDeps,
+  deps: TransferDeps & SpaceDeps,
   order: { readonly volume: string; readonly moveId: string; readonly fetch: FetchVolume },
   signal: AbortSignal,
   onProgress: (bytes: number) => void,
@@ -104,15 +105,17 @@ export async function fetchVolume(
   if (!last) await requireRsync(deps)
   const beganMs = deps.clock.now() - CLOCK_MARGIN_MS
   const workspace = new Workspace(deps, order.volume, order.moveId)
-  const path = await workspace.prepare(offer.totalBytes)
+  const path = await workspace.prepare()
   await suspectChanged(deps, path, changedSinceMs)
-  const isInPlace = await isSpaceShort(deps.commands, path)
-  const pass = { path, isInUse: !last, hasHoles: !offer.solid, isInPlace, signal, onProgress }
-  if (isInPlace)
-    await removeOutdatedLinks(deps.commands, path, async () =>
-      listChanged(await deps.links.connect(offer, fromNodeId), pass),
-    )
-  await fetchByRsync(await deps.links.connect(offer, fromNodeId), pass)
+  await fillWithinReserve(deps, { path, totalBytes: offer.totalBytes }, signal, async signal => {
+    const isInPlace = await isSpaceShort(deps, path)
+    const pass = { path, isInUse: !last, hasHoles: !offer.solid, isInPlace, signal, onProgress }
+    if (isInPlace)
+      await removeOutdatedLinks(deps.commands, path, async () =>
+        listChanged(await deps.links.connect(offer, fromNodeId), pass),
+      )
+    await fetchByRsync(await deps.links.connect(offer, fromNodeId), pass)
+  })
   if (offer.seeded) {
     const record = { path: recordPath(path), isInUse: false, hasHoles: false, signal }
     const second = await deps.links.connect(offer, fromNodeId)

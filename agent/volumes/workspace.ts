@@ -53,7 +53,7 @@ export class Workspace {
    * @throws StatusError FailedPrecondition if the node already has a non-empty volume with the same
    * name
    */
-  async prepare(neededBytes: number): Promise<string> {
+  async prepare(): Promise<string> {
     const { volumes } = this.#deps
     const [target, found] = await this.#both()
     if (found && !(await this.#exists(found.path))) {
@@ -69,7 +69,6 @@ export class Workspace {
     if (found) return found.path
     const labels: LocalEngineVolume['labels'] = target ? {} : { [OWN_TARGET]: 'true' }
     const { path } = await volumes.create({ name: this.#workspace, labels, options: {} })
-    await this.#requireFreeSpace(path, neededBytes)
     return path
   }
 
@@ -198,16 +197,6 @@ export class Workspace {
     return (await this.#run(QUICK_MS, 'find', path, ...isData, '-print', '-quit')) === ''
   }
 
-  async #requireFreeSpace(path: string, neededBytes: number): Promise<void> {
-    const free = Number(
-      (await this.#run(QUICK_MS, 'df', '-B1', '--output=avail', path)).split('\n')[1],
-    )
-    if (!(free < neededBytes)) return
-    await this.finish()
-    const message = `not enough disk space: ${mib(free)} is free, but the volume needs ${mib(neededBytes)}`
-    throw new StatusError('ResourceExhausted', message)
-  }
-
   async #run(limitMs: number, ...argv: readonly string[]): Promise<string> {
     return runTool(this.#deps.commands, limitMs, argv)
   }
@@ -242,5 +231,3 @@ export async function runTool(
     stderr.trim().split('\n')[0] || `${argv[0]} exited with code ${code}`,
   )
 }
-
-const mib = (bytes: number): string => `${Math.round(bytes / 2 ** 20)} MiB`

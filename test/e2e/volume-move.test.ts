@@ -138,7 +138,7 @@ t.test(
     t.equal(code, 1)
     t.match(
       stderr,
-      /move volume db-data; it remains on .*\n.*(not enough disk space: 1 MiB is free|No space left)/,
+      /move volume db-data; it remains on .*\n.*(not enough disk space in |No space left)/,
     )
     t.equal(await from.docker('ps', '-q', '--filter', 'label=io.skein.service.name=db'), id)
   },

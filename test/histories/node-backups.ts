@@ -31,6 +31,8 @@ export class SimulatedBackups {
   readonly orders: VolumeOrder[] = []
   /** Called before each step. It may throw to fail the step. */
   onStep: (step: 'backup' | 'stage' | 'swap') => void = () => undefined
+  /** What the node reports about any backup that it is asked to measure. */
+  space = { bytes: 1e6, sparse: false, freeBytes: 100e9, reserveBytes: 5e9 }
   readonly #clock: Clock
   readonly #disk: Disk
   /** The restored content, and after the swap the replaced one, by move ID. */
@@ -56,6 +58,7 @@ export class SimulatedBackups {
     }
     if (order.kind === 'remove') this.#cleanUp(order.volume, order.moveId, order.remove.kind)
     if (order.kind === 'list') finish(() => [{ snapshots: this.#snapshots(order.list) }])
+    else if (order.kind === 'measure') finish(() => [{ space: this.space }])
     else if (order.kind === 'restore') finish(() => [this.#restore(order, order.restore)])
     else if (order.kind === 'serve')
       send({ volume: { link: { volumeId: order.serve.volumeId, address: 'holder:1' } } })

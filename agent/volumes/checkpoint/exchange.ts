@@ -28,7 +28,7 @@ import {
   canRename,
   type ExchangeMethod,
 } from './methods.ts'
-import { usedBytes } from './space.ts'
+import { usedBytes } from '../space.ts'
 import type { CheckpointDeps } from './take.ts'
 
 /** In the first two, the method's clear() or fill() may have run in part. */

@@ -7,7 +7,7 @@ import { LocalCopy, supportsReflinks } from '../local-copy.ts'
 import { type CopyPass, runScript } from '../local-copy/tools.ts'
 import { recordPath } from '../seed/record.ts'
 import { besideData, COMPLETE, setMarker, SPARE, SPARE_BYTES } from './copies.ts'
-import { type SpaceDeps, usedBytes } from './space.ts'
+import { type SpaceDeps, usedBytes } from '../space.ts'
 
 /** The file from which a later request continues (see LocalCopy.save()). */
 const PROGRESS = 'progress'

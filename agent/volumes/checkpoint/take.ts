@@ -1,5 +1,4 @@
 // Takes this node's part of a checkpoint: the steps TAKE, PREPARE and FINISH.
-import { dirname } from 'node:path'
 import pLimit from 'p-limit'
 import {
   type CheckpointOrder,
@@ -20,7 +19,7 @@ import { requireUnused } from '../workspace.ts'
 import { COMPLETE, hasMarker, removeCopies, requireCopyNames, setMarker } from './copies.ts'
 import { findData } from './data.ts'
 import { SourceCopy } from './source-copy.ts'
-import { requireSpace, type SpaceDeps, usedBytes, whileSpaceLasts } from './space.ts'
+import { diskOf, requireSpace, type SpaceDeps, usedBytes, whileSpaceLasts } from '../space.ts'
 
 const { Step } = v1.CheckpointOrder
 /** If the first pass takes longer than this, a second one shortens the pause. */
@@ -99,7 +98,7 @@ async function copyAll(
   context: CheckpointContext,
 ): Promise<number> {
   const names = sources.map(({ volume }) => volume)
-  const disk = copies[0] && dirname(dirname(copies[0].copy.path))
+  const disk = copies[0] && diskOf(copies[0].copy.path)
   const first = { isInUse: step !== Step.FINISH, signal: context.signal }
   // Measuring the data would prolong the outage during FINISH, and PREPARE has already done it.
   let neededBytes = 0

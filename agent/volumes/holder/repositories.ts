@@ -32,7 +32,7 @@ const UNUSED_FILE = 'unused-since'
 const RESERVE_SHARE = 0.1
 const RESERVE_MAX_BYTES = 5 * 2 ** 30
 
-/** Returns the space that backups and checkpoints must leave free on a disk of this size. */
+/** Returns the space that backups and copies of data must leave free on a disk of this size. */
 export function reserveOf(totalBytes: number): number {
   return Math.min(totalBytes * RESERVE_SHARE, RESERVE_MAX_BYTES)
 }

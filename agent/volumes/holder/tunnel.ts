@@ -39,6 +39,8 @@ export async function linkedOrder(order: VolumeOrder, open: OpenLink): Promise<V
   if (order.kind === 'list') return { ...order, list: await linked(order.list, 'backup', open) }
   if (order.kind === 'restore')
     return { ...order, restore: await linked(order.restore, 'restore', open) }
+  if (order.kind === 'measure')
+    return { ...order, measure: await linked(order.measure, 'restore', open) }
   if (order.kind !== 'backupSet') return order
   const members = []
   for (const member of order.backupSet.members)

@@ -1,4 +1,4 @@
-import type { KnownRepository } from '../../../proto/index.ts'
+import type { KnownRepository, RestoreSpace } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { parseRestoredRepository } from '../../../services/model/backup-lineage.ts'
 import type { RetentionScope, RetentionSettings } from '../../../services/model/retention.ts'
@@ -30,6 +30,7 @@ import {
   isVerified,
   parseSnapshots,
   type ResticSnapshot,
+  SOLID_TAG,
   tagValue,
   TORN_TAG,
   UNVERIFIED_TAG,
@@ -208,6 +209,15 @@ export class Restic {
    */
   restore(snapshot: ResticSnapshot, directory: string, { noLock = false } = {}): Promise<void> {
     return restoreSnapshot(this.#restic, snapshot, directory, noLock)
+  }
+
+  /** Returns the size of a snapshot's files. Sparse files may take less space than that. */
+  async restoreSize({ id, tags }: ResticSnapshot): Promise<Pick<RestoreSpace, 'bytes' | 'sparse'>> {
+    const args = ['stats', '--json', '--no-lock', '--mode', 'restore-size', id]
+    const stats = JSON.parse(await this.#restic.run(args, { isUrgent: true })) as {
+      total_size: number
+    }
+    return { bytes: stats.total_size, sparse: !tags.includes(SOLID_TAG) }
   }
 
   /** Streams one file of a snapshot. Does not need write access. */

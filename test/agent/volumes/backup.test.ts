@@ -12,6 +12,7 @@ import type { BackupDeps } from '../../../agent/volumes/backup.ts'
 import { runBefore } from '../../../agent/volumes/before-command.ts'
 import { restoreVolume } from '../../../agent/volumes/restore.ts'
 import { dockerVolumes } from '../../../agent/volumes/engine-volumes.ts'
+import type { SpaceDeps } from '../../../agent/volumes/space.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -109,7 +110,7 @@ t.test(
     const deps = {
       commands: { run: async () => ({ code: 0, stdout: '[{"id":"ab"}]', stderr: '' }) },
       volumes: { inspect: async () => ({ driver: 'local', options: { device: '/etc' } }) },
-    } as unknown as BackupDeps
+    } as unknown as BackupDeps & SpaceDeps
     const order = make(v1.RestoreOrder, { restore: { repository: '/backups' } })
     const { signal } = new AbortController()
     await t.rejects(restoreVolume(deps, { volume: 'db', moveId: 'm' }, order, signal), {

@@ -137,13 +137,18 @@ t.test('a full disk leaves nothing behind', { skip }, async t => {
   writeFileSync(`${path}/small`, 'x')
   await copy(from, to, false)
   writeFileSync(`${path}/large`, Buffer.alloc(8_000_000, 1))
-  await t.rejects(copy(from, to, false), { code: 'ResourceExhausted', message: /No space left/ })
+  // The final pass does not measure the data first.
+  await t.rejects(copy(from, to, true), {
+    code: 'ResourceExhausted',
+    message: /No space left|must leave/,
+  })
   await new Workspace(to, 'db', 'm1').undo()
   t.same(readdirSync(base), [])
   await t.rejects(copy(from, to, false), {
     code: 'ResourceExhausted',
-    message: /4 MiB is free.*needs 8/,
+    message: /needs 8.*MB and must leave .* but only 4.*MB is free/,
   })
+  await new Workspace(to, 'db', 'm1').undo()
   t.same(readdirSync(base), [])
 })
 

@@ -101,6 +101,7 @@ export function directoryVolumes(root: string): Side['volumes'] {
     users,
     paused,
     subpaths,
+    directory: async () => base,
     inspect: async name => (readdirSync(base).includes(name) ? volume(name) : undefined),
     async create({ name, labels: given }) {
       labels.set(name, given)

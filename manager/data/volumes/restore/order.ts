@@ -1,11 +1,15 @@
+import assert from 'node:assert'
 import { make } from '../../../../proto/codec.ts'
 import {
   type RestoreOrder,
+  type RestoreSpace,
   v1,
   type Volume,
   type VolumeMove,
   type VolumeReport,
+  type VolumeRestore,
 } from '../../../../proto/index.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { resolveRepository, restoresOf } from '../backup/repository.ts'
@@ -14,6 +18,8 @@ import { dataIdOf } from '../identity.ts'
 import { nodeLister } from '../backup/node-lister.ts'
 import { locateSnapshot } from './locate.ts'
 import { isDrill } from '../../../../services/model/drill.ts'
+
+type RestoreOrderDeps = Pick<NodeLoopDeps, 'clock' | 'random' | 'store' | 'openStream'>
 
 /**
  * Instructs the destination node to execute one step of a restore.
@@ -36,22 +42,54 @@ export async function orderRestore(
     })
   }
   if (!restore || step === v1.RestoreOrder.Step.SWAP) await send({ spec: volume.spec }, signal)
-  else {
-    const { repository: configured, environment } = deps.store.view(tx =>
-      resolveRepository(tx, restore, restore.volume),
-    )
-    const { holderId, volumeId } = restore
-    const dataId = volumeId === volume.id ? (restore.dataId ?? dataIdOf(volume)) : undefined
-    const repository = await locateSnapshot(
-      deps.store.view(restoresOf),
-      { ...restore, repository: configured },
-      dataId,
-      nodeLister(deps, toNodeId, { volume: restore.volume, environment, link: null }, signal),
-    )
-    const options = { ...(dataId && { dataId }), ...(deps.store.view(isDrill) && { noLock: true }) }
-    await withRepositoryLink(deps, { holderId, volumeId, toNodeId }, signal, (link, either) =>
-      send({ restore: { ...restore, repository }, environment, link, ...options }, either),
-    )
-  }
+  else await withBackup(deps, volume, { toNodeId, restore }, signal, send)
   return result
+}
+
+/**
+ * Asks the destination node how much space the volume's restore needs.
+ * @throws StatusError see orderNode()
+ */
+export async function measureRestore(
+  deps: RestoreOrderDeps,
+  volume: Volume,
+  signal: AbortSignal,
+): Promise<RestoreSpace> {
+  const { toNodeId = '', restore } = volume.move ?? {}
+  assert(restore, 'the volume is not being restored')
+  let space: RestoreSpace | undefined
+  await withBackup(deps, volume, { toNodeId, restore }, signal, (details, until) => {
+    const measure = { ...make(v1.RestoreOrder, {}), ...details }
+    const order = { moveId: '', volume: '', kind: 'measure', measure } as const
+    return orderNode(deps, toNodeId, order, until, report => {
+      space ??= report.space
+    })
+  })
+  if (space) return space
+  throw new StatusError('Internal', 'the node did not report its disk space')
+}
+
+/** Calls `send` with the details that let the node read the backup. */
+async function withBackup(
+  deps: RestoreOrderDeps,
+  volume: Volume,
+  { toNodeId, restore }: { readonly toNodeId: string; readonly restore: VolumeRestore },
+  signal: AbortSignal,
+  send: (details: Partial<RestoreOrder>, until: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const { repository: configured, environment } = deps.store.view(tx =>
+    resolveRepository(tx, restore, restore.volume),
+  )
+  const { holderId, volumeId } = restore
+  const dataId = volumeId === volume.id ? (restore.dataId ?? dataIdOf(volume)) : undefined
+  const repository = await locateSnapshot(
+    deps.store.view(restoresOf),
+    { ...restore, repository: configured },
+    dataId,
+    nodeLister(deps, toNodeId, { volume: restore.volume, environment, link: null }, signal),
+  )
+  const options = { ...(dataId && { dataId }), ...(deps.store.view(isDrill) && { noLock: true }) }
+  await withRepositoryLink(deps, { holderId, volumeId, toNodeId }, signal, (link, either) =>
+    send({ restore: { ...restore, repository }, environment, link, ...options }, either),
+  )
 }

@@ -5,6 +5,7 @@ import type {
   Volume,
 } from '../../../../../proto/index.ts'
 import type { Caller } from '../../../../../proto/service.ts'
+import { REPOSITORY_TIMEOUT_MS } from '../../../../../proto/timeouts.ts'
 import { newId } from '../../../../../runtime/random.ts'
 import { redact } from '../../../../../services/kinds/redact.ts'
 import { inconsistencyText } from '../../../../../services/model/inconsistent-backup.ts'
@@ -27,6 +28,7 @@ import { otherNode, requireCapable, requireStopped } from '../restore-in-place.t
 import { chooseSet } from './choose.ts'
 import { listStack, requireStack, type SourcedBackup } from './list.ts'
 import { describeRestore } from './plan.ts'
+import { checkSpace } from './space.ts'
 
 /** @throws StatusError NotFound, or FailedPrecondition if the restore is unsafe or cannot succeed */
 export async function restoreStack(
@@ -35,6 +37,7 @@ export async function restoreStack(
   caller: Caller,
 ): Promise<RestoreStackResponse> {
   const { name, force } = request
+  const deadlineMs = deps.clock.monotonic() + REPOSITORY_TIMEOUT_MS
   const listing = await listStack(deps, request, caller)
   const set = chooseSet(name, listing, request.snapshot)
   const backups = new Map<string, SourcedBackup>()
@@ -73,12 +76,19 @@ export async function restoreStack(
       )
     return {
       ...describeRestore(tx, stack, members, { takenAtMs: set.atMs, setAsideId: id }),
-      volumes: begun.map(each => redact('volume', each)),
+      volumes: begun,
       backup: set,
       warnings: [...new Set([...notes, ...all])],
     }
   }
-  return request.dryRun ? inDryRun(deps.store, begin) : deps.store.update(begin)
+  const response = await (request.dryRun ? inDryRun(deps.store, begin) : deps.store.update(begin))
+  const leftMs = Math.max(0, deadlineMs - deps.clock.monotonic())
+  const space = request.dryRun ? await checkSpace(deps, response.volumes, leftMs) : []
+  return {
+    ...response,
+    volumes: response.volumes.map(each => redact('volume', each)),
+    warnings: [...response.warnings, ...space],
+  }
 }
 
 /** Returns the volumes with these IDs. Anonymous ones get an object if they have none. */

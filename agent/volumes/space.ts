@@ -1,10 +1,11 @@
-// Keeps checkpoints from filling a disk.
-import { sleep } from '../../../runtime/clock.ts'
-import { StatusError } from '../../../runtime/errors.ts'
-import { humanSize } from '../../../services/format/size.ts'
-import { type DiskSettings, freeBytesWithoutPressure } from '../../disk/watermarks.ts'
-import { type HolderDeps, reserveOf } from '../holder/repositories.ts'
-import { type CopyPass, runScript } from '../local-copy/tools.ts'
+// Keeps checkpoints, restores and moves from filling a disk.
+import { dirname } from 'node:path'
+import { sleep } from '../../runtime/clock.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { humanSize } from '../../services/format/size.ts'
+import { type DiskSettings, freeBytesWithoutPressure } from '../disk/watermarks.ts'
+import { type HolderDeps, reserveOf } from './holder/repositories.ts'
+import { type CopyPass, runScript } from './local-copy/tools.ts'
 
 const WATCH_MS = 100
 /** `du` fails if a file vanishes while it runs, but still prints the total. */
@@ -19,19 +20,50 @@ export async function usedBytes(deps: SpaceDeps, pass: CopyPass, path: string): 
   return Number.parseInt(await runScript(deps, pass, [MEASURE, path]), 10) || 0
 }
 
+/** Returns the free space on the disk of `directory`, and how much of it must stay free. */
+export async function diskSpace(
+  { largeFiles, diskSettings }: SpaceDeps,
+  directory: string,
+): Promise<{ readonly freeBytes: number; readonly reserveBytes: number }> {
+  const { freeBytes, totalBytes } = await largeFiles.space(directory)
+  const disk = { path: directory, freeBytes, sizeBytes: totalBytes }
+  const forTasks = diskSettings ? freeBytesWithoutPressure(disk, diskSettings) : 0
+  return { freeBytes, reserveBytes: Math.ceil(Math.max(reserveOf(totalBytes), forTasks)) }
+}
+
+/** Returns the engine's directory of volumes, which exists even while a volume's data is renamed. */
+export function diskOf(volumePath: string): string {
+  return dirname(dirname(volumePath))
+}
+
+/**
+ * Runs `fill`, which writes a volume's data, unless that would use the disk's reserve.
+ * @param totalBytes the size of the complete data, or 0 if it is unknown
+ * @throws StatusError ResourceExhausted
+ */
+export async function fillWithinReserve(
+  deps: SpaceDeps,
+  { path, totalBytes }: { readonly path: string; readonly totalBytes: number },
+  signal: AbortSignal,
+  fill: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const disk = diskOf(path)
+  const writtenBytes = totalBytes > 0 ? await usedBytes(deps, { isInUse: true, signal }, path) : 0
+  await requireSpace(deps, disk, Math.max(0, totalBytes - writtenBytes))
+  await whileSpaceLasts(deps, disk, signal, () => undefined, fill)
+  await requireSpace(deps, disk, 0)
+}
+
 /**
  * Checks that the disk of `directory` keeps its reserve after `neededBytes` have been written.
  * @throws StatusError ResourceExhausted
  */
 export async function requireSpace(
-  { largeFiles, diskSettings }: SpaceDeps,
+  deps: SpaceDeps,
   directory: string,
   neededBytes: number,
 ): Promise<void> {
-  const { freeBytes, totalBytes } = await largeFiles.space(directory)
-  const disk = { path: directory, freeBytes, sizeBytes: totalBytes }
-  const forTasks = diskSettings ? freeBytesWithoutPressure(disk, diskSettings) : 0
-  const reserve = Math.max(reserveOf(totalBytes), forTasks)
+  const { freeBytes, reserveBytes: reserve } = await diskSpace(deps, directory)
   if (freeBytes - neededBytes >= reserve) return
   const needs = neededBytes > 0 ? `needs ${humanSize(neededBytes)} and ` : ''
   const message = `not enough disk space in ${directory}: copying the data ${needs}must leave ${humanSize(reserve)} free, but only ${humanSize(freeBytes)} is free`
