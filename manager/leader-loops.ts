@@ -22,6 +22,7 @@ import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/lifecycle/reconciler.ts'
 import { checkpointLoop } from './workloads/checkpoints/loop.ts'
+import { withServiceRestores } from './upgrade/service-restores.ts'
 import { rollbackEndings } from './workloads/stack/undo/finish.ts'
 import { deployOutcomes } from './workloads/stack/outcome/loop.ts'
 import { declaredSettings } from './api/volume/backup/declared-settings.ts'
@@ -67,7 +68,8 @@ export function leaderLoops(given: LeaderDeps): {
   const { loop: schedulerLoop, placer } = new Scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
   const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps, awaitsStackData)
-  const checkpoints = checkpointLoop(nodeDeps, rollbackEndings(deps, declaredSettings))
+  const endings = withServiceRestores(deps.clock, rollbackEndings(deps, declaredSettings))
+  const checkpoints = checkpointLoop(nodeDeps, endings)
   const unlessDrill = (loop: LeaderLoop) => (deps.store.view(isDrill) ? [] : [loop])
   return {
     loops: [

@@ -2,7 +2,6 @@
 import type { Checkpoint, CheckpointPlan, CheckpointStackRequest } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { takeCheckpoint } from '../../services/compose/deploy/checkpoint.ts'
-import { STACK_LABEL } from '../../services/compose/stack.ts'
 import {
   CHECKPOINT_ACTIONS,
   coveredText,
@@ -10,7 +9,6 @@ import {
   sizeText,
   UNCOVERED_REASONS,
 } from '../../services/format/checkpoint.ts'
-import { hasRestoredAllData } from '../../services/model/auto-restore.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
@@ -95,20 +93,10 @@ export async function withDataRollback(
   const { defaultId = '', undoIds = {} } = listed ?? {}
   const takenId = plan?.checkpointId ?? ''
   if (!takenId && !Object.values(undoIds).includes(defaultId)) return error
-  // The leader advises no checkpoint if an automatic restore has left nothing to bring back.
-  if (defaultId !== '' && Object.keys(undoIds).length === 0 && (await isRestored(control, stack)))
-    return error
   const advice = dataRollbackAdvice(stack, defaultId !== '', takenId)
   const { message, why, next, exit, cause } = error
-  return new Failure(message, { why, next: [advice, ...next], exit, cause })
-}
-
-async function isRestored(control: Api['control'], stack: string): Promise<boolean> {
-  const { services = [] } = (await control.listServices({}).catch(() => undefined)) ?? {}
-  return services.some(
-    service =>
-      service.spec?.annotations?.labels[STACK_LABEL] === stack && hasRestoredAllData(service),
-  )
+  // It discards writes, so the harmless remedies come first.
+  return new Failure(message, { why, next: [...next, advice], exit, cause })
 }
 
 /** Converts a plan for `--format json`. See docs/reference/json-output.md. */
@@ -120,7 +108,8 @@ export function checkpointReport(plan: CheckpointPlan): object {
       Name: name,
       Reason: UNCOVERED_REASONS[reason],
     })),
-    AutomaticServices: plan.automaticServices,
+    // Programs may still read this key.
+    AutomaticServices: [],
     ID: plan.checkpointId,
     TakenAt: timeReport(plan.takenAtMs),
     Revision: plan.revision,

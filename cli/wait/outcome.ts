@@ -8,7 +8,6 @@ import {
   type Service,
   type Task,
   TaskState,
-  v1,
 } from '../../proto/index.ts'
 import { hasCrashed } from '../../services/model/crash.ts'
 import {
@@ -35,16 +34,9 @@ import { type WaitHistory, SAME_FAILURES } from './memory.ts'
 import { type SlotView, failureReason } from './view.ts'
 import { hasFailedToListen } from '../../services/model/listening.ts'
 import { servingText } from '../../services/model/serving-text.ts'
-import {
-  hasFailedRevision,
-  hasFallenBack,
-  isWatchOpen,
-} from '../../services/model/working-revision.ts'
+import { hasFallenBack, isWatchOpen } from '../../services/model/working-revision.ts'
 import { isSuperseded } from './superseded.ts'
 import { isExcusedFailure } from './watch.ts'
-import { hasWorkingImage } from '../../services/model/auto-restore.ts'
-
-const RESTORE_WAIT_MS = 120_000
 
 /**
  * How long to wait for unschedulable tasks when there is no terminal, and therefore no user who
@@ -130,7 +122,6 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
   }
   if (goal.action === 'keep' && hasFallenBack(service) && slots.some(isComingUp))
     return { kind: 'waiting' }
-  if (awaitsRestoredData(service, slots, nowMs)) return { kind: 'waiting' }
   const outcome =
     ofLaterUpdate(goal, service) ??
     ofRollout(goal, seen) ??
@@ -146,14 +137,6 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
 }
 
 /** Whether the slot is starting, with any revision, and nothing has gone wrong so far. */
-/** The failure is reported once it is known whether the previous version serves again. */
-function awaitsRestoredData(service: Service, slots: readonly SlotView[], nowMs: number): boolean {
-  const { stage, sinceMs = 0 } = service.autoRestore ?? {}
-  if (!hasFailedRevision(service) || nowMs >= sinceMs + RESTORE_WAIT_MS) return false
-  if (stage !== v1.AutoRestore.Stage.RESTORED) return stage === v1.AutoRestore.Stage.RESTORING
-  return slots.some(slot => isComingUp(slot) || !hasWorkingImage(service, slot.newest?.spec))
-}
-
 function isComingUp({ newest }: SlotView): boolean {
   if (!newest || !isDesired(newest)) return newest?.leaving?.suspended === true
   return (

@@ -13,7 +13,6 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { type LeaderOperation, type OperationPlan, OperationRunner } from '../loops/operations.ts'
 import type { LoopWriter } from '../loops/writer.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import { isRedundant } from '../workloads/checkpoints/redundant.ts'
 import { defaultCheckpoint } from '../workloads/checkpoints/retention.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome/state.ts'
@@ -145,10 +144,9 @@ function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
   const { checkpointId, stackId } = revision
   const stack = tx.get('stack', stackId)
   const preferred = stack && defaultCheckpoint(tx, stack)
-  const isAdvised = checkpointId && !(preferred && isRedundant(tx, stack, preferred))
   const message = [
     attempt.message,
-    ...(isAdvised ? [dataRollbackAdvice(nameOf(link), Boolean(preferred), checkpointId)] : []),
+    ...(checkpointId ? [dataRollbackAdvice(nameOf(link), Boolean(preferred), checkpointId)] : []),
     ...migrationErrorLines(link, revision),
     ...keptVariablesLines(tx, link, revision, previous),
   ].join('\n')

@@ -11,6 +11,7 @@ import type { ManagerGroupMember } from '../state/group.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { recordStackRevision } from '../workloads/stack/history/revisions.ts'
 import { hasUnrecordedArbiters, recordArbiters } from './arbiters.ts'
+import { convertServiceCopies, hasServiceCopies } from './service-restores.ts'
 
 export interface ConversionDeps {
   readonly nodeId: string
@@ -20,7 +21,7 @@ export interface ConversionDeps {
 }
 
 export function needsConversion(tx: ReadTx): boolean {
-  return tx.list('cluster').some(isTooOld) || hasUnrecordedArbiters(tx)
+  return tx.list('cluster').some(isTooOld) || hasUnrecordedArbiters(tx) || hasServiceCopies(tx)
 }
 
 /**
@@ -33,6 +34,7 @@ export async function convertState(deps: ConversionDeps): Promise<void> {
   const { store } = deps.member
   const options = { author: deps.nodeId }
   await store.update(recordArbiters, options)
+  await store.update(convertServiceCopies, options)
   if (!store.view(needsConversion)) return
   for (const node of store.view(tx => tx.list('node'))) await requireReader(deps, node)
   await store.batch(store.view(orphanedRevisions), (tx, id) => tx.delete('revision', id), options)

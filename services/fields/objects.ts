@@ -150,7 +150,7 @@ export const SERVICE = message<P.Service>({
   ...status('message runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement identities'),
   ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases movingPorts yieldedVersion'),
-  ...status('reservedStackNames dockerRequest filesChangedAtMs autoRestore'),
+  ...status('reservedStackNames dockerRequest filesChangedAtMs'),
   rollout: ROLLOUT,
   updateStatus: UPDATE_STATUS,
   predecessors: list(

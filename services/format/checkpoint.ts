@@ -6,14 +6,13 @@ import {
   type CheckpointRestore,
   type RestoreStackResponse,
   type UncoveredData,
-  type UnrestoredData,
   CheckpointPlanAction as Action,
 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
 import { humanSize } from './size.ts'
 import { humanDuration } from './duration.ts'
-import { isOfWholeStack, shortCheckpointId } from '../model/checkpoint.ts'
+import { shortCheckpointId } from '../model/checkpoint.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
 export const CHECKPOINT_ACTIONS = ['take', 'suggest', 'skip', 'restore'] as const
@@ -28,7 +27,7 @@ export const UNCOVERED_REASONS = [
 ] as const
 
 export const CHECKPOINT_CAUSES = ['request', 'deploy', 'set aside', 'replacement'] as const
-const STATES = ['taking', 'ready', 'failed', 'taking'] as const
+const STATES = ['taking', 'ready', 'failed'] as const
 const PHASES = ['stopping the stack', 'restoring the data', 'putting the replaced data back']
 
 export const DELETES_SET_ASIDE =
@@ -51,7 +50,7 @@ export function uncoveredReason(reason: UncoveredData['reason']): string {
 /** Says what a deploy does about a checkpoint. The first line is the summary. */
 export function checkpointLines(plan: CheckpointPlan | null | undefined): readonly string[] {
   if (!plan || plan.action === Action.RESTORE) return []
-  const { action, covered, uncovered, automaticServices, unrestored } = plan
+  const { action, covered, uncovered } = plan
   const names = namesText([...new Set(covered.map(({ name }) => name))], 3)
   if (action === Action.SUGGEST)
     return [
@@ -65,15 +64,7 @@ export function checkpointLines(plan: CheckpointPlan | null | undefined): readon
     `Checkpoint before the deploy: ${coveredText(covered)}`,
     'the containers that mount this data are paused briefly',
     omitted,
-    ...automaticServices.map((name, index) => {
-      const others = namesText(unrestoredNames(unrestored[index]))
-      return `if ${name} fails before it is ready, it is rolled back automatically, with its data${others && ` but not ${others}`}`
-    }),
   ]
-}
-
-export function unrestoredNames(data: UnrestoredData | undefined): readonly string[] {
-  return data ? [...data.covered, ...data.uncovered] : []
 }
 
 /** Whether a rollback with data can undo the deploy. */
@@ -111,7 +102,7 @@ export function sizeText({ data }: Checkpoint): string {
 
 export function checkpointState(checkpoint: Checkpoint): string {
   if (checkpoint.restore) return 'restoring'
-  return isOfWholeStack(checkpoint) ? STATES[checkpoint.state] : 'not restorable'
+  return STATES[checkpoint.state]
 }
 
 /** Says what a rollback with data is doing, and what it is waiting for. */

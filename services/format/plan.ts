@@ -30,7 +30,6 @@ export const FAILURE_NAMES = [
   'continues',
   'handed-over',
   'files-changed',
-  'restores-data',
 ] as const
 
 const ORDERS: Readonly<Record<(typeof ORDER_NAMES)[number], string>> = {
@@ -55,7 +54,6 @@ const FAILURES: Readonly<Record<(typeof FAILURE_NAMES)[number], string>> = {
   'handed-over': 'possibly no automatic rollback once another service has taken over',
   'files-changed':
     'no automatic rollback (only a rollback of the stack restores the changed files)',
-  'restores-data': 'a failure is rolled back with data, unless the new task has become ready',
 }
 
 /** Returns the text that follows the name of a step's object. */

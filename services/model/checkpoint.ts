@@ -41,21 +41,9 @@ export function isSetAside({ cause }: Checkpoint): boolean {
   return cause === CheckpointCause.SET_ASIDE
 }
 
-/** Whether the checkpoint has all of the stack's data, so that a user can roll back to it. */
-export function isOfWholeStack({ serviceId }: Checkpoint): boolean {
-  return serviceId === ''
-}
-
-/** Whether users see the checkpoint. The copy for an automatic restore is only a step of an update. */
-export function isListed({ cause }: Checkpoint): boolean {
-  return cause !== CheckpointCause.REPLACEMENT
-}
-
-/** Returns the checkpoints that were taken of the whole stack, oldest first. */
+/** Returns the checkpoints that have been taken, oldest first. */
 export function takenCheckpoints({ checkpoints }: Stack): readonly Checkpoint[] {
-  return checkpoints.filter(
-    each => each.state === CheckpointState.READY && isOfWholeStack(each) && !isSetAside(each),
-  )
+  return checkpoints.filter(each => each.state === CheckpointState.READY && !isSetAside(each))
 }
 
 /** Whether nodes are working on the checkpoint. */
@@ -65,5 +53,5 @@ export function isBusy({ state, restore }: Checkpoint): boolean {
 
 /** Returns the checkpoint that a rollback with data is restoring, if there is one. */
 export function checkpointInRollback(stack: Stack | undefined): Checkpoint | undefined {
-  return stack?.checkpoints.find(each => each.restore && isOfWholeStack(each))
+  return stack?.checkpoints.find(each => each.restore)
 }

@@ -100,8 +100,6 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'stack-stop': 'stopped with its stack',
   'stack-start': 'started with its stack',
   'volume-lost': 'lost an anonymous volume',
-  'data-restored': 'has its data from before the failed update again',
-  'data-unprotected': 'is updated without an automatic restore of its data',
   'data-unmounted': 'no longer mounts its data',
   assign: 'placed',
   running: 'started',
@@ -148,7 +146,4 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'data-rollback-begin': 'rollback with data started',
   'data-rollback-complete': 'rolled back with data',
   'data-rollback-abandoned': 'rollback with data cancelled',
-  'data-restore-begin': 'automatic restore started',
-  'data-restore-complete': 'data restored automatically',
-  'data-restore-abandoned': 'automatic restore cancelled',
 }

@@ -1,7 +1,6 @@
 // Describes which revision serves after an update has failed, judging by the tasks that run.
-import { type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
-import { unrestoredNames } from '../format/checkpoint.ts'
-import { namesText, pluralize } from '../format/counted.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
 import { isDirty } from './outdated.ts'
 import { rolloutOf } from './rollout-record.ts'
@@ -10,9 +9,6 @@ import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
 import { rollbackCommand } from './rollback-command.ts'
-import { isProtected } from './auto-restore.ts'
-
-const { Stage } = v1.AutoRestore
 
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
@@ -25,7 +21,6 @@ export function servingText(service: Service, tasks: readonly Task[], undo = '')
   if (service.watch && !service.workingSpec) return 'it has no working revision to return to'
   const own = tasks.filter(task => task.serviceId === service.id)
   const [serving, obstacle] = [servingRevisions(service, own), rollbackRisk(service, own)]
-  if (isProtected(service) && obstacle !== '') return `${serving}; ${obstacle}`
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service, undo)}`
 }
 
@@ -40,17 +35,7 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
   }
   const working = workingName(service)
   const isRollingBack = first?.[0] !== working && tasks.some(task => isReturning(service, task))
-  const hasOldData = first?.[0] === working && service.autoRestore?.stage === Stage.RESTORED
-  if (hasOldData)
-    return `${working} is serving again on its restored data${unrestoredText(service)}`
   return `${first?.[0] ?? 'no task'} is serving${isRollingBack ? `, and a rollback to ${working} is in progress` : ''}`
-}
-
-/** Only the application knows whether the failed release has changed the stack's other data. */
-function unrestoredText({ autoRestore }: Service): string {
-  const names = unrestoredNames(autoRestore?.unrestored)
-  if (names.length === 0) return ''
-  return `, but ${namesText(names)} ${names.length === 1 ? 'was' : 'were'} not restored`
 }
 
 function isReturning(service: Service, task: Task): boolean {
@@ -60,7 +45,7 @@ function isReturning(service: Service, task: Task): boolean {
 /** Returns why data keeps a slot on the newest revision, or '' if it does not. */
 export function dataObstacle(service: Service, tasks: readonly Task[]): string {
   if (!service.watch?.workingVersion) return ''
-  if (service.watch.migratedSlots.length > 0) return migratedText(service)
+  if (service.watch.migratedSlots.length > 0) return migrationText(service)
   const isStartingOnData = (task: Task): boolean =>
     isDesired(task) &&
     observedState(task) === TaskState.STARTING &&
@@ -72,16 +57,6 @@ export function dataObstacle(service: Service, tasks: readonly Task[]): string {
   return tasks.some(isStartingOnData)
     ? `there is no automatic rollback to ${workingName(service)}, because a new task is still starting on its data`
     : ''
-}
-
-function migratedText(service: Service): string {
-  const { stage, problem = '' } = service.autoRestore ?? {}
-  const working = workingName(service)
-  if (stage === Stage.RESTORING) return `${working} starts once its data has been restored`
-  if (stage === Stage.COPIED)
-    return `if the update fails, it is rolled back to ${working} with its data`
-  const noCopy = stage === Stage.ABANDONED ? `, and there is no copy to restore (${problem})` : ''
-  return migrationText(service) + noCopy
 }
 
 /**
@@ -97,7 +72,8 @@ export function rollbackRisk(service: Service, tasks: readonly Task[]): string {
 
 /** @param undo the command for a rollback with data, if the failed release has a checkpoint */
 export function rollbackAdvice(service: Service, undo = ''): string {
-  if (undo) return `to roll back to the code and the data from before the deploy, run: ${undo}`
+  if (undo)
+    return `deploy a fix, or, to roll back to the code and the data from before the deploy, run: ${undo}`
   return `if ${workingName(service)} can use the data, run: ${rollbackCommand(service)}`
 }
 

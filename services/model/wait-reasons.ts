@@ -91,22 +91,6 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     text: w => `waiting for the earlier files of ${w.subject} to be restored`,
     override: () => 'bring back the node that has the files, or deploy the stack again',
   },
-  [WaitReason.WAIT_DATA_COPY]: {
-    code: 'data-copy',
-    meaning: "An update copies a sole replica's volumes, so that a failure can restore them.",
-    subject: 'SERVICE',
-    limit: '30 minutes while the old task runs, and 1 minute after it has stopped',
-    isRoutine: true,
-    text: w => `waiting for a copy of the data of ${w.subject}, which a failure would restore`,
-    override: rollBack,
-  },
-  [WaitReason.WAIT_DATA_RESTORE]: {
-    code: 'data-restore',
-    meaning: 'The last working revision starts once the data from before a failed update is back.',
-    subject: 'SERVICE',
-    text: w => `waiting for the data of ${w.subject} to be restored${w.detail && ` (${w.detail})`}`,
-    override: () => 'to keep the current data instead, run: skein stack rollback --cancel STACK',
-  },
   [WaitReason.WAIT_NEW_TASK]: {
     code: 'new-task',
     meaning: 'An old task keeps running, because its replacement cannot be prepared or has failed.',

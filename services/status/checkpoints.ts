@@ -1,7 +1,6 @@
 // What checkpoints add to status: a way to undo a failed release, and the restores in progress.
 import { type Checkpoint, type Service, type Stack, type Task, v1 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { namesText } from '../format/counted.ts'
 import { checkpointInRollback, isSetAside, shortCheckpointId } from '../model/checkpoint.ts'
 import { displayName, nameOf } from '../model/object-names.ts'
 import { rollbackAdvice, rollbackRisk } from '../model/serving-text.ts'
@@ -40,15 +39,7 @@ export function withDataRollback(
     (code === 'update-paused' && rollbackRisk(service, tasks) !== '')
   const why = `find the cause with: skein why ${shellQuote(displayName(service))}`
   if (isRisky) return { ...finding, remedy: `${why}; ${rollbackAdvice(service, undo)}` }
-  // After an automatic restore, the usual remedy would clear the problem and leave any damage.
-  const { stage, unrestored } = service.autoRestore ?? {}
-  const others = stage === v1.AutoRestore.Stage.RESTORED && namesText(unrestored?.covered ?? [])
-  return {
-    ...finding,
-    remedy: others
-      ? `if the release also changed ${others}, run: ${undo}; otherwise: ${remedy}`
-      : withUndo(remedy, undo),
-  }
+  return { ...finding, remedy: withUndo(remedy, undo) }
 }
 
 /** @param undo the command for a rollback with data, or '' */
@@ -79,24 +70,9 @@ export function dataRollbackFinding(
   }
 }
 
-/** Reports the stack's rollback with data, or an automatic restore of one service that is stuck. */
-export function restoreFinding(
-  state: StatusState,
-  stack: Stack,
-  nowMs: number,
-): Finding | undefined {
-  const whole = checkpointInRollback(stack)
-  if (whole) return dataRollbackFinding(nameOf(stack), whole, nowMs)
-  const stuck = stack.checkpoints.find(({ restore }) => restore && isWaiting(restore, nowMs))
-  const service = stuck && state.get('service', stuck.serviceId)
-  if (!service || !stuck.restore) return undefined
-  return {
-    code: 'data-rollback',
-    severity: 'critical',
-    message: `is restoring the volumes of service ${displayName(service)} after a failed update: ${stuck.restore.problem}`,
-    remedy: 'repair the node that has the volumes; see: skein node ls',
-    sinceMs: stuck.restore.startedAtMs,
-  }
+export function restoreFinding(stack: Stack, nowMs: number): Finding | undefined {
+  const checkpoint = checkpointInRollback(stack)
+  return checkpoint && dataRollbackFinding(nameOf(stack), checkpoint, nowMs)
 }
 
 function isWaiting(restore: NonNullable<Checkpoint['restore']>, nowMs: number): boolean {

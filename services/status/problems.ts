@@ -95,7 +95,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   ])
   for (const stack of state.list('stack'))
     yield problemsFrom('stack', stack.id, displayName(stack), displayName(stack), [
-      restoreFinding(state, stack, nowMs),
+      restoreFinding(stack, nowMs),
     ])
   const failing = new Set<string>()
   const checkSpread = spreadCheck(state, nodes)

@@ -37,7 +37,6 @@ import { awaitsPorts } from '../model/listening.ts'
 import type { Reason } from '../../runtime/errors.ts'
 import { stopDeadlineMs } from '../model/task-withdrawal.ts'
 import { VERDICT_WAIT_MS } from '../model/working-revision.ts'
-import { autoRestoreWait } from '../model/auto-restore.ts'
 
 type NodeLookup = Pick<NodesById, 'get'>
 
@@ -65,7 +64,6 @@ export function serviceWaits(
   if (service.stopped) return stopWaits(service, tasks, nodes)
   const slots = [...Map.groupBy(tasks, task => task.slot || task.nodeId).values()]
   const all = [
-    autoRestoreWait(service),
     isPaused(service) ? waitOf(WaitReason.WAIT_PAUSE, { subject: nameOf(service) }) : undefined,
     phaseWait(service),
     retirementWait(service),
@@ -139,7 +137,7 @@ export function slotWait(
   nodes: NodeLookup,
   nowMs: number,
 ): Wait | undefined {
-  const held = slot.map(stopWait).find(Boolean) ?? autoRestoreWait(service)
+  const held = slot.map(stopWait).find(Boolean)
   if (held) return held
   const desired = slot.filter(isDesired).toSorted((a, b) => b.createdOrder - a.createdOrder)
   const [newest] = desired

@@ -70,7 +70,6 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/replicated.ts': 'scale',
     'workloads/orchestrator/slot/decide.ts': '',
     'workloads/orchestrator/stopped.ts': 'request',
-    'workloads/orchestrator/update/auto-restore.ts': 'request',
     'workloads/rollout/loop.ts': 'request',
     'workloads/scheduler/priority/evictions.ts': 'eviction',
     'workloads/joint-stop/advance.ts': 'request',

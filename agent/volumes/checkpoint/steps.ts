@@ -9,7 +9,6 @@ import { copyLeftPath, requireLeftPath } from './left-path.ts'
 import { type CheckpointContext, type CheckpointDeps, takeCopies } from './take.ts'
 
 const { Step } = v1.CheckpointOrder
-const COPYING_STEPS: ReadonlySet<number> = new Set([Step.TAKE, Step.PREPARE, Step.FINISH])
 
 /** Returns the volumes on which the request cancels earlier work (see LatestWork). */
 export function checkpointVolumes({ step, sources }: CheckpointOrder): readonly string[] {
@@ -19,7 +18,7 @@ export function checkpointVolumes({ step, sources }: CheckpointOrder): readonly 
 
 /** Copying only reads a source, so it shares the source with backups and other checkpoints. */
 export function checkpointLanes({ step, sources }: CheckpointOrder): ReadonlyMap<string, string> {
-  return new Map(COPYING_STEPS.has(step) ? sources.map(({ volume, copy }) => [volume, copy]) : [])
+  return new Map(step === Step.TAKE ? sources.map(({ volume, copy }) => [volume, copy]) : [])
 }
 
 export function runCheckpointStep(
@@ -31,7 +30,7 @@ export function runCheckpointStep(
   const { signal } = context
   if (step === Step.REMOVE) return removeCopies(engine, sources)
   const run = (deps: CheckpointDeps): Promise<void> => {
-    if (COPYING_STEPS.has(step)) return takeCopies(deps, order, context)
+    if (step === Step.TAKE) return takeCopies(deps, order, context)
     if (step === Step.VERIFY) return verifySources(deps, sources, signal)
     if (step === Step.EXCHANGE) return exchangeAll(deps, sources, signal)
     if (step === Step.REVERT) return revertAll(deps, sources, signal)

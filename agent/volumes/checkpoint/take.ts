@@ -1,9 +1,8 @@
-// Takes this node's part of a checkpoint: the steps TAKE, PREPARE and FINISH.
+// Takes this node's part of a checkpoint: the step TAKE.
 import pLimit from 'p-limit'
 import {
   type CheckpointOrder,
   type CheckpointSource,
-  v1,
   type VolumeReport,
 } from '../../../proto/index.ts'
 import { abortable } from '../../../runtime/abort.ts'
@@ -15,13 +14,11 @@ import { type CopyPass, diskFullError } from '../local-copy/tools.ts'
 import { requireCurrentData } from '../moved.ts'
 import { whileQuiesced } from '../quiesce.ts'
 import { allFinished } from '../suspension.ts'
-import { requireUnused } from '../workspace.ts'
-import { COMPLETE, hasMarker, removeCopies, requireCopyNames, setMarker } from './copies.ts'
+import { COMPLETE, removeCopies, requireCopyNames, setMarker } from './copies.ts'
 import { findData } from './data.ts'
 import { SourceCopy } from './source-copy.ts'
-import { diskOf, requireSpace, type SpaceDeps, usedBytes, whileSpaceLasts } from '../space.ts'
+import { diskOf, requireSpace, type SpaceDeps, whileSpaceLasts } from '../space.ts'
 
-const { Step } = v1.CheckpointOrder
 /** If the first pass takes longer than this, a second one shortens the pause. */
 const CATCH_UP_MS = 2_000
 /** The time between further passes, while other nodes are still in their first. */
@@ -50,24 +47,15 @@ export async function takeCopies(
 ): Promise<void> {
   requireCopyNames(order.sources)
   const bytes: Record<string, number> = {}
-  const pending: CheckpointSource[] = []
-  for (const source of order.sources) {
-    // The next task may already have run on the data, so a finished copy must stay as it is.
-    const copy = order.step === Step.FINISH ? await deps.volumes.inspect(source.copy) : undefined
-    const pass = { isInUse: false, signal: context.signal }
-    if (copy && (await hasMarker(deps, copy, COMPLETE)))
-      bytes[copy.name] = await usedBytes(deps, pass, copy.path)
-    else pending.push(source)
-  }
   try {
-    const copies = await openCopies(deps, pending)
-    const pausedMs = await copyAll(deps, { ...order, sources: pending }, copies, context)
+    const copies = await openCopies(deps, order.sources)
+    const pausedMs = await copyAll(deps, order, copies, context)
     for (const each of copies) bytes[each.copy.name] = each.bytes
     context.report({ checkpoint: { bytes, pausedMs } })
   } catch (error) {
     const full = hasCode(error, 'ResourceExhausted') ? error : diskFullError(messageOf(error))
     // If this fails too, the leader has the copies removed later.
-    if (full) await removeCopies(deps, pending).catch(() => undefined)
+    if (full) await removeCopies(deps, order.sources).catch(() => undefined)
     throw full ?? error
   }
 }
@@ -93,40 +81,28 @@ async function openCopies(
 /** @returns how long the containers were paused */
 async function copyAll(
   deps: CheckpointDeps,
-  { step, sources }: CheckpointOrder,
+  { sources }: CheckpointOrder,
   copies: readonly SourceCopy[],
   context: CheckpointContext,
 ): Promise<number> {
   const names = sources.map(({ volume }) => volume)
   const disk = copies[0] && diskOf(copies[0].copy.path)
-  const first = { isInUse: step !== Step.FINISH, signal: context.signal }
-  // Measuring the data would prolong the outage during FINISH, and PREPARE has already done it.
+  const first = { isInUse: true, signal: context.signal }
   let neededBytes = 0
-  for (const each of first.isInUse ? copies : []) neededBytes += await each.neededBytes(first)
+  for (const each of copies) neededBytes += await each.neededBytes(first)
   if (disk) await requireSpace(deps, disk, neededBytes)
-  const requireStopped = (): Promise<unknown> =>
-    Promise.all(names.map(name => requireUnused(deps.volumes, name)))
   const progress = (): void =>
     context.report({ copiedBytes: copies.reduce((sum, each) => sum + each.copiedBytes, 0) })
 
   const pausedMs = await whileSpaceLasts(deps, disk, context.signal, progress, async signal => {
-    if (step === Step.FINISH) await requireStopped()
     for (const each of copies) await each.begin({ ...first, signal })
-    if (step === Step.PREPARE) {
-      await copyInUse(copies, signal)
-      return 0
-    }
-    let paused = 0
-    if (step === Step.TAKE)
-      paused = await copyWithPause(deps, names, copies, context.barrier, signal)
-    else await copyLastChanges(copies, signal).then(requireStopped)
+    const paused = await copyWithPause(deps, names, copies, context.barrier, signal)
     for (const each of copies) await each.sync({ isInUse: false, signal })
     return paused
   })
 
   if (disk) await requireSpace(deps, disk, 0)
-  if (step !== Step.PREPARE)
-    for (const { copy } of copies) await setMarker(deps, copy, COMPLETE, true)
+  for (const { copy } of copies) await setMarker(deps, copy, COMPLETE, true)
   return pausedMs
 }
 

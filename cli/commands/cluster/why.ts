@@ -63,8 +63,6 @@ const TASKS_MAX = 5
 /** The other waits are part of the lines about the update, the rollout and each task. */
 const UNEXPLAINED: ReadonlySet<WaitReason> = new Set([
   WaitReason.WAIT_TURN,
-  WaitReason.WAIT_DATA_COPY,
-  WaitReason.WAIT_DATA_RESTORE,
   WaitReason.WAIT_VERDICT,
   WaitReason.WAIT_RESTART_DELAY,
   WaitReason.WAIT_VOLUME_MOVE,

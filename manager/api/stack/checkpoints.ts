@@ -1,6 +1,5 @@
 // Handlers that take, list and remove the checkpoints of a stack.
 import {
-  type Checkpoint,
   type CheckpointRequest,
   type CheckpointStackRequest,
   type CheckpointStackResponse,
@@ -13,7 +12,7 @@ import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { isBusy, isListed, isOfWholeStack, isSetAside } from '../../../services/model/checkpoint.ts'
+import { isBusy, isSetAside } from '../../../services/model/checkpoint.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackData } from '../../workloads/checkpoints/coverage.ts'
@@ -25,7 +24,7 @@ import {
 } from '../../workloads/checkpoints/records.ts'
 import { defaultCheckpoint } from '../../workloads/checkpoints/retention.ts'
 import { beginCheckpoint } from '../../workloads/checkpoints/take.ts'
-import { ONE_SERVICE_ONLY, restoreObstacle } from '../../workloads/checkpoints/targets.ts'
+import { restoreObstacle } from '../../workloads/checkpoints/targets.ts'
 import { partsOf } from '../../workloads/revisions/stacks.ts'
 import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
 import { PARTS_MAX } from '../../workloads/stack/model/declared.ts'
@@ -83,11 +82,9 @@ export async function listCheckpoints(
   if (waitForId !== '') await untilTrue(deps, WAIT_MS, () => !deps.store.view(isAwaited))
   return deps.store.view(tx => {
     const stack = requireStack(tx, name)
-    const obstacleOf = (each: Checkpoint): string =>
-      isOfWholeStack(each) ? restoreObstacle(tx, stack, each) : ONE_SERVICE_ONLY
     const obstacles = stack.checkpoints
-      .filter(each => isListed(each) && each.state === State.READY && !each.restore)
-      .map(each => [each.id, obstacleOf(each)] as const)
+      .filter(each => each.state === State.READY && !each.restore)
+      .map(each => [each.id, restoreObstacle(tx, stack, each)] as const)
     const undoIds = partsOf(tx, 'service', name).flatMap(service => {
       const checkpoint = checkpointBeforeFailure(tx, service)
       const isFailed = checkpoint && hasFailedRelease(tx, stack, service, deps.clock.now())
@@ -95,9 +92,10 @@ export async function listCheckpoints(
     })
     return {
       undoIds: Object.fromEntries(undoIds),
-      checkpoints: redact('stack', stack)
-        .checkpoints.filter(isListed)
-        .map(each => ({ ...each, data: withNodeNames(tx, each.data) })),
+      checkpoints: redact('stack', stack).checkpoints.map(each => ({
+        ...each,
+        data: withNodeNames(tx, each.data),
+      })),
       defaultId: defaultCheckpoint(tx, stack)?.id ?? '',
       obstacles: Object.fromEntries(obstacles.filter(([, obstacle]) => obstacle !== '')),
     }

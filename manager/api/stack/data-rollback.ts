@@ -19,7 +19,6 @@ import { pauseLink } from '../../git/stack-changes.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
-import { cancelWaitingRestore } from '../../workloads/checkpoints/automatic/endings.ts'
 import { checkpointOrders, onNodeError } from '../../workloads/checkpoints/orders.ts'
 import { beginRevert, recordAbandoned, withSourcesOf } from '../../workloads/checkpoints/restore.ts'
 import { restoreTargets } from '../../workloads/checkpoints/targets.ts'
@@ -90,11 +89,7 @@ export async function cancelRollback(
     const stack = requireStack(tx, name)
     const checkpoint = stack.checkpoints.find(each => each.restore)
     const restore = checkpoint?.restore
-    if (!restore) {
-      const checkpointId = cancelWaitingRestore(tx, name, CANCELLED, clock.now())
-      if (checkpointId) return { checkpointId }
-      throw failedPrecondition(`stack ${name} is not being rolled back with its data`)
-    }
+    if (!restore) throw failedPrecondition(`stack ${name} is not being rolled back with its data`)
     const restoring = { stack, checkpoint, restore }
     if (restore.phase === v1.CheckpointRestore.Phase.STOPPING) {
       recordAbandoned(tx, restoring, CANCELLED)

@@ -27,7 +27,7 @@ import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/model/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
 import { setAsideWarnings } from '../../workloads/checkpoints/warnings.ts'
-import { requireNoRollback, requireNotRestoring } from '../../workloads/checkpoints/records.ts'
+import { requireNoRollback } from '../../workloads/checkpoints/records.ts'
 import { declaredAt, revisionAt } from '../../workloads/stack/history/revisions.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/model/labels.ts'
 import { referredBy } from '../../workloads/stack/lifecycle/leaving.ts'
@@ -339,9 +339,6 @@ function removeFrom(
   }
   requireUnusedByOthers(deps, tx, name, leaving)
   requireNoRollback(tx, name)
-  // Only the end of an automatic restore releases its volumes.
-  for (const { restore } of stack?.checkpoints ?? [])
-    for (const { volume } of restore?.targets ?? []) requireNotRestoring(tx, volume)
   leaving.push(...beginRemoval(tx, services))
   if (stack) for (const { id: gone } of revisionsOf(tx, stack.id)) tx.delete('revision', gone)
   deleteSources(tx, name)

@@ -17,7 +17,6 @@ import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
-import { recordReachable } from '../../state/auto-restore.ts'
 import { publicError } from './public-error.ts'
 
 const BATCH_MAX = 500
@@ -210,7 +209,6 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   tx.update('task', updated)
   recordKeptVolumes(tx, task, updated)
   markVolumesIfVanished(tx, task, updated)
-  recordReachable(tx, updated, nowMs)
   return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
 }
 

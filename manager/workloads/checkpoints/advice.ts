@@ -11,7 +11,6 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { dataRollbackCommand } from '../../../services/model/rollback-command.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { revisionsOf, stackOf } from '../revisions/stacks.ts'
-import { isRedundant } from './redundant.ts'
 import { defaultCheckpoint, hasSucceeded, isGood } from './retention.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import { dataFinding } from '../../../services/status/updates.ts'
@@ -49,11 +48,10 @@ export function hasFailedRelease(
   return revisionsOf(tx, stack.id).at(-1)?.outcome?.state === DeployState.DEPLOY_FAILED
 }
 
-/** Returns the checkpoint of the revision's deploy, if it has data that worked and is needed. */
+/** Returns the checkpoint of the revision's deploy, if it has data that worked. */
 function checkpointBefore(tx: ReadTx, stack: Stack, revision: Revision): Checkpoint | undefined {
   return takenCheckpoints(stack).find(
-    each =>
-      each.id === revision.checkpointId && isGood(tx, stack, each) && !isRedundant(tx, stack, each),
+    each => each.id === revision.checkpointId && isGood(tx, stack, each),
   )
 }
 

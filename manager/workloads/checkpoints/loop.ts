@@ -1,16 +1,12 @@
 // Takes, restores and expires the checkpoints of all stacks.
 // @see docs/design/checkpoints.md
 import { type Node, type Stack, v1 } from '../../../proto/index.ts'
-import { isProtected } from '../../../services/model/auto-restore.ts'
-import { isListed, isOfWholeStack } from '../../../services/model/checkpoint.ts'
 import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import type { StoreChange } from '../../state/store/types.ts'
-import { withAutomaticEndings } from './automatic/endings.ts'
-import { planAutoRestores } from './automatic/runner.ts'
 import { deleteCheckpoint, type StoredCheckpoint } from './records.ts'
 import { CheckpointRestorer, type RestoreEndings } from './restorer.ts'
 import { expiredCheckpoints } from './retention.ts'
@@ -28,21 +24,17 @@ export interface CheckpointLoop {
 
 export function checkpointLoop(deps: NodeLoopDeps, endings: RestoreEndings): CheckpointLoop {
   const { store, clock } = deps
-  const restorer = new CheckpointRestorer(deps, withAutomaticEndings(clock, endings))
+  const restorer = new CheckpointRestorer(deps, endings)
   const sweeper = new CopySweeper(deps)
   /** The operations count their attempts, so they are kept between passes. By checkpoint ID. */
   let takes = new Map<string, LeaderOperation<unknown>>()
   let isRestoring = false
-  /** Whether there is a copy for an automatic restore, which almost any change can rule out. */
-  let isProtecting = false
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind === 'stack') {
       sweeper.changed(before, after)
       return Boolean(before?.checkpoints.length || after?.checkpoints.length)
     }
-    if (kind === 'service' && [before, after].some(each => each && isProtected(each))) return true
-    if (isProtecting && ['service', 'task', 'volume', 'node'].includes(kind)) return true
     if (kind === 'node' && before?.description?.diskPressure !== after?.description?.diskPressure)
       return true
     if (kind === 'node') return isRestoring && availability(before) !== availability(after)
@@ -70,7 +62,7 @@ export function checkpointLoop(deps: NodeLoopDeps, endings: RestoreEndings): Che
     takes = new Map()
     for (const stored of all) {
       const { id, state, data } = stored.checkpoint
-      if (state !== v1.Checkpoint.State.TAKING || !isOfWholeStack(stored.checkpoint)) continue
+      if (state !== v1.Checkpoint.State.TAKING) continue
       if (earlier.has(id) || !data.some(({ nodeId }) => sweeper.isPending(nodeId)))
         takes.set(id, earlier.get(id) ?? takeOperation(deps, stored))
     }
@@ -82,8 +74,6 @@ export function checkpointLoop(deps: NodeLoopDeps, endings: RestoreEndings): Che
     resyncMs: RESYNC_MS,
     notice,
     async plan(writer) {
-      isProtecting = stacks().some(({ checkpoints }) => !checkpoints.every(isListed))
-      const { operations: copies, dueMs } = await planAutoRestores(deps, writer)
       await expire(writer)
       const all = stacks().flatMap(stack =>
         stack.checkpoints.map(checkpoint => ({ stack, checkpoint })),
@@ -93,10 +83,7 @@ export function checkpointLoop(deps: NodeLoopDeps, endings: RestoreEndings): Che
       )
       isRestoring = restoring.length > 0
       const restores = await restorer.plan(writer, restoring)
-      return {
-        operations: [...restores, ...copies, ...sweeper.operations(), ...planTakes(all)],
-        dueMs,
-      }
+      return { operations: [...restores, ...sweeper.operations(), ...planTakes(all)] }
     },
     stopped() {
       sweeper.reset()

@@ -2,7 +2,7 @@
 import type { Checkpoint, CheckpointData, Stack } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { checkpointInRollback, isListed } from '../../../services/model/checkpoint.ts'
+import { checkpointInRollback } from '../../../services/model/checkpoint.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { revisionsOf } from '../revisions/stacks.ts'
@@ -22,10 +22,10 @@ export function findCheckpoint(
   return stack && checkpoint && { stack, checkpoint }
 }
 
-/** @throws StatusError NotFound unless exactly one of the user's checkpoints has this ID prefix */
+/** @throws StatusError NotFound unless exactly one of the stack's checkpoints has this ID prefix */
 export function resolveCheckpoint(stack: Stack, prefix: string): Checkpoint {
   const [found, other] = stack.checkpoints.filter(
-    each => prefix !== '' && each.id.startsWith(prefix) && isListed(each),
+    each => prefix !== '' && each.id.startsWith(prefix),
   )
   if (found && !other) return found
   const problem = found ? `several checkpoints that begin with` : 'no checkpoint'

@@ -121,7 +121,7 @@ export function recordAbandoned(tx: Tx, restoring: Restoring, error: string): vo
   for (const { volume, nodeId } of restore.targets)
     for (const stored of tx.byName('volume', volume))
       removeSetAsideRecord(tx, stored, { nodeId, moveId: restore.setAsideId })
-  updateCheckpoint(tx, stack.id, { ...checkpoint, restore: null, error })
+  updateCheckpoint(tx, stack.id, { ...checkpoint, restore: null, serviceId: '', error })
 }
 
 /** Replaces the checkpoint's record with one for the data that the nodes have set aside. */
@@ -146,7 +146,6 @@ export function recordExchanged(
     takenAtMs: nowMs,
     data: targets,
     replacedBy: checkpoint.id,
-    serviceId: checkpoint.serviceId,
     author,
   })
   changeCheckpoints(tx, stack.id, all => [

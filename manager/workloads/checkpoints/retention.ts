@@ -7,16 +7,10 @@ import {
   type Stack,
   v1,
 } from '../../../proto/index.ts'
-import {
-  isListed,
-  isSetAside,
-  KEEP_DEFAULT,
-  takenCheckpoints,
-} from '../../../services/model/checkpoint.ts'
+import { isSetAside, KEEP_DEFAULT, takenCheckpoints } from '../../../services/model/checkpoint.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { revisionId } from '../revisions/history.ts'
 import { revisionsOf } from '../revisions/stacks.ts'
-import { isProtected } from '../../../services/model/auto-restore.ts'
 
 const { State } = v1.Checkpoint
 
@@ -30,7 +24,7 @@ export function defaultCheckpoint(tx: ReadTx, stack: Stack): Checkpoint | undefi
 
 /** Returns the checkpoints whose records are to be deleted now. */
 export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): readonly Checkpoint[] {
-  const own = stack.checkpoints.filter(each => isListed(each) && !each.restore)
+  const own = stack.checkpoints.filter(each => !each.restore)
   const taken = takenCheckpoints(stack)
   const taking = own.filter(({ state }) => state === State.TAKING)
   const room = (stack.checkpointSettings?.keep || KEEP_DEFAULT) - taking.length
@@ -45,7 +39,7 @@ export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): rea
   const isSpared = (each: Checkpoint): boolean =>
     each === preferred &&
     (nowMs < each.takenAtMs + SPARED_MS || !hasSucceeded(revisionsOf(tx, stack.id).at(-1)))
-  const expired = own.filter(each => {
+  return own.filter(each => {
     if (isSetAside(each))
       return each.data.every(({ copy, leftAt }) => !leftAt && !tx.byName('volume', copy)[0])
     // Its client has to be able to read the error, even if another request has superseded it.
@@ -53,14 +47,6 @@ export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): rea
     if (each.state !== State.READY) return false
     return !kept.has(each) || (isUnderDiskPressure(tx, each) && !isSpared(each))
   })
-  return [...expired, ...stack.checkpoints.filter(each => isUnusedCopy(tx, each))]
-}
-
-/** Whether the checkpoint was made for an automatic restore that can no longer happen. */
-function isUnusedCopy(tx: ReadTx, checkpoint: Checkpoint): boolean {
-  if (isListed(checkpoint) || checkpoint.restore) return false
-  const service = tx.get('service', checkpoint.serviceId)
-  return !service || !isProtected(service) || service.autoRestore?.checkpointId !== checkpoint.id
 }
 
 export function isUnderDiskPressure(tx: ReadTx, { data }: Checkpoint): boolean {

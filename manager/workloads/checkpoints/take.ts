@@ -3,7 +3,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type Checkpoint, type CheckpointData, type Stack, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { copyName, isOfWholeStack } from '../../../services/model/checkpoint.ts'
+import { copyName } from '../../../services/model/checkpoint.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import { busyReason } from '../../data/volumes/move/request.ts'
@@ -60,15 +60,13 @@ export function beginCheckpoint(
     data: request.data.map((each, index) => ({ ...each, copy: copyName(request.id, index) })),
   })
   const superseded = (each: Checkpoint): Checkpoint =>
-    each.state === State.TAKING && isOfWholeStack(each)
-      ? failed(each, 'a newer checkpoint was requested')
-      : each
+    each.state === State.TAKING ? failed(each, 'a newer checkpoint was requested') : each
   changeCheckpoints(tx, stack.id, all => [...all.map(superseded), checkpoint])
   return checkpoint
 }
 
 /** Returns why the data cannot be copied now, or ''. */
-export function takeObstacle(tx: ReadTx, data: readonly CheckpointData[]): string {
+function takeObstacle(tx: ReadTx, data: readonly CheckpointData[]): string {
   const manager = earlierManager(tx)
   if (manager)
     return `manager ${nodeName(manager)} runs Skein ${manager.description?.skeinVersion}; run: skein upgrade`

@@ -28,10 +28,6 @@ import { volumesOfSlot } from '../../state/kept-volume-objects.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { nodesObstacle } from './orders.ts'
 
-/** Why the data that an automatic restore has set aside cannot be restored. */
-export const ONE_SERVICE_ONLY =
-  'it has only the data that a failed update of one service left behind'
-
 /** Returns CheckpointRestore.targets. A slot may have got another anonymous volume since. */
 export function restoreTargets(
   tx: ReadTx,

@@ -20,7 +20,6 @@ import { reportWait } from './update/wait.ts'
 import { hasFormerMode } from '../../../services/model/outdated.ts'
 import { releasedService } from '../../../services/model/rollout.ts'
 import { awaitsFormerTasks, stopFormerTasks } from './former-mode.ts'
-import { holdForRestore, withNextAttempt } from './update/auto-restore.ts'
 
 const PREDECESSOR_RECHECK_MS = 250
 
@@ -30,7 +29,7 @@ const PREDECESSOR_RECHECK_MS = 250
  * @see docs/design/replacement.md
  */
 export function reconcile(input: ReconcileInput): ReconcilePlan {
-  const service = withNextAttempt(withMigrations(input), input.nowMs)
+  const service = withMigrations(input)
   if (service === input.service) return planOf(draftOf(input))
   const plan = planOf(draftOf({ ...input, service }))
   return { ...plan, service: plan.service ?? service }
@@ -70,7 +69,7 @@ function runService(draft: PlanDraft, global: boolean): void {
   const update = stepUpdate(draft, slots)
   // A rollback changes the spec version in the store, so the tasks for the restored spec are
   // created in the next reconciliation.
-  if (draft.rolledBack || holdForRestore(draft)) return
+  if (draft.rolledBack) return
   const wait = decideSlots(draft, slots, chooseRevisions(draft, slots, update?.turns))
   for (const slot of slots) fitReturningTask(draft, slot)
   if (update) reportWait(draft, update.wait ?? wait)

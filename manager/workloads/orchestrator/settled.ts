@@ -6,7 +6,6 @@ import { isStopped } from './slots.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isDrainedFor } from '../../../services/model/node.ts'
 import { hasMovedPort } from '../../../services/routes/moving.ts'
-import { isProtected } from '../../../services/model/auto-restore.ts'
 
 /** The empty plan, used for a service that needs no changes. */
 export const NO_CHANGES: ReconcilePlan = {
@@ -30,7 +29,7 @@ export function isSettled(
 ): boolean {
   const { service, tasks, nodes } = input
   const { spec, meta } = service
-  if (service.stopped || service.watch || isProtected(service)) return false
+  if (service.stopped || service.watch) return false
   if (spec?.mode !== 'replicated' || service.rollout?.number || isUpdating(service)) return false
   const [slots, filled] = [new Set<number>(), new Set<number>()]
   for (const task of tasks) {

@@ -5,7 +5,6 @@ import type { CheckpointPlan } from '../../../proto/index.ts'
 import type { Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './model/declared.ts'
 import { advise } from './pipeline/advise.ts'
-import { stageAutoRestores } from './pipeline/auto-restore.ts'
 import { planCheckpoint } from './pipeline/checkpoint.ts'
 import { compare } from './pipeline/compare.ts'
 import { normalize } from './pipeline/normalize.ts'
@@ -43,7 +42,7 @@ export function deployInto(
   const withNewFiles = place(tx, comparison, plan)
   advise(tx, comparison, plan)
   const standing = recordRemarks(tx, declared, plan.remarks())
-  const checkpoint = stageAutoRestores(tx, comparison, planCheckpoint(tx, comparison), plan)
+  const checkpoint = planCheckpoint(tx, comparison)
   const revision = write(tx, comparison, { withNewFiles, checkpoint }, plan)
   const services = [...comparison.before.keys()]
   return { ...plan.build(), ...standing, ...(checkpoint && { checkpoint }), services, revision }

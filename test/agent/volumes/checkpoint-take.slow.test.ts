@@ -72,26 +72,6 @@ t.test('copies volumes, directories and single files as of the pause', async t =
   t.same(node.names(), ['db'])
 })
 
-t.test('a restarted agent finishes a prepared copy, and only once', async t => {
-  const node = await aBusyNode()
-  const { side } = node
-  sh(side.path('db'), 'echo old > unchanged; sleep 0.1')
-  await node.run('PREPARE')
-  await t.rejects(node.run('VERIFY'), /is incomplete/)
-  await t.rejects(node.run('FINISH'), /in use by app/)
-  const stamp = (): string => sh(side.path(COPY), 'stat -c %i:%z unchanged')
-  const before = stamp()
-  side.volumes.users.clear()
-  node.agent = new VolumeOrders(side)
-  for (const text of ['2', '3']) {
-    sh(side.path('db'), `echo ${text} > f`)
-    t.hasProp((await node.run('FINISH'))?.bytes ?? {}, COPY)
-    t.equal(textOf(node), '2\n')
-  }
-  t.equal(stamp(), before, 'an unchanged file is not copied again')
-  await node.run('VERIFY')
-})
-
 t.test('no node resumes before all have paused, including one without data', async t => {
   const [quick, slow] = [await aBusyNode(), await aBusyNode()]
   const copied = new EventEmitter()
@@ -166,7 +146,7 @@ t.test('counts all sources and earlier attempts, and leaves the reserve free', a
     message: /needs \d+.*MB and must leave .*MB free, but only .*MB is free/,
   })
   t.same(node.names(), ['db', 'other'])
-  await node.run('PREPARE')
+  await node.run('TAKE')
   await node.run('TAKE')
   await node.run('VERIFY')
 })

@@ -103,9 +103,7 @@ export class CheckpointAgent {
     const bytes = Object.fromEntries(sources.map(({ copy }) => [copy, 1]))
     if (step === Step.TAKE) return { bytes, pausedMs: await this.#take(sources, signal, barrier) }
     for (const source of sources) {
-      if (step === Step.PREPARE) await this.#copy([source], signal)
-      else if (step === Step.FINISH) await this.#finish(source, signal)
-      else if (step === Step.VERIFY) this.#requireCopy(source)
+      if (step === Step.VERIFY) this.#requireCopy(source)
       else if (step === Step.EXCHANGE) await this.#exchange(source, signal)
       else if (step === Step.REVERT) await this.#revert(source, signal)
       else storage.volumes.delete(source.copy)
@@ -126,13 +124,6 @@ export class CheckpointAgent {
       this.#deps.storage.onStep('the last changes are copied')
     })
     return pausedMs
-  }
-
-  async #finish(source: CheckpointSource, signal: AbortSignal): Promise<void> {
-    if (this.#deps.storage.finished.has(source.copy)) return
-    this.#requireUnused(source)
-    await this.#copy([source], signal)
-    this.#deps.storage.finished.add(source.copy)
   }
 
   async #copy(sources: readonly CheckpointSource[], signal: AbortSignal): Promise<void> {
@@ -175,11 +166,6 @@ export class CheckpointAgent {
   #requireCopy({ copy }: CheckpointSource): void {
     if (!this.#deps.storage.read(copy))
       throw new StatusError('FailedPrecondition', `the copy ${copy} is missing`)
-  }
-
-  #requireUnused({ volume }: CheckpointSource): void {
-    if (this.#deps.storage.users(volume).length > 0)
-      throw new StatusError('FailedPrecondition', `volume ${volume} is in use`)
   }
 
   /** The daemon does this when it starts and after each order, until it succeeds. */

@@ -3,7 +3,6 @@
 // - While any container runs, every volume has its latest write, unless a stored rollback has
 //   replaced all of them. The set-aside data then has those writes.
 // - Only the checkpoint's own release runs on restored data, until the user deploys again.
-// - An automatic restore discards only the writes of tasks that were never ready.
 // - A running daemon leaves no container paused, and only a rollback holds a volume.
 // - A rollback that does not advance says what it is waiting for.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
@@ -13,7 +12,7 @@ import { serviceOf } from '../episode.ts'
 import type { Host } from '../host.ts'
 import { describeReplica, Durations, runningReplicas } from '../promises/observer.ts'
 import { releaseOf } from '../releases/site.ts'
-import { isUnready, STACK, VOLUMES } from './shop.ts'
+import { STACK, VOLUMES } from './shop.ts'
 import type { Contents } from './storage.ts'
 
 const { Cause, State } = v1.Checkpoint
@@ -31,11 +30,8 @@ export class CheckpointChecker {
   readonly #world: World
   readonly #durations = new Durations()
   #latest: Snapshot = VOLUMES.map(() => ({ write: 0, records: 0 }))
-  /** The latest writes of the tasks that can become ready. */
-  #acknowledged = this.#latest
   readonly #instants = new Set([keyOf(this.#latest)])
   readonly #taken = new Map<string, { readonly data: Snapshot; readonly release: string }>()
-  readonly #removed = new Set<string>()
   /** The release that was deployed before the current transaction. */
   #release = ''
   #restoredRelease: string | undefined
@@ -54,11 +50,6 @@ export class CheckpointChecker {
   /** Called before the user deploys another release. */
   deploying(): void {
     this.#restoredRelease = undefined
-  }
-
-  /** Called before the user removes set-aside data. */
-  removing({ id }: Checkpoint): void {
-    this.#removed.add(id)
   }
 
   changed(change: StoreChange): void {
@@ -97,7 +88,7 @@ export class CheckpointChecker {
   }
 
   #ready(checkpoint: Checkpoint): void {
-    const data = this.#copiesOf(checkpoint, this.#latest)
+    const data = this.#copiesOf(checkpoint)
     this.stats.checkpoints += 1
     this.#taken.set(checkpoint.id, { data, release: this.#release })
     if (!this.#instants.has(keyOf(data)))
@@ -105,16 +96,13 @@ export class CheckpointChecker {
   }
 
   #restored(setAside: Checkpoint): void {
-    const aside = this.#copiesOf(setAside, this.#latest)
+    const aside = this.#copiesOf(setAside)
     const restored = this.#taken.get(setAside.replacedBy)
     this.stats.rollbacks += 1
     this.#taken.set(setAside.id, { data: aside, release: this.#release })
     this.#expect('the set-aside data', aside, this.#latest)
-    if (setAside.serviceId === '') {
-      this.#acknowledged = restored?.data ?? []
-      this.#restoredRelease = restored?.release
-    }
-    this.#latest = this.#acknowledged
+    this.#restoredRelease = restored?.release
+    this.#latest = restored?.data ?? []
     this.#instants.add(keyOf(this.#latest))
     this.#expect('the restored data', this.#live(), this.#latest)
   }
@@ -122,13 +110,10 @@ export class CheckpointChecker {
   /** As with a file and its row, a record is written only after that of the previous volume. */
   #write(): void {
     const replicas = runningReplicas(this.#world)
-    const restoredId = this.stack?.checkpoints.find(({ restore }) => restore)?.serviceId
     for (const replica of replicas) {
       const { task } = replica
       if (this.#lost.has(task.id)) continue
-      const isUnaffected = restoredId && restoredId !== task.serviceId
-      if (!isUnaffected)
-        this.#expect(`the data under ${describeReplica(replica)}`, this.#live(), this.#latest)
+      this.#expect(`the data under ${describeReplica(replica)}`, this.#live(), this.#latest)
       if (releaseOf(task) !== (this.#restoredRelease ?? releaseOf(task)))
         this.#fail(
           `${describeReplica(replica)} runs ${releaseOf(task)} on the restored data of ${this.#restoredRelease}`,
@@ -141,11 +126,7 @@ export class CheckpointChecker {
       const records = this.#latest[at]?.records ?? 0
       const available = at === 0 ? records + 1 : (this.#latest[at - 1]?.records ?? 0)
       if (writer?.state !== 'running' || available === records) continue
-      const isMigration = replicas.some(
-        ({ task }) => isUnready(task) && storage.mounts(task.id, name),
-      )
-      const contents = { write: ++this.stats.writes, records: isMigration ? records : available }
-      if (!isMigration) this.#acknowledged = this.#acknowledged.with(at, contents)
+      const contents = { write: ++this.stats.writes, records: available }
       storage.write(name, contents)
       this.#latest = this.#latest.with(at, contents)
       this.#instants.add(keyOf(this.#latest))
@@ -161,8 +142,8 @@ export class CheckpointChecker {
     for (const checkpoint of this.stack?.checkpoints ?? []) {
       const { id, restore } = checkpoint
       const taken = this.#taken.get(id)
-      if (taken && !restore && !this.#removed.has(id))
-        this.#expect(`checkpoint ${id}`, this.#copiesOf(checkpoint, taken.data), taken.data)
+      if (taken && !restore)
+        this.#expect(`checkpoint ${id}`, this.#copiesOf(checkpoint), taken.data)
       if (restore?.problem === '' && world.leader())
         this.#limit(`phase ${restore.phase} of ${id} waits without a reason`, SILENCE_LIMIT_SECONDS)
     }
@@ -181,13 +162,9 @@ export class CheckpointChecker {
     return VOLUMES.map(({ name, nodeId }) => this.#host(nodeId).storage.read(name))
   }
 
-  /** @param others has the volumes of other services, if the checkpoint is of one service */
-  #copiesOf({ data, serviceId }: Checkpoint, others: Snapshot): Snapshot {
-    const owner = this.#world.invariants.services.get(serviceId)?.spec?.annotations?.name
-    return VOLUMES.map(({ name, nodeId, service }, at) =>
-      owner && owner !== `${STACK}_${service}`
-        ? others[at]
-        : this.#host(nodeId).storage.read(data.find(({ volume }) => volume === name)?.copy ?? ''),
+  #copiesOf({ data }: Checkpoint): Snapshot {
+    return VOLUMES.map(({ name, nodeId }) =>
+      this.#host(nodeId).storage.read(data.find(({ volume }) => volume === name)?.copy ?? ''),
     )
   }
 

@@ -31,8 +31,6 @@ t.test('a fault at any step loses and mixes no data', { timeout: SEEDS_TIMEOUT_M
   const onResult = ({ scenario = 'checkpoints' }: SeedRun, { failure, counts }: SeedResult) => {
     if (!t.equal(failure, undefined, `npm run sim -- --scenario ${scenario} --seed 1`)) return
     t.ok((counts['rollbacks'] ?? 0) > 0, `${counts['rollbacks']} rollbacks`)
-    if (scenario === 'checkpoints-automatic')
-      t.ok(counts['restore automatically: the data is set aside'], `${counts['faults']} faults`)
     if (!AT_EACH_STEP.test(scenario)) return
     const missed = SOME_STEPS.filter(step => !counts[step])
     t.strictSame(missed, [], `${counts['faults']} faults`)

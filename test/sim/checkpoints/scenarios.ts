@@ -1,24 +1,17 @@
 // Scenarios in which a stack under load is released, rolled back with its data, and rolled forward
 // again. checker.ts has the rules.
-import { type Service, v1 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { isSetAside, KEEP_DEFAULT } from '../../../services/model/checkpoint.ts'
+import { KEEP_DEFAULT } from '../../../services/model/checkpoint.ts'
 import { ORDER_LIMIT_MS } from '../../../services/model/stack-order.ts'
-import { unsettled } from '../calm.ts'
 import type { World } from '../cluster.ts'
-import { serviceOf } from '../episode.ts'
 import type { Host } from '../host.ts'
-import { runningReplicas } from '../promises/observer.ts'
 import { runScripts } from '../releases/site.ts'
 import type { Scenario, Stage } from '../scenarios/stage.ts'
 import { CheckpointChecker } from './checker.ts'
-import { DATABASE_NODE, isUnready, Shop, STACK, VOLUMES } from './shop.ts'
+import { DATABASE_NODE, Shop, VOLUMES } from './shop.ts'
 import { Steps } from './steps.ts'
 
-const { Stage: AutoStage } = v1.AutoRestore
-
 const OPERATIONS = ['take', 'cancel', 'roll back', 'roll forward']
-const AUTOMATIC = 'restore automatically'
 const ROUNDS_MAX = 30
 const STORM_ROUNDS = 2
 /** Longer than the checker's limits, and than the time after which a node is DOWN. */
@@ -81,38 +74,6 @@ class Rehearsal {
       await this.#run('roll forward', () => shop.rollBack(setAside))
   }
 
-  /** Releases a database that is never ready. Its data must return, unless its node has failed. */
-  async failAndRestore(): Promise<void> {
-    const { shop, checker } = this
-    const database = (): Service | undefined => serviceOf(this.#stage.world, `${STACK}_db`)
-    await this.#run(AUTOMATIC, async () => {
-      await shop.release('unready')
-      const stage = (): number | undefined => database()?.autoRestore?.stage
-      await shop.until('the restore has ended', () => (stage() ?? Infinity) > AutoStage.RESTORING)
-      if (stage() !== AutoStage.RESTORED)
-        shop.errors.push(database()?.autoRestore?.problem ?? 'the protection has ended')
-      else
-        await shop.until('the old database is back', () =>
-          runningReplicas(this.#stage.world).some(
-            ({ task }) => task.serviceId === database()?.id && !isUnready(task),
-          ),
-        )
-      return ''
-    })
-    for (const setAside of checker.stack?.checkpoints.filter(isSetAside) ?? []) {
-      checker.removing(setAside)
-      for (const data of setAside.data) await shop.removeVolume(data)
-    }
-    if (database()?.autoRestore?.stage !== AutoStage.RESTORED) await this.releaseChecked()
-  }
-
-  async releaseChecked(): Promise<void> {
-    this.shop.hasHealthCheck = true
-    await this.shop.release('good')
-    await this.shop.running()
-    await this.shop.until('the release has succeeded', () => !unsettled(this.#stage.world))
-  }
-
   async #run(operation: string, work: () => Promise<string>): Promise<string> {
     const { shop } = this
     this.#stage.world.trace(`user: ${operation}`)
@@ -120,7 +81,7 @@ class Rehearsal {
     this.#victim = undefined
     const result = await this.steps.run(operation, (...at) => this.#strike(...at), work)
     await this.#outage
-    if (operation !== AUTOMATIC) await shop.running()
+    await shop.running()
     const error = shop.errors.find(each => !/^a call failed|was cancelled$/.test(each))
     if (error) this.#count('operations that were repeated')
     if (
@@ -231,10 +192,6 @@ export const CHECKPOINTS = {
   'checkpoints-agent-killed': atEachStep(PLANS.agentKilled),
   'checkpoints-power-cut': atEachStep(PLANS.powerCut),
   'checkpoints-node-isolated': atEachStep(PLANS.nodeIsolated),
-  'checkpoints-automatic': scenario(async rehearsal => {
-    await rehearsal.releaseChecked()
-    await untilAllSteps(rehearsal, [AUTOMATIC], () => rehearsal.failAndRestore())
-  }, Object.values(PLANS)),
   'checkpoints-outages': scenario(outages),
   /** Scenario: the operations run during the storm's random faults. */
   'checkpoints-storm': scenario(async (rehearsal, { world, nemesis }) => {

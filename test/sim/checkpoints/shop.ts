@@ -2,11 +2,9 @@
 import { make } from '../../../proto/codec.ts'
 import {
   type Checkpoint,
-  type CheckpointData,
   type DeployStackRequest,
   MountType,
   type ServiceSpecInit,
-  type Task,
   v1,
 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
@@ -30,9 +28,7 @@ export const VOLUMES = [
 /** `web` has no data of its own, depends on `db`, and crashes in a bad release. */
 const SERVICES = ['files', 'db', 'search', 'web']
 const CRASH_MS = 700
-/** In an `unready` release, `db` crashes before its health check has passed. */
-type ReleaseKind = 'good' | 'bad' | 'unready'
-const HEALTHY_MS = 200
+type ReleaseKind = 'good' | 'bad'
 const POLL_MS = 250
 /** Longer than any outage and the recovery from it. */
 const LIMIT_MS = 300_000
@@ -40,8 +36,6 @@ const LIMIT_MS = 300_000
 export class Shop {
   /** The errors of the checkpoints and rollbacks that had to be tried again. */
   readonly errors: string[] = []
-  /** If true, the next releases give `db` a health check, so it can be restored automatically. */
-  hasHealthCheck = false
   readonly #world: World
   readonly #client: Client
   readonly #onDeploy: () => void
@@ -56,7 +50,7 @@ export class Shop {
 
   /** Deploys a new image. @returns the checkpoint that was taken first, or '' */
   async release(kind: ReleaseKind): Promise<string> {
-    const request = deployRequest(++this.#releases, kind, this.hasHealthCheck)
+    const request = deployRequest(++this.#releases, kind)
     let checkpointId = ''
     await this.until(`release ${this.#releases} is deployed`, async () => {
       const dryRun = { ...request, dryRun: true }
@@ -98,16 +92,6 @@ export class Shop {
     await this.#client.call((api, caller) => api.cancelRollback({ name: STACK }, caller))
   }
 
-  /** Removes a volume from its engine, and then from the store. */
-  async removeVolume({ copy, nodeId }: CheckpointData): Promise<void> {
-    this.#world.hosts.find(({ id }) => id === nodeId)?.storage.volumes.delete(copy)
-    await this.until(`volume ${copy} is removed`, async () => {
-      const request = { id: copy, force: false, nodeId: '' }
-      await this.#client.call((api, caller) => api.removeVolume(request, caller))
-      return !this.#world.invariants.volumes.named(copy)
-    })
-  }
-
   /** Waits until all services that have data run the stored release, and have written to it. */
   async running(): Promise<void> {
     const { services } = this.#world.invariants
@@ -137,12 +121,8 @@ export class Shop {
     const [task, container] = [engine.preparedTasks.get(id), engine.containers.get(id)]
     if (!task || container?.phase !== 'running' || container.health !== '') return
     const { timeline } = this.#world
-    const crashes =
-      isUnready(task) || (task.serviceName === `${STACK}_web` && releaseOf(task).endsWith('bad'))
+    const crashes = task.serviceName === `${STACK}_web` && releaseOf(task).endsWith('bad')
     if (crashes) timeline.after(CRASH_MS, () => engine.exit(id, 1))
-    if (!task.spec?.container?.healthcheck) return
-    container.health = 'starting'
-    if (!crashes) timeline.after(HEALTHY_MS, () => engine.setHealth(id, 'healthy'))
   }
 
   async #take(deploy: DeployStackRequest, volumes: readonly string[]): Promise<string> {
@@ -178,11 +158,7 @@ export class Shop {
   }
 }
 
-export function isUnready(task: Task | undefined): boolean {
-  return task?.serviceName === `${STACK}_db` && releaseOf(task).endsWith('unready')
-}
-
-function deployRequest(release: number, kind: string, hasCheck: boolean): DeployStackRequest {
+function deployRequest(release: number, kind: string): DeployStackRequest {
   const specOf = (service: string): ServiceSpecInit => {
     const own = VOLUMES.filter(volume => volume.service === service)
     const mounts = own.map(({ name }) => ({
@@ -192,12 +168,11 @@ function deployRequest(release: number, kind: string, hasCheck: boolean): Deploy
       volumeLabels: { [STACK_LABEL]: STACK },
     }))
     const env = [`RELEASE=${release}-${kind}`]
-    const check = hasCheck && service === 'db' && { healthcheck: { test: ['CMD', 'ready'] } }
     return {
       annotations: { name: `${STACK}_${service}` },
       replicated: { replicas: 1 },
       task: {
-        container: { image: pinned(service, release), env, mounts, stopGraceMs: 1_000, ...check },
+        container: { image: pinned(service, release), env, mounts, stopGraceMs: 1_000 },
         placement: { constraints: own.slice(0, 1).map(({ nodeId }) => `node.id==${nodeId}`) },
       },
       ...(service === 'web' && { rollout: { dependsOn: [{ service: `${STACK}_db` }] } }),

@@ -10,7 +10,6 @@ type StepListener = (step: string, host?: Host) => void
 /** Until these steps, an operation is like one of the others. */
 const FIRST_STEPS: Readonly<Record<string, string>> = {
   cancel: 'REVERTING is stored',
-  'restore automatically': 'REPLACEMENT is TAKING',
 }
 
 export class Steps {
@@ -26,11 +25,6 @@ export class Steps {
   }
 
   changed(change: StoreChange): void {
-    if (change.kind === 'service') {
-      const stage = change.after?.autoRestore?.stage
-      if (stage !== undefined && stage !== change.before?.autoRestore?.stage)
-        this.#reached(`the service is ${nameIn(v1.AutoRestore.Stage, stage)}`)
-    }
     if (change.kind !== 'stack') return
     const before = new Map(change.before?.checkpoints.map(each => [each.id, stateOf(each)]))
     for (const checkpoint of change.after?.checkpoints ?? [])

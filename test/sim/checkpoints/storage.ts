@@ -18,8 +18,6 @@ export interface StoredVolume {
 
 export class Storage {
   readonly volumes = new Map<string, StoredVolume>()
-  /** The copies that FINISH has completed, and does not change again. */
-  readonly finished = new Set<string>()
   /** Called with the name of each step that the host's agent reaches. */
   onStep: (step: string) => void = () => undefined
   readonly #engine: SimEngine

@@ -1,7 +1,6 @@
 import { edit, type Mistake } from './mistake.ts'
 
 const RESTORE = 'manager/workloads/checkpoints/restore.ts'
-const COPY = 'manager/workloads/checkpoints/automatic/copy.ts'
 
 export const CHECKPOINTS: readonly Mistake[] = [
   {
@@ -53,15 +52,6 @@ export const CHECKPOINTS: readonly Mistake[] = [
     edits: [
       edit('manager/workloads/checkpoints/sweeper.ts', '[...unused].map(copy => ({ copy }))', '[]'),
       edit('manager/workloads/checkpoints/sweeper.ts', 'if (unused.size === 0) ', ''),
-    ],
-  },
-  {
-    name: 'a service is restored automatically from a copy without its last changes',
-    scenario: 'checkpoints-automatic',
-    reports: /does not show one instant|the restored data has/,
-    edits: [
-      edit(COPY, 'isFinal ? [Step.FINISH] : []', '[]'),
-      edit(COPY, 'const missing = isFinal &&', 'const missing = false &&'),
     ],
   },
 ]

@@ -32,10 +32,6 @@ export class Fallbacks {
     if (change.kind === 'task' && change.after && !change.before) this.#created(change.after)
     if (change.kind !== 'service' || !change.after) return
     const { id, meta, watch, updateStatus } = change.after
-    // The data is that of the working revision again, as checkpoints/checker.ts verifies.
-    if (watch?.restoredOrder !== change.before?.watch?.restoredOrder && watch?.restoredOrder)
-      for (const [key, { serviceId }] of this.#writers)
-        if (serviceId === id) this.#writers.delete(key)
     if (isRollback(change.after)) this.#restored.add(`${id} ${meta?.specVersion}`)
     if (!watch && updateStatus?.state === UpdateState.UPDATE_COMPLETED)
       this.#proven.set(id, meta?.specVersion ?? 0)

@@ -16,11 +16,7 @@ import {
   restoreProgress,
   uncoveredText,
 } from '../../../services/format/checkpoint.ts'
-import {
-  isOfWholeStack,
-  isSetAside,
-  shortCheckpointId,
-} from '../../../services/model/checkpoint.ts'
+import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { size } from '../../model/text.ts'
@@ -110,7 +106,7 @@ function columns({ defaultId, obstacles }: ListCheckpointsResponse): readonly Co
 function checkpointActions({ name, refresh }: CheckpointsProps): Column<Checkpoint> {
   return actionsColumn(checkpoint => (
     <div class="actions">
-      {checkpoint.state === CheckpointState.READY && isOfWholeStack(checkpoint) && (
+      {checkpoint.state === CheckpointState.READY && (
         <StackRollback label="Restore…" name={name} checkpoint={checkpoint} />
       )}
       <RemoveAction

@@ -1,10 +1,6 @@
 // The events of a stack's checkpoints, and of their restores.
 import { type Checkpoint, type Stack, v1 } from '../../../../proto/index.ts'
-import {
-  isOfWholeStack,
-  isSetAside,
-  shortCheckpointId,
-} from '../../../../services/model/checkpoint.ts'
+import { isSetAside, shortCheckpointId } from '../../../../services/model/checkpoint.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { EventContext } from './causes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
@@ -26,7 +22,7 @@ export function emitCheckpointEvents(
   const find = ({ checkpoints }: Stack, id: string): Checkpoint | undefined =>
     checkpoints.find(each => each.id === id)
   const events = [
-    ...after.checkpoints.map(each => changeEvent(find(before, each.id), each, facts)),
+    ...after.checkpoints.map(each => changeEvent(find(before, each.id), each)),
     // A restore uses its checkpoint up, and has its own event.
     ...before.checkpoints
       .filter(each => !find(after, each.id) && !each.restore)
@@ -39,36 +35,32 @@ export function emitCheckpointEvents(
 function changeEvent(
   before: Checkpoint | undefined,
   after: Checkpoint,
-  facts: EventContext,
 ): CheckpointEvent | undefined {
   const { id, state, restore, error, revision, pausedMs } = after
-  const isWhole = isOfWholeStack(after)
-  const [action, what] = [isWhole ? 'data-rollback' : 'data-restore', describe(after, facts)]
-  if (restore && !before?.restore) return [`${action}-begin`, what]
-  if (!restore && before?.restore) return [`${action}-abandoned`, `${what}: ${error}`]
+  const what = describe(id)
+  if (restore && !before?.restore) return ['data-rollback-begin', what]
+  if (!restore && before?.restore) return ['data-rollback-abandoned', `${what}: ${error}`]
   if (state === before?.state) return undefined
   if (isSetAside(after)) {
-    const restored = describe({ ...after, id: after.replacedBy }, facts)
-    const set = isWhole ? ` as checkpoint ${shortCheckpointId(id)}` : ''
-    const detail = `${restored}; the replaced data is set aside${set} in ${volumeNames(after)}`
-    return [`${action}-complete`, detail]
+    const restored = describe(after.replacedBy)
+    const detail = `${restored}; the replaced data is set aside as ${what} in ${volumeNames(after)}`
+    return ['data-rollback-complete', detail]
   }
   if (state === State.FAILED) return ['checkpoint-failed', `${what}: ${error}`]
-  if (state !== State.READY || !isWhole) return undefined
+  if (state !== State.READY) return undefined
   return ['checkpoint', `${what} of revision ${revision}, after a pause of ${pausedMs} ms`]
 }
 
 function removalEvent(checkpoint: Checkpoint, facts: EventContext): CheckpointEvent | undefined {
   const { state, data, revision } = checkpoint
-  if (state !== State.READY || !isOfWholeStack(checkpoint)) return undefined
+  if (state !== State.READY) return undefined
   const full = data.find(({ nodeId }) => facts.get('node', nodeId)?.description?.diskPressure)
   const cause = full ? `: node ${nodeNameOf(facts, full.nodeId)} is low on disk space` : ''
-  return ['checkpoint-removed', `${describe(checkpoint, facts)} of revision ${revision}${cause}`]
+  return ['checkpoint-removed', `${describe(checkpoint.id)} of revision ${revision}${cause}`]
 }
 
-function describe({ id, serviceId }: Checkpoint, facts: EventContext): string {
-  if (serviceId === '') return `checkpoint ${shortCheckpointId(id)}`
-  return `the volumes of service ${nameOf(facts.get('service', serviceId)) || serviceId}`
+function describe(id: string): string {
+  return `checkpoint ${shortCheckpointId(id)}`
 }
 
 function volumeNames({ data }: Checkpoint): string {

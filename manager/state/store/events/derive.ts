@@ -17,7 +17,6 @@ import {
   NodeAvailability,
   RolloutCode,
   RolloutStage,
-  v1,
 } from '../../../../proto/index.ts'
 import { cloneNotice } from '../../../../services/model/clone.ts'
 import { outcomeLines } from '../../../../services/model/deploy-outcome.ts'
@@ -194,12 +193,6 @@ function emitServiceEvents(
   }
   if (before.stopped !== after.stopped)
     to.tell(subject, after.stopped ? 'stack-stop' : 'stack-start')
-  const { stage, problem = '' } = after.autoRestore ?? {}
-  if (stage !== before.autoRestore?.stage) {
-    if (stage === v1.AutoRestore.Stage.RESTORED) to.tell(subject, 'data-restored')
-    if (stage === v1.AutoRestore.Stage.ABANDONED)
-      to.tell(subject, 'data-unprotected', { detail: problem })
-  }
   const shortage = after.contentProblem ?? ''
   if (shortage !== (before.contentProblem ?? ''))
     to.tell(subject, shortage ? 'copies-missing' : 'copies-complete', { detail: shortage })

@@ -17,7 +17,6 @@ import { needsSuccessor, restartLabel, successorOf } from './successor.ts'
 import { type Wait, WaitReason } from '../../../../proto/index.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import { isLasting } from '../../../../services/model/wait.ts'
-import { awaitsCopy } from '../update/auto-restore.ts'
 
 /** These waits also hold up drains and moves, which have no update to report them. */
 const TASK_WAITS: ReadonlySet<WaitReason> = new Set([
@@ -68,7 +67,7 @@ function decideSlot(state: SlotState): Wait | undefined {
   if (label) draft.causes.push(label)
 
   for (const task of [...kept.map(member => member.task), ...(lacksRoom ? [] : created)])
-    if (mayStart(state, kept, task) && !awaitsCopy(draft, task)) draft.start(task)
+    if (mayStart(state, kept, task)) draft.start(task)
   endFallbacks(draft, state.slot, created)
   if (lacksRoom || !first) return undefined
   // Most waits end before a user could read their reason.

@@ -18,7 +18,6 @@ import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isOfNewRevision } from './blame.ts'
 import { fileRollbackWait } from './wait.ts'
-import { copyObstacle } from './auto-restore.ts'
 
 const RECHECK_MS = 500
 
@@ -45,8 +44,6 @@ export function gapKeeper(
         : draft.waitFor(WaitReason.WAIT_TURN, { subject })
     if (cause !== 'update') return undefined
     if (draft.isPausedAt(successor)) return draft.waitFor(WaitReason.WAIT_PAUSE)
-    const copying = copyObstacle(draft, successor)
-    if (copying) return copying
     if (!isWorkingMember(predecessor, draft.node(predecessor.nodeId))) return undefined
     if (servesErrors(draft.service)) return undefined
     if (awaitsVerdict(draft)) return draft.waitFor(WaitReason.WAIT_VERDICT)

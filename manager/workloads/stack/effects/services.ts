@@ -204,12 +204,7 @@ function rollsBackAsWhole(tx: ReadTx, { name, atomic }: DeclaredStack): boolean 
 }
 
 /** A dry run builds nothing, so its plan assumes that the build will produce another image. */
-export function withUnbuiltImage(
-  tx: ReadTx,
-  old: Service,
-  staged: Service,
-  nowMs: number,
-): Service {
+function withUnbuiltImage(tx: ReadTx, old: Service, staged: Service, nowMs: number): Service {
   const { spec } = staged
   if (!spec?.task?.container) return staged
   const pin = { imageId: 'unbuilt', imageContent: 'unbuilt', imageDigest: '' }

@@ -11,7 +11,6 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { hasHookBefore, stepsOf } from '../../../../services/model/pre-start.ts'
-import { isSetAside } from '../../../../services/model/checkpoint.ts'
 import { revisionUndoCommand } from '../../checkpoints/advice.ts'
 
 /** Returns the stacks whose recent automatic rollback may have put older code on newer data. */
@@ -47,17 +46,9 @@ function writersOf(
         return !hasSameCode(name, failed, restored)
       const service = services.find(each => nameOf(each) === name)
       if (!service || hasSameImage(spec.task, service.spec?.task)) return false
-      return tx.tasksOfService(service.id).some(writesData) && !wasRestored(tx, service, failed)
+      return tx.tasksOfService(service.id).some(writesData)
     })
     .map(specName)
-}
-
-/** Whether the service's volumes were restored automatically after the deploy. */
-function wasRestored(tx: ReadTx, { id }: Service, { stackId, atMs }: Revision): boolean {
-  const { checkpoints = [] } = tx.get('stack', stackId) ?? {}
-  return checkpoints.some(
-    each => isSetAside(each) && each.serviceId === id && each.takenAtMs > atMs,
-  )
 }
 
 function specOf(name: string, { stack }: Revision): ServiceSpec | undefined {

@@ -12,7 +12,6 @@ import {
 import { StatusError } from '../../../../runtime/errors.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import {
-  isOfWholeStack,
   isSetAside,
   shortCheckpointId,
   takenCheckpoints,
@@ -29,7 +28,7 @@ import {
 } from '../../checkpoints/records.ts'
 import { defaultCheckpoint } from '../../checkpoints/retention.ts'
 import { failed } from '../../checkpoints/take.ts'
-import { ONE_SERVICE_ONLY, restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
+import { restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
 import { servicesOf } from '../../revisions/stacks.ts'
 import { runningTasks } from '../effects/order.ts'
 import { runningRevision } from '../history/as-found.ts'
@@ -66,19 +65,14 @@ export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoic
 }
 
 function stackObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
-  if (!isOfWholeStack(checkpoint)) return ONE_SERVICE_ONLY
   const manager = earlierManager(tx)
   if (manager) return `manager ${nodeName(manager)} runs an earlier release; run: skein upgrade`
-  if (stack.checkpoints.some(({ restore }) => restore))
-    return "a service's volumes are being restored automatically; try again in a moment"
   return setAsideObstacle(stack, checkpoint)
 }
 
 /** Returns '' if the stack can set aside more data. @param checkpoint the one that this uses up */
 export function setAsideObstacle(stack: Stack, checkpoint?: Checkpoint): string {
-  const others = stack.checkpoints.filter(
-    each => isSetAside(each) && isOfWholeStack(each) && each !== checkpoint,
-  )
+  const others = stack.checkpoints.filter(each => isSetAside(each) && each !== checkpoint)
   return others.length < SET_ASIDE_MAX
     ? ''
     : `the data of ${others.length} earlier rollbacks or restores is still set aside; remove some with: skein stack checkpoint --remove ID ${shellQuote(nameOf(stack))}`
@@ -133,10 +127,8 @@ export function beginRollback(
     wasStopped: servicesOf(tx, nameOf(stack)).some(({ stopped }) => stopped),
   })
   stopServices(tx, nameOf(stack))
-  // The copies for automatic restores are dropped, because their data is about to be replaced.
-  const isStillValid = (each: Checkpoint): boolean => each.serviceId === '' || isSetAside(each)
   changeCheckpoints(tx, stack.id, all =>
-    all.filter(isStillValid).map(each => {
+    all.map(each => {
       if (each.id === checkpoint.id) return { ...each, restore, error: '' }
       return each.state === State.TAKING ? failed(each, 'the stack was rolled back') : each
     }),

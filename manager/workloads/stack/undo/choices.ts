@@ -3,7 +3,6 @@ import type { Checkpoint, Stack } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import {
-  isOfWholeStack,
   isSetAside,
   shortCheckpointId,
   takenCheckpoints,
@@ -17,7 +16,7 @@ import { hasSucceeded, revisionOf } from '../../checkpoints/retention.ts'
 export function noCheckpoint(tx: ReadTx, stack: Stack, revision: number): StatusError {
   const name = shellQuote(nameOf(stack))
   const wanted = revision ? `stack revision ${revision}` : 'a revision that succeeded'
-  const setAside = stack.checkpoints.filter(each => isSetAside(each) && isOfWholeStack(each))
+  const setAside = stack.checkpoints.filter(isSetAside)
   const others = [...takenCheckpoints(stack), ...setAside]
     .toSorted((a, b) => b.takenAtMs - a.takenAtMs)
     .map(each => `${shortCheckpointId(each.id)} (${choiceText(tx, stack, each)})`)
