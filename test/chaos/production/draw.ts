@@ -56,8 +56,10 @@ const PARAMETERS: {
       bug: choose('crash', 'late-crash', hasRoute ? 'errors' : 'crash'),
       next: choose('roll-back', 'resume', 'release-again'),
     },
-  push({ program }, choose) {
-    const crashes = program === 'web' && choose(true, false)
+  push(app, choose) {
+    const { program } = app
+    // A link does not roll back an image that has run on data.
+    const crashes = program === 'web' && choose(true, false) && !hasData(app)
     return {
       crashes,
       part: program === 'web' && (crashes || choose(true, false)) ? 'code' : 'environment',

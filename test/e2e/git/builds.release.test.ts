@@ -14,7 +14,8 @@ import { Cluster, until } from '../../support/cluster.ts'
 import { labFor } from '../../support/e2e.ts'
 import { serverCertificate } from '../../support/server-certificate.ts'
 
-const compose = (build = ''): string => `services:
+const compose = (build = ''): string => `x-skein: { atomic: true }
+services:
   web:
     build: { context: ., secrets: [key], ${build} }
     volumes: ['./data:/data']

@@ -65,6 +65,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
     /** Deploy commands wait for it, as if they were building. */
     building: Promise.resolve(),
     hasStalled: false,
+    declaresAtomic: false,
   }
   const headNow = () => {
     if (server.isDown) throw new StatusError('Unavailable', 'connection refused')
@@ -76,7 +77,8 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nod
   }
   const send = async (request: GitDeployRequest, services: readonly ServiceSpec[]) => {
     const fields = { name: request.stack, atomic: true, prune: true, message: request.message }
-    const whole = { ...make(v1.DeployStackRequest, fields), services }
+    const { declaresAtomic } = server
+    const whole = { ...make(v1.DeployStackRequest, { ...fields, declaresAtomic }), services }
     const response = await control.deployStack(whole, callerOf(request))
     server.plans.push(response.steps, response.warnings)
     return response

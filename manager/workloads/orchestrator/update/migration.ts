@@ -68,7 +68,7 @@ function tasksWithoutData(input: MigrationFacts, { spec, workingSpec }: Service)
 }
 
 /** A task may be running before its node reports that. */
-function mayHaveRun(task: Task): boolean {
+export function mayHaveRun(task: Task): boolean {
   const state = observedState(task)
   if (task.status?.runningAtMs || state === TaskState.FAILED || state === TaskState.COMPLETE)
     return true

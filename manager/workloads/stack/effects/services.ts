@@ -63,6 +63,12 @@ export function addServiceEffects(
     const requested = requests.get(subject.name)
     // A rollback with data restarts every service, and never falls back to the newer code.
     const isRestored = old && declared.restoredCheckpointId !== undefined
+    // See outcome/changed-data.ts.
+    const keepsData =
+      declared.commit &&
+      !declared.declaresAtomic &&
+      (own.onFailure === OnFailure.DATA_MAY_BE_MIGRATED ||
+        own.onFailure === OnFailure.MIGRATION_RUNS)
     const effects = {
       ...own,
       data: dataLocations(tx, service, imageTargets),
@@ -74,7 +80,7 @@ export function addServiceEffects(
       interrupts: own.interrupts || isMarked,
       ...(isRestored && { onFailure: OnFailure.NO_WORKING_REVISION }),
       ...(isRestored && order === Order.NO_RESTART && { order: Order.START }),
-      ...(isAtomic && { onFailure: OnFailure.STACK_ROLLS_BACK }),
+      ...(isAtomic && !keepsData && { onFailure: OnFailure.STACK_ROLLS_BACK }),
       ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
     }
     const condition = isUnbuilt ? 'if the build changes the image, ' : ''

@@ -54,6 +54,7 @@ import {
 } from '../../../../services/model/migrations.ts'
 import { hasFailedRevision, isWatchOpen } from '../../../../services/model/working-revision.ts'
 import { hasWatchedSlot, lateCrashText } from './added-watch.ts'
+import { serviceOnChangedData } from './changed-data.ts'
 import type { Takeover } from '../handover/pending.ts'
 import { followUnchanged, type UnchangedVerdict } from './unchanged-watch.ts'
 
@@ -85,6 +86,8 @@ export interface DeployOutcomeInput {
   readonly nodes: ReadonlyMap<string, Node>
   /** The number of the revision that a rollback would restore. */
   readonly target: number | undefined
+  /** The services of that revision, unless a user has asked for the rollback even on changed data. */
+  readonly guardedSpecs?: readonly ServiceSpec[] | undefined
   readonly isNewest: boolean
   readonly nowMs: number
 }
@@ -122,6 +125,13 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
       ...next,
       obstacle: RollbackObstacle.OBSTACLE_SERVICE_CHANGED,
       obstacleDetail: changed[0],
+    }
+  const onData = serviceOnChangedData(input.guardedSpecs ?? [], input.services)
+  if (onData)
+    return {
+      ...next,
+      obstacle: RollbackObstacle.OBSTACLE_REJECTED,
+      obstacleDetail: `a new image has run on the data of ${onData}, which the old image may no longer fit; push a fix`,
     }
   const awaitedMigration = migrationToAwait(input)
   if (awaitedMigration) return { ...next, state: DeployState.DEPLOY_IN_PROGRESS, awaitedMigration }

@@ -21,7 +21,7 @@ import { hooksOf } from '../../rollout/steps.ts'
 
 export function outcomeNow(
   tx: ReadTx,
-  { stackId, number, stack, atMs }: Revision,
+  { stackId, number, stack, atMs, commit }: Revision,
   outcome: DeployOutcome,
   nowMs: number,
 ): DeployOutcome {
@@ -30,8 +30,17 @@ export function outcomeNow(
   const isNewest = revisions.at(-1)?.number === number
   // The same failure may fail earlier deploys, whose outcomes have not been stored yet.
   const earlier = isNewest ? revisions.slice(0, -1).map(each => withVerdict(tx, each, nowMs)) : []
-  const target = rollbackTarget(earlier, number)?.number
-  return decideOutcome({ outcome, services, nodes: nodesById(tx), target, isNewest, nowMs })
+  const target = rollbackTarget(earlier, number)
+  const isImplied = Boolean(commit) && !tx.get('stack', stackId)?.atomic
+  return decideOutcome({
+    outcome,
+    services,
+    nodes: nodesById(tx),
+    target: target?.number,
+    guardedSpecs: isImplied ? target?.stack?.services : undefined,
+    isNewest,
+    nowMs,
+  })
 }
 
 /** Returns the revision with any late failure in its outcome. This never requests a rollback. */
