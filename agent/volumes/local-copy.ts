@@ -78,6 +78,7 @@ export class LocalCopy {
   readonly #source: string
   readonly #destination: string
   readonly #staging: string
+  readonly #isCopied: ((path: string) => boolean) | undefined
   /** What the destination contains. Undefined before the first pass, and after a failed one. */
   #stamps: Map<string, string> | undefined
   #flush: Flush | undefined
@@ -85,8 +86,14 @@ export class LocalCopy {
   #bytes = 0
   #copiedBytes = 0
 
-  /** Both paths are absolute. */
-  constructor(deps: LocalCopyDeps, source: string, destination: string) {
+  /** @param isCopied selects entries by their relative path. The other two paths are absolute. */
+  constructor(
+    deps: LocalCopyDeps,
+    source: string,
+    destination: string,
+    isCopied?: (path: string) => boolean,
+  ) {
+    this.#isCopied = isCopied
     this.#deps = deps
     this.#source = source
     this.#destination = destination
@@ -145,7 +152,9 @@ export class LocalCopy {
     this.#hasReflinks ??= await supportsReflinks(deps, this.#source, this.#staging)
     this.#stamps ??= await this.#listDestination(pass)
     const [stamps, hasReflinks] = [this.#stamps, this.#hasReflinks]
-    const listed = await listTree(deps, pass, this.#source)
+    const listed = (await listTree(deps, pass, this.#source)).filter(
+      ({ path }) => this.#isCopied?.(Buffer.from(path, 'latin1').toString()) ?? true,
+    )
     this.#bytes = sizeOf(listed)
     const inUseAtS = atS === undefined ? undefined : Number(atS)
     const changes = changesOf(listed, { stamps, flush: this.#flush, hasReflinks, inUseAtS })

@@ -68,7 +68,7 @@ function converted(tx: Tx, stack: Stack, copy: Checkpoint): readonly Checkpoint[
     copy.restore ??
     make(v1.CheckpointRestore, {
       setAsideId,
-      targets: restoreTargets(tx, copy, setAsideId),
+      targets: restoreTargets(tx, stack, copy, setAsideId),
       replacedRevision: newestRevision(tx, stack),
       startedAtMs: service?.meta?.updatedAtMs ?? 0,
       author: copy.author,

@@ -24,6 +24,7 @@ export const UNCOVERED_REASONS = [
   'untracked-path',
   'lost-node',
   'added-later',
+  'project',
 ] as const
 
 export const CHECKPOINT_CAUSES = ['request', 'deploy', 'set aside', 'replacement'] as const
@@ -41,6 +42,7 @@ const REASONS: Readonly<Record<(typeof UNCOVERED_REASONS)[number], string>> = {
   'untracked-path': 'a path that no volume tracks',
   'lost-node': 'on a node that is down',
   'added-later': 'not in the checkpoint',
+  project: "the project's own files",
 }
 
 export function uncoveredReason(reason: UncoveredData['reason']): string {

@@ -75,7 +75,7 @@ async function aFailedRelease(t: Test) {
           for (const task of tx.tasksOfService(service.id).filter(isRunnable))
             tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN })
         if (stage === 'exchanging') {
-          const targets = restoreTargets(tx, copy, 'aside')
+          const targets = restoreTargets(tx, stack, copy, 'aside')
           const phase = v1.CheckpointRestore.Phase.EXCHANGING
           const restore = make(v1.CheckpointRestore, { phase, targets, setAsideId: 'aside' })
           holdVolumes(tx, STACK, targets, { nowMs: cluster.clock.now(), newId: () => 'volume' })

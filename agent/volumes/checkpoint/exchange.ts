@@ -28,7 +28,7 @@ import {
   canRename,
   type ExchangeMethod,
 } from './methods.ts'
-import { usedBytes } from '../space.ts'
+import { bytesInScope } from './scope.ts'
 import type { CheckpointDeps } from './take.ts'
 
 /** In the first two, the method's clear() or fill() may have run in part. */
@@ -59,11 +59,12 @@ export class Exchange {
     const deps = this.#deps
     const copy = await requireComplete(deps, this.#source)
     const target = await this.#target()
-    if (!target || (await canRename(deps, target, copy))) return 0
+    if (!target || (await this.#canRename(target, copy))) return 0
     if (target.original !== undefined) await this.#requireSingleFile(copy)
     const pass = { isInUse: false, signal: this.#signal }
-    const currentBytes = await usedBytes(deps, pass, target.original ?? target.path)
-    const addedBytes = (await usedBytes(deps, pass, copy.path)) - currentBytes
+    const scope = this.#source.scope ?? undefined
+    const currentBytes = await bytesInScope(deps, pass, target.original ?? target.path, scope)
+    const addedBytes = (await bytesInScope(deps, pass, copy.path, scope)) - currentBytes
     const directory = target.original === undefined ? target.path : dirname(target.original)
     await requireRoom(deps, directory, addedBytes)
     return currentBytes
@@ -129,7 +130,7 @@ export class Exchange {
     let target = await this.#target()
     if (!target) await setMarker(deps, aside, CREATED, true)
     target ??= await this.#create(volume, labels)
-    await setMarker(deps, aside, COPYING, !(await canRename(deps, target, copy)))
+    await setMarker(deps, aside, COPYING, !(await this.#canRename(target, copy)))
     await (await this.#method(copy, aside)).begin()
     await setMarker(deps, aside, 'clearing', true)
     return 'clearing'
@@ -162,8 +163,14 @@ export class Exchange {
     const { volume, labels, directory } = this.#source
     const target = (await this.#target()) ?? (await this.#create(volume, labels))
     const parts = { target, copy, aside, fileName: basename(directory) }
-    if (await hasMarker(deps, aside, COPYING)) return byCopying(deps, parts, this.#signal)
+    if (await hasMarker(deps, aside, COPYING))
+      return byCopying(deps, parts, this.#signal, this.#source.scope ?? undefined)
     return target.isHostPath ? byRenamingEntries(deps, parts) : byRenamingVolumes(deps, parts)
+  }
+
+  /** A rename would take the paths outside the scope along. */
+  async #canRename(target: LocalEngineVolume, copy: LocalEngineVolume): Promise<boolean> {
+    return !this.#source.scope && canRename(this.#deps, target, copy)
   }
 
   async #enter(aside: LocalEngineVolume, from: Phase, to: Phase): Promise<void> {

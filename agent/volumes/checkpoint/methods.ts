@@ -1,5 +1,6 @@
 // The ways to exchange data. Every action can be interrupted, and then repeated or undone.
 import { dirname } from 'node:path'
+import type { PathScope } from '../../../proto/index.ts'
 import type { BackupDeps } from '../backup.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
 import { runScript } from '../local-copy/tools.ts'
@@ -9,6 +10,7 @@ import { recordPath } from '../seed/record.ts'
 import { QUICK_MS, runTool } from '../workspace.ts'
 import { besideData, COMPLETE, setMarker } from './copies.ts'
 import { areOnOneMount, mountsWithin } from './data.ts'
+import { rsyncFilters } from './scope.ts'
 
 export interface ExchangeParts {
   readonly target: LocalEngineVolume
@@ -42,6 +44,9 @@ const MOVE_ENTRIES = `find "$3" -mindepth 1 -maxdepth 1 -exec mv -t "$2" {} + &&
 /** Replaces the contents of $2. Mount points cannot be deleted, so they are only emptied. */
 const MIRROR = `mkdir -p "$2" && { find "$2" -mindepth 1 -delete 2>/dev/null
   ${RSYNC} --sparse --delete "$1/" "$2/"; }`
+/** Like MIRROR, but only for what the filters after $2 select. */
+const MIRROR_PART = `from=$1 to=$2 && shift 2 && mkdir -p "$to" &&
+  ${RSYNC} --sparse --ignore-times --delete-before --force "$@" "$from/" "$to/"`
 const MIRROR_RECORD = 'rm -rf "$2" && if [ -d "$1" ]; then cp -aT "$1" "$2"; fi'
 const OVERWRITE = `${RSYNC} --inplace --whole-file --ignore-times "$1" "$2"`
 
@@ -108,6 +113,7 @@ export function byCopying(
   deps: BackupDeps,
   { target, copy, aside, fileName }: ExchangeParts,
   signal: AbortSignal,
+  scope?: PathScope,
 ): ExchangeMethod {
   const script = async (text: string, ...args: readonly string[]): Promise<void> => {
     await runScript(deps, { isInUse: false, signal }, [text, ...args])
@@ -116,7 +122,9 @@ export function byCopying(
     original ?? `${path}/${fileName}`
   const mirror = async (from: LocalEngineVolume, to: LocalEngineVolume): Promise<void> => {
     if (target.original !== undefined) await script(OVERWRITE, fileIn(from), fileIn(to))
-    else await script(MIRROR, from.path, to.path)
+    else if (!scope) await script(MIRROR, from.path, to.path)
+    else if (scope.only.length > 0)
+      await script(MIRROR_PART, from.path, to.path, ...rsyncFilters(scope))
     if (!target.isHostPath) await script(MIRROR_RECORD, recordPath(from.path), recordPath(to.path))
     const nested = (await mountsWithin(deps, to.path)).map(({ point }) => point)
     await script('sync -f "$@"', to.original ?? to.path, ...nested)

@@ -1,6 +1,7 @@
 // Copies one volume, directory or single file into an engine volume.
 import { basename } from 'node:path'
 import type { CheckpointSource } from '../../../proto/index.ts'
+import { isInScope } from '../../../services/model/path-scope.ts'
 import type { BackupDeps } from '../backup.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
 import { LocalCopy, supportsReflinks } from '../local-copy.ts'
@@ -8,6 +9,7 @@ import { type CopyPass, runScript } from '../local-copy/tools.ts'
 import { recordPath } from '../seed/record.ts'
 import { besideData, COMPLETE, setMarker, SPARE, SPARE_BYTES } from './copies.ts'
 import { type SpaceDeps, usedBytes } from '../space.ts'
+import { bytesInScope } from './scope.ts'
 
 /** The file from which a later request continues (see LocalCopy.save()). */
 const PROGRESS = 'progress'
@@ -35,7 +37,9 @@ export class SourceCopy {
     this.#deps = deps
     this.#source = source
     this.#data = data
-    this.#local = new LocalCopy(deps, data.path, copy.path)
+    const { scope } = source
+    const isCopied = scope ? (path: string): boolean => isInScope(scope, path) : undefined
+    this.#local = new LocalCopy(deps, data.path, copy.path, isCopied)
   }
 
   /** The size of the data, as of the latest pass. */
@@ -52,7 +56,8 @@ export class SourceCopy {
     const from = this.#data.original ?? this.#data.path
     if (await supportsReflinks(this.#deps, from, besideData(this.copy, 'probe'))) return SPARE_BYTES
     const copied = await usedBytes(this.#deps, pass, this.copy.path)
-    return SPARE_BYTES + Math.max(0, (await usedBytes(this.#deps, pass, from)) - copied)
+    const bytes = await bytesInScope(this.#deps, pass, from, this.#source.scope ?? undefined)
+    return SPARE_BYTES + Math.max(0, bytes - copied)
   }
 
   /** Takes over what an earlier request has copied, and copies the seed record. */

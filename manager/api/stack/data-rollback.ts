@@ -108,7 +108,7 @@ function requireRestorePermission(
   checkpoint: Checkpoint,
 ): void {
   if (!permits) return
-  for (const { name, volume } of restoreTargets(tx, checkpoint, '')) {
+  for (const { name, volume } of restoreTargets(tx, requireStack(tx, stack), checkpoint, '')) {
     const [stored] = tx.byName('volume', volume)
     const missing = !permits('deploy', stored ? storedOwner(stored) : stack)
       ? '"deploy" permission for its owner'
@@ -130,7 +130,10 @@ async function verifyCopies(
   const { store, clock, openStream } = deps
   if (!openStream) return
   const orders = store.view(tx => {
-    const data = withSourcesOf(checkpoint, restoreTargets(tx, checkpoint, ''))
+    const data = withSourcesOf(
+      checkpoint,
+      restoreTargets(tx, requireStack(tx, stack), checkpoint, ''),
+    )
     return checkpointOrders(tx, v1.CheckpointOrder.Step.VERIFY, data)
   })
   await abortAfter(clock, VERIFY_MS, limit =>

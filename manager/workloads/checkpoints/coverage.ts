@@ -10,13 +10,8 @@ import {
   v1,
   type Volume,
 } from '../../../proto/index.ts'
-import { boundDirectory, PATH_LABEL, volumeOfMount } from '../../../services/model/bound-volume.ts'
-import {
-  boundPaths,
-  isSystemPath,
-  isWithin,
-  normalPath,
-} from '../../../services/model/host-path.ts'
+import { PATH_LABEL, volumeOfMount } from '../../../services/model/bound-volume.ts'
+import { isSystemPath, normalPath } from '../../../services/model/host-path.ts'
 import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -29,6 +24,7 @@ import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { partsOf, stackOf } from '../revisions/stacks.ts'
+import { overlapOf } from './overlap.ts'
 
 const { Reason } = v1.UncoveredData
 
@@ -44,8 +40,13 @@ export interface StackDataOptions {
   readonly volumes?: readonly string[]
   /** The data to leave out, by its name or by the source of its mounts. */
   readonly exclude?: readonly string[]
-  /** Whether to include the data of removed nodes, which a backup can still restore. */
-  readonly withRemovedNodes?: boolean
+  /** The services that are stored when the checkpoint is taken. Defaults to `services`. */
+  readonly storedServices?: readonly Service[]
+  /**
+   * A backup has whole volumes, because its restore changes no directory of the user. It also has
+   * the data of removed nodes.
+   */
+  readonly isForBackup?: boolean
 }
 
 /** A named volume or relative path, as one service mounts it. */
@@ -68,7 +69,7 @@ export function stackData(tx: ReadTx, stack: string, options: StackDataOptions =
   const cover = (data: Partial<CheckpointData>, isOfGlobal: boolean): void => {
     const { name = '', volume = '', nodeId = '' } = data
     if (exclude.includes(name)) omit(name, Reason.EXCLUDED)
-    else if (!tx.get('node', nodeId) && !options.withRemovedNodes) return
+    else if (!tx.get('node', nodeId) && !options.isForBackup) return
     else if (isOfGlobal && isLostNode(tx.get('node', nodeId))) omit(name, Reason.LOST_NODE)
     else covered.set(`${volume} ${nodeId}`, make(v1.CheckpointData, data))
   }
@@ -78,14 +79,31 @@ export function stackData(tx: ReadTx, stack: string, options: StackDataOptions =
     ...services.flatMap(service => writtenVolumes(tx, service)),
     ...volumes.map(volume => ({ volume, source: volume })),
   ]
+  const paths = {
+    stack,
+    services: options.storedServices ?? services,
+    exclude,
+    volumes: [...new Set(written.map(({ volume }) => volume))],
+  }
   for (const { volume, source, nodeId } of written) {
     const [stored] = tx.byName('volume', volume)
     const name = stored?.spec?.annotations?.labels[PATH_LABEL] ?? volume
     const homes = nodeId ? [nodeId] : stored ? homeNodeIds(stored) : []
-    if (exclude.includes(source)) omit(name, Reason.EXCLUDED)
+    const overlap = stored && overlapOf(tx, paths, stored)
+    const part = options.isForBackup ? undefined : overlap
+    const { scope, coveredName = name, omitted = [], outsideWriter } = part ?? {}
+    const isInnerPath = omitted.some(each => each.name === source)
+    if (exclude.includes(name) || (exclude.includes(source) && !isInnerPath))
+      omit(name, Reason.EXCLUDED)
     else if (stored && isMountOnly(stored)) omit(name, Reason.ABSOLUTE_PATH)
-    else if (stored && isShared(stored)) omit(name, Reason.OTHER_STACK)
-    else for (const home of homes) cover({ name, volume, nodeId: home }, nodeId !== undefined)
+    else if (outsideWriter || overlap?.hasOutsideUser || (stored && isShared(stored)))
+      omit(name, Reason.OTHER_STACK)
+    else {
+      for (const each of omitted) omit(each.name, each.reason)
+      const data = { name: coveredName, volume, ...(scope && { scope }) }
+      for (const home of scope?.only.length === 0 ? [] : homes)
+        cover({ ...data, nodeId: home }, nodeId !== undefined)
+    }
   }
   for (const service of services) {
     for (const data of anonymousVolumes(service)) cover(data, data.slot === 0)
@@ -154,15 +172,13 @@ function isMountOnly({ spec, directory }: Volume): boolean {
   return Boolean(spec?.options['device']) || directory?.backupOnly === true
 }
 
-/** Returns a test for whether restoring a volume would affect something outside the stack. */
+/** Returns a test for whether another stack owns a volume, or a service outside the stack mounts it. */
 function sharedWithOthers(tx: ReadTx, stack: string): (volume: Volume) => boolean {
   const others = tx.list('service').filter(each => stackOf(each) !== stack && !each.oneOff)
   const names = new Set(others.flatMap(({ spec }) => serviceVolumes(spec)))
-  const paths = others.flatMap(({ spec }) => boundPaths(spec?.task?.container?.mounts ?? []))
   return volume => {
-    const [owner, directory] = [storedOwner(volume), boundDirectory(volume)]
+    const owner = storedOwner(volume)
     if (owner !== stack && tx.byName('stack', owner).length > 0) return true
-    if (directory !== undefined && paths.some(({ path }) => isWithin(path, directory))) return true
     return names.has(nameOf(volume))
   }
 }

@@ -24,7 +24,14 @@ export function checkpointOrders(
   step: CheckpointOrder['step'],
   data: readonly DataCopies[],
 ): ReadonlyMap<string, VolumeOrder> {
-  const sourceOf = ({ volume, nodeId, copy, aside = '', leftAt }: DataCopies): CheckpointSource => {
+  const sourceOf = ({
+    volume,
+    nodeId,
+    copy,
+    aside = '',
+    leftAt,
+    scope,
+  }: DataCopies): CheckpointSource => {
     const [stored] = tx.byName('volume', volume)
     const directory = directoryOn(stored, nodeId) ?? ''
     const labels = stored?.spec?.annotations?.labels ?? {}
@@ -36,6 +43,7 @@ export function checkpointOrders(
       aside,
       labels,
       ...(leftAt && { leftAt }),
+      ...(scope && { scope }),
     }
   }
   const byNode = [...Map.groupBy(data, ({ nodeId }) => nodeId)]

@@ -18,6 +18,7 @@ import { earlierManager } from '../../state/earlier-manager.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { servicesOf } from '../revisions/stacks.ts'
 import { checkpointOrders, nodeObstacle, onNodeError } from './orders.ts'
+import { requireScopeSupport } from './overlap.ts'
 import {
   changeCheckpoints,
   findCheckpoint,
@@ -53,6 +54,7 @@ export function beginCheckpoint(
       'FailedPrecondition',
       `cannot take a checkpoint of stack ${nameOf(stack)}: ${obstacle}`,
     )
+  requireScopeSupport(tx, request.data)
   const checkpoint = make(v1.Checkpoint, {
     ...request,
     revision: newestRevision(tx, stack),

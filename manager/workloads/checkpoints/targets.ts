@@ -15,6 +15,7 @@ import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { isSetAside } from '../../../services/model/checkpoint.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { WHOLE_SCOPE } from '../../../services/model/path-scope.ts'
 import { isStepTask } from '../../../services/model/pre-start.ts'
 import { setAsideName } from '../../../services/model/set-aside.ts'
 import { isSameSlot, taskName } from '../../../services/model/task.ts'
@@ -26,19 +27,53 @@ import { hasPendingCleanup, homeNodeIds } from '../../data/volumes/restore/state
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import { volumesOfSlot } from '../../state/kept-volume-objects.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { servicesOf } from '../revisions/stacks.ts'
 import { nodesObstacle } from './orders.ts'
+import { type Overlap, overlapOf } from './overlap.ts'
 
 /** Returns CheckpointRestore.targets. A slot may have got another anonymous volume since. */
 export function restoreTargets(
   tx: ReadTx,
-  { data }: Checkpoint,
+  stack: Stack,
+  checkpoint: Checkpoint,
   setAsideId: string,
 ): readonly CheckpointData[] {
-  return data.map(source => {
+  return checkpoint.data.map(source => {
     const { leftAt: _, ...each } = source
     const volume = slotOf(tx, each)?.volumes[each.target] ?? each.volume
-    return { ...each, volume, copy: setAsideName(volume, setAsideId), bytes: 0 }
+    // An undo returns exactly what was set aside, and would otherwise delete the rest of it.
+    const part = isSetAside(checkpoint)
+      ? each
+      : narrowed(each, overlapNow(tx, stack, checkpoint, volume))
+    return { ...part, volume, copy: setAsideName(volume, setAsideId), bytes: 0 }
   })
+}
+
+/** The copy may have more than is covered now, for example if a path has been excluded since. */
+function narrowed(data: CheckpointData, now: Overlap | undefined): CheckpointData {
+  if (!now?.scope) return data
+  const { only, skipped } = data.scope ?? WHOLE_SCOPE
+  const scope = {
+    only: only.includes('') ? now.scope.only : only,
+    skipped: [...new Set([...skipped, ...now.scope.skipped])],
+  }
+  return { ...data, name: (only.includes('') && now.coveredName) || data.name, scope }
+}
+
+function overlapNow(
+  tx: ReadTx,
+  stack: Stack,
+  { data }: Checkpoint,
+  volume: string,
+): Overlap | undefined {
+  const [stored] = tx.byName('volume', volume)
+  const paths = {
+    stack: nameOf(stack),
+    services: servicesOf(tx, nameOf(stack)),
+    exclude: stack.checkpointSettings?.exclude ?? [],
+    volumes: data.map(each => each.volume),
+  }
+  return stored && overlapOf(tx, paths, stored)
 }
 
 /** Returns why the checkpoint cannot be restored now, or ''. */
@@ -48,7 +83,7 @@ export function restoreObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint
 
 /** Like restoreObstacle(), but ignores the state of the nodes. */
 export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
-  const targets = restoreTargets(tx, checkpoint, '')
+  const targets = restoreTargets(tx, stack, checkpoint, '')
   const obstacleOf = (target: CheckpointData, index: number): string => {
     const [volume] = tx.byName('volume', target.volume)
     const { copy = '', leftAt } = checkpoint.data[index] ?? {}
@@ -61,6 +96,9 @@ export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): 
       task => !isOfStack(task, nameOf(stack)) || (task.oneOffSource && !isStepTask(task)),
     )
     if (user) return `${taskName(user)} is using ${target.name}; stop it first`
+    const writer = overlapNow(tx, stack, checkpoint, target.volume)?.outsideWriter
+    if (writer && target.scope?.only.length !== 0)
+      return `${writer} can write to ${target.name}; remove that mount, or make it read-only`
     return movedReason(tx, target)
   }
   return targets.map(obstacleOf).find(Boolean) ?? ''

@@ -32,7 +32,7 @@ export const EXCLUDED = uncoveredReason(Reason.EXCLUDED)
 
 export function backedUpData(tx: ReadTx, stack: Stack): StackBackupData {
   const exclude = stack.backupSettings?.exclude ?? []
-  const { covered, uncovered } = stackData(tx, nameOf(stack), { exclude, withRemovedNodes: true })
+  const { covered, uncovered } = stackData(tx, nameOf(stack), { exclude, isForBackup: true })
   const omitted = new Map(uncovered.map(each => [each.name, uncoveredReason(each.reason)]))
   const volumes = [...Map.groupBy(covered, each => each.volume).values()].flatMap(
     ([data, other]) => {

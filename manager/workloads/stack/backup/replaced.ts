@@ -17,7 +17,7 @@ export function recordReplacedData(tx: Tx, members: readonly RestoreMember[], no
   const move = members.find(each => !each.move.id.includes('-'))?.move
   const [stack] = move?.restore?.stack ? tx.byName('stack', move.restore.stack) : []
   if (!move || !stack) return
-  const { covered } = stackData(tx, nameOf(stack))
+  const { covered } = stackData(tx, nameOf(stack), { isForBackup: true })
   const data = members.flatMap(
     ({ volume, job, move: { fromNodeId, toNodeId } }): readonly CheckpointData[] => {
       const name = nameOf(volume)

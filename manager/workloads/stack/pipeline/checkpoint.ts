@@ -42,7 +42,11 @@ export function planCheckpoint(
   const isWanted = isForced ?? isDeclared
   if (!isWanted && !isDeclared && (settings || isForced === false || changes.length === 0)) return
   const services = [...stored, ...stagedServices(tx, before)]
-  const data = stackData(tx, name, { services, exclude: settings?.exclude ?? [] })
+  const data = stackData(tx, name, {
+    services,
+    storedServices: stored,
+    exclude: settings?.exclude ?? [],
+  })
   const plan = make(v1.CheckpointPlan, { ...data, covered: withNodeNames(tx, data.covered) })
   if (isWanted) return { ...plan, ...takenCheckpoint(tx, comparison, plan), action: Action.TAKE }
   if (plan.covered.length === 0) return undefined

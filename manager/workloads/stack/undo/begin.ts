@@ -26,6 +26,7 @@ import {
   resolveCheckpoint,
   withNodeNames,
 } from '../../checkpoints/records.ts'
+import { requireScopeSupport } from '../../checkpoints/overlap.ts'
 import { defaultCheckpoint } from '../../checkpoints/retention.ts'
 import { failed } from '../../checkpoints/take.ts'
 import { restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
@@ -57,6 +58,7 @@ export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoic
     checkpoint.state === State.READY
       ? stackObstacle(tx, stack, checkpoint) || restoreObstacle(tx, stack, checkpoint)
       : checkpoint.error || 'it is still being taken'
+  requireScopeSupport(tx, restoreTargets(tx, stack, checkpoint, ''))
   if (obstacle === '') return checkpoint
   throw new StatusError(
     'FailedPrecondition',
@@ -84,7 +86,10 @@ export function restorePlan(
   checkpoint: Checkpoint,
   choice: RollbackChoice,
 ): CheckpointPlan {
-  const { id, data, takenAtMs } = checkpoint
+  const { id, takenAtMs } = checkpoint
+  const data = restoreTargets(tx, stack, checkpoint, '').filter(
+    ({ scope }) => scope?.only.length !== 0,
+  )
   const exclude = stack.checkpointSettings?.exclude ?? []
   const now = stackData(tx, nameOf(stack), { exclude })
   const restored = new Set(data.map(({ name }) => name))
@@ -99,7 +104,10 @@ export function restorePlan(
   const warning = restoreWarning(tx, stack, checkpoint, revision)
   return make(v1.CheckpointPlan, {
     action: v1.CheckpointPlan.Action.RESTORE,
-    covered: withNodeNames(tx, data),
+    covered: withNodeNames(
+      tx,
+      data.map(each => ({ ...each, copy: '' })),
+    ),
     uncovered: uncovered.filter(({ name }) => !restored.has(name)),
     checkpointId: id,
     takenAtMs,
@@ -122,7 +130,7 @@ export function beginRollback(
 ): void {
   const restore = make(v1.CheckpointRestore, {
     ...request,
-    targets: restoreTargets(tx, checkpoint, request.setAsideId),
+    targets: restoreTargets(tx, stack, checkpoint, request.setAsideId),
     replacedRevision: runningRevision(tx, stack),
     wasStopped: servicesOf(tx, nameOf(stack)).some(({ stopped }) => stopped),
   })

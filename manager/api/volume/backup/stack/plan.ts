@@ -24,7 +24,7 @@ export function describeRestore(
   facts: Pick<CheckpointPlan, 'takenAtMs' | 'setAsideId'>,
 ): Pick<RestoreStackResponse, 'plan' | 'stoppedServices' | 'runningServices'> {
   const exclude = stack.backupSettings?.exclude ?? []
-  const data = stackData(tx, nameOf(stack), { exclude, withRemovedNodes: true })
+  const data = stackData(tx, nameOf(stack), { exclude, isForBackup: true })
   const restored = new Set(volumes.map(nameOf))
   const covered = data.covered.filter(({ volume }) => restored.has(volume))
   const lacking = data.covered.filter(({ volume }) => !restored.has(volume)).map(({ name }) => name)
