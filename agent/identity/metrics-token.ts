@@ -29,7 +29,7 @@ export class MetricsTokenHash {
   }
 
   /** Takes effect before it is saved, so that a full disk does not delay a revocation. */
-  set(hash: Uint8Array = NO_TOKEN): void {
+  set(hash: Uint8Array): void {
     this.#current = hash
   }
 

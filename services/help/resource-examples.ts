@@ -16,6 +16,10 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
       '--add-subnet 10.20.1.0/24 backend',
     ],
   ],
+  'network encrypt': [
+    ['Check the paths between the nodes, and list the unencrypted networks', '--dry-run'],
+    ['Encrypt them', ''],
+  ],
   'network rm': [['Remove an unused network', 'backend']],
   'network doctor': [
     ['Test the backend network between two nodes', '--node node1 --node node2 backend'],

@@ -119,8 +119,18 @@ t.test('revisions show what changed and what a rollback would change', async t =
   })
   const answer = await fetch(`${base}/api/history/service/web`)
   t.match(await answer.json(), [
-    { number: 2, author: 'm1', changes: ['image: web:1 → web:2'], back: { length: 0 } },
-    { number: 1, author: 'ann', changes: { length: 0 }, back: ['image: web:2 → web:1'] },
+    {
+      number: 2,
+      author: 'm1',
+      changes: { masked: ['image: web:1 → web:2'] },
+      back: { masked: { length: 0 } },
+    },
+    {
+      number: 1,
+      author: 'ann',
+      changes: { masked: { length: 0 } },
+      back: { masked: ['image: web:2 → web:1'] },
+    },
   ])
   t.equal((await fetch(`${base}/api/history/nothing/web`)).status, 404)
   t.equal((await fetch(`${base}/api/history/service/none`)).status, 404)

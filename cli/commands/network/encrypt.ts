@@ -14,6 +14,7 @@ import { timeoutOf } from '../wait.ts'
 
 interface EncryptFlags {
   readonly dryRun?: boolean
+  readonly detach?: boolean
   readonly timeout?: string
 }
 
@@ -23,6 +24,7 @@ export function command(context: CommandContext): Command {
       'Encrypt the traffic between nodes on all existing and new networks, without restarting containers',
     )
     .option('--dry-run', 'only check the paths between the nodes, and list the networks')
+    .option('-d, --detach', 'exit after the check instead of waiting for the encryption to finish')
     .addOption(timeoutOption('10m when not run in a terminal', 'the encryption'))
     .action(async (flags: EncryptFlags) => {
       const limitMs = timeoutOf(flags)
@@ -42,6 +44,7 @@ export function command(context: CommandContext): Command {
         declined.map(displayName).sort(),
       )
       if (dryRun) return context.stdout.write('Nothing was changed.\n')
+      if (flags.detach === true) return
       await untilEncrypted(context, api, limitMs)
       const others = declined.length > 0 ? 'other ' : ''
       context.stdout.write(`Traffic between nodes is encrypted on all ${others}networks.\n`)

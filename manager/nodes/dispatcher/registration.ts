@@ -177,7 +177,7 @@ export function rootsFor(cluster: Cluster | undefined, nodes: () => number): Roo
     pem: cluster ? rootsOf(cluster) : [],
     renew,
     renewWithinMs: renew ? Math.ceil((nodes() / RENEWALS_PER_SECOND) * 1_000) : 0,
-    ...(cluster?.metricsToken && { metricsTokenHash: hashOfSecret(cluster.metricsToken) }),
+    metricsTokenHash: cluster?.metricsToken ? hashOfSecret(cluster.metricsToken) : new Uint8Array(),
   }
 }
 

@@ -30,6 +30,11 @@ export const NETWORKS: readonly CommandScenario[] = [
     await c.ok('back', /back/)
     await c.fails('nope', /nope/)
   }),
+  scenario('network encrypt', async c => {
+    await c.ok('--dry-run', /Nothing was changed/)
+    await c.ok('', /Traffic between nodes is encrypted on all/)
+    await c.misused('--timeout soon', /--timeout/)
+  }),
   scenario('network rm', async c => {
     await c.fails('back', /peer/)
     await c.skein('service rm peer')

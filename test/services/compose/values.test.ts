@@ -201,10 +201,10 @@ t.test('short and long forms are merged', async t => {
     build(['include: [l/b.yml]', a('build: {target: t}')], { 'l/b.yml': a('build: {}') }),
     '/srv/l --target t',
   )
-  const labelled = read(
-    [a('label_file: 1.env, annotations: [a=1]'), a('label_file: [2.env], annotations: {b: 2}')],
-    { '1.env': 'A=1', '2.env': 'B=2' },
-  )
+  const labelled = read([a('label_file: 1.env'), a('label_file: [2.env]')], {
+    '1.env': 'A=1',
+    '2.env': 'B=2',
+  })
   t.match(labelled.container?.labels, { A: '1', B: '2' })
 
   const ipam = (config: string) => `networks: {default: {ipam: {config: [{${config}}]}}}`

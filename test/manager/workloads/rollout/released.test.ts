@@ -87,7 +87,7 @@ t.test('phases continue, and keep their reports', async t => {
   t.same(images('web'), all('web:2'))
   t.match(service('web'), {
     updateStatus: { state: UpdateState.UPDATE_COMPLETED },
-    rollout: { message: /^completed; before: migrate done.*; canary: 1 new task.*; after: notify/ },
+    rollout: { message: /^completed; before hook done.*; canary: 1 new task.*; after hook done/ },
   })
 })
 

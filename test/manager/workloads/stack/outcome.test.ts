@@ -64,7 +64,10 @@ t.test('the outcome lists the service that failed and those that continued', asy
   await s.deploy(s.both('v1'))
   await s.deploy(s.both('v2'))
   t.same(s.running(), { api: 'v2', web: 'v1' })
-  t.match(s.results()[1], /^failed: web rolled back; api on the new revision\nweb: .*migrate/)
+  t.match(
+    s.results()[1],
+    /^failed: web rolled back; api on the new revision\nweb: the "before" hook failed/,
+  )
   await s.deploy(s.both('v3'))
   t.equal(rollbackTarget(s.revisions(), 3)?.number, 1, 'the failed revision is skipped')
 })
