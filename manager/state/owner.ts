@@ -72,3 +72,9 @@ export function stackCreationMs(tx: ReadTx, name: string): number | undefined {
   const stack = tx.byName('stack', name).find(({ removing }) => !removing)
   return stack?.recreatedAtMs ?? stack?.meta?.createdAtMs
 }
+
+/** Whether Skein deployed the service from a Compose file. Swarm's API creates no stack object. */
+export function isDeployedFromFile(tx: ReadTx, service: OwnedObject): boolean {
+  const stack = labelledStack(service.spec?.annotations)
+  return stack !== undefined && tx.byName('stack', stack).length > 0
+}

@@ -1,6 +1,7 @@
 // Keeps an update from changing a service's image by surprise. After a rollback, the tag still
-// refers to the image that was rolled back, and any stack's build can take a declared name.
-import type { Revision, Service } from '../../../proto/index.ts'
+// refers to the image that was rolled back, and any stack's build can take a declared name, and a
+// database's tag can move to a version that converts or rejects its data.
+import type { RecordedImage, Revision, Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { stackImageName, stacksOfImage } from '../../../services/docker/images/stack-names.ts'
 import {
@@ -9,11 +10,12 @@ import {
   versionOf,
   otherImagePin,
 } from '../../../services/docker/images/version.ts'
+import { holdsDatabase, runsDatabase, storedRecords } from '../../../services/model/databases.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { shortName } from '../../../services/spec/image.ts'
 import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { type ImagePin, imageOf, isPinned } from '../../nodes/engines/image-id.ts'
-import { ownerOf, storedOwner } from '../../state/owner.ts'
+import { isDeployedFromFile, ownerOf, storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /** The image that a service's unchanged image name now refers to. */
@@ -26,13 +28,17 @@ interface TaggedImage {
   readonly isNamed: boolean
   /** Whether the request asks for a newer image at all. */
   readonly isWanted: boolean
+  /** See ResolvedImage.running. */
+  readonly running: readonly RecordedImage[]
+  /** Whether the request or the pull policy asks for this service's image in particular. */
+  readonly mayUpgradeDatabase: boolean
 }
 
 /** Returns the reason why the service keeps its current image, or undefined if it may change. */
 export function objectionTo(
   tx: ReadTx,
   service: Service,
-  { pin, tags, taggedAtMs, isNamed, isWanted }: TaggedImage,
+  { pin, tags, taggedAtMs, isNamed, isWanted, running, mayUpgradeDatabase }: TaggedImage,
 ): string | undefined {
   const { spec, previousSpec, workingSpec } = service
   const current = versionOf(spec?.task?.container)
@@ -48,6 +54,14 @@ export function objectionTo(
   const isIncomplete = isNodeMissing || revisions.length < (revisions.at(-1)?.number ?? 0)
   const kept = (reason: string): string =>
     `the current image is kept, because ${reason}; to use that version, run: skein service update --image ${name} ${nameOf(service)}`
+  if (
+    !mayUpgradeDatabase &&
+    replacesPulledImage(service, running, pin) &&
+    isStackDatabase(tx, service)
+  )
+    return kept(
+      `the service is a database, and a newer ${name} may not be compatible with its data`,
+    )
   if (!isNamed) {
     if (hasRun || (isBuild && isIncomplete && taggedAtMs < pinnedAtMs(tx, service)))
       return kept(`${name} refers to a version that was rolled back or is older`)
@@ -66,6 +80,28 @@ export function objectionTo(
   return isOlder && (hasRun || isNodeMissing)
     ? `the current image is kept, because the available nodes have only an older build of ${name}; to use that build, tag it again`
     : undefined
+}
+
+/** A spec without a pin runs the image that its first task pulled. */
+function replacesPulledImage(
+  { spec, images }: Service,
+  running: readonly RecordedImage[],
+  pin: ImagePin,
+): boolean {
+  const pinned = versionOf(spec?.task?.container)
+  const version = isKnownVersion(pinned)
+    ? pinned
+    : [...images, ...running].find(({ reference }) => reference === imageOf(spec))?.version
+  return !!version?.digest && !isPinned(version, pin)
+}
+
+/** A known server needs no mount, because its image declares a volume. */
+function isStackDatabase(tx: ReadTx, service: Service): boolean {
+  const spec = service.spec?.task ?? null
+  if (!isDeployedFromFile(tx, service)) return false
+  const records = storedRecords(tx, service.id)
+  const mounts = spec?.container?.mounts ?? []
+  return runsDatabase({ spec }) || mounts.some(mount => holdsDatabase(spec, mount, records))
 }
 
 /**

@@ -71,9 +71,10 @@ const REGISTRY_LIMIT_MS = 7_000
 /**
  * Where to look for a newer version of an existing service's image. `builds` checks images built on
  * nodes. `nodes` also checks images pulled since the current revision. `registry` also checks the
- * registry. `none` keeps the image, and only warns of a newer one on the nodes.
+ * registry. `upgrade` does the same, and also applies to a database. `none` keeps the image, and
+ * only warns of a newer one on the nodes.
  */
-export type ImageScope = 'none' | 'builds' | 'nodes' | 'registry'
+export type ImageScope = 'none' | 'builds' | 'nodes' | 'registry' | 'upgrade'
 
 /** What a deploy's client reports about the file's `build:` sections, by short name. */
 export interface DeployBuilds {
@@ -186,12 +187,14 @@ class ImageResolver {
     const service = this.#deps.store
       .view(tx => tx.byName('service', specName(spec)))
       .find(each => this.#deps.permits?.('deploy', storedOwner(each)) ?? true)
-    const [pin, mounted, running] = await Promise.all([
-      this.#pin(keepCredentials(spec, service), service),
-      this.#pinMounts(keepCredentials(spec, service), service),
+    const unpinned =
       service?.spec && !isKnownVersion(versionOf(service.spec.task?.container))
         ? runningImages(this.#deps, service.id, imageOf(service.spec))
-        : undefined,
+        : undefined
+    const [pin, mounted, running] = await Promise.all([
+      this.#pin(keepCredentials(spec, service), service, unpinned),
+      this.#pinMounts(keepCredentials(spec, service), service),
+      unpinned,
     ])
     const nodes = this.#deps.store.view(tx => tx.list('node'))
     const isEmulated = needsEmulation(nodes, pin?.platforms ?? [])
@@ -264,7 +267,11 @@ class ImageResolver {
     return pin.id === local?.pin.id && local.namedAtMs < sinceMs ? undefined : pin
   }
 
-  async #pin(spec: ServiceSpec, service: Service | undefined): Promise<ResolvedImage['pin']> {
+  async #pin(
+    spec: ServiceSpec,
+    service: Service | undefined,
+    running?: ReturnType<typeof runningImages>,
+  ): Promise<ResolvedImage['pin']> {
     const { store } = this.#deps
     const name = imageOf(spec)
     if (!isImageReference(name)) return undefined
@@ -275,7 +282,7 @@ class ImageResolver {
     const current: ImageVersion | undefined =
       imageOf(service?.spec) === name ? versionOf(service?.spec?.task?.container) : undefined
     const scope = current ? this.#scope : 'registry'
-    const isQueried = scope === 'registry' && policy !== 'never'
+    const isQueried = (scope === 'registry' || scope === 'upgrade') && policy !== 'never'
     if (name.includes('@')) return isQueried ? this.#platformsOfDigest(spec, service) : undefined
     const found = forPlatform(await this.#askNodes(name), spec.task?.container?.platform ?? '')
     const hostOf = (id: string): ImagePlatform =>
@@ -344,6 +351,8 @@ class ImageResolver {
       taggedAtMs: local?.namedAtMs ?? 0,
       isNamed: this.#isNamed,
       isWanted: scope !== 'none',
+      running: (await running)?.images ?? [],
+      mayUpgradeDatabase: scope === 'upgrade' || prefersRegistry,
     }
     const objection = store.view(tx => objectionTo(tx, service, candidate))
     if (objection === undefined) return pin

@@ -228,10 +228,12 @@ async function imagesFor(
   request: UpdateServiceRequest,
   requested: ServiceSpec,
 ): Promise<ImageResolution> {
+  const isNamed = request.refreshImage === true && !request.checkRegistry
   const scope = deps.store.view(tx => {
     const service = tx.resolve('service', request.id)
     const before = service.spec
-    if (!before || request.refreshImage || request.checkRegistry) return 'registry'
+    if (isNamed) return 'upgrade'
+    if (!before || request.checkRegistry) return 'registry'
     const isForced = requested.task?.forceUpdate !== before.task?.forceUpdate
     if (isForced && request.refreshImage === false && imageOf(before) === imageOf(requested))
       return undefined
@@ -243,7 +245,6 @@ async function imagesFor(
     if (kept.task?.container?.pull?.policy === 'always') return 'registry'
     return isForced ? 'nodes' : 'none'
   })
-  const isNamed = request.refreshImage === true && !request.checkRegistry
   return scope ? resolveImages(deps, [requested], scope, isNamed) : UNRESOLVED
 }
 
