@@ -27,11 +27,12 @@ import {
 } from '../../services/model/rollout.ts'
 import { isJob } from '../../services/model/service.ts'
 import { isDesired, observedState } from '../../services/model/task.ts'
-import { isPausedManually, isRollback, pauseText } from '../../services/model/update.ts'
+import { isPausedManually, isRollback, pauseText, isUpdating } from '../../services/model/update.ts'
 import { Exit } from '../failure.ts'
 import { EARLY_EXITS, earlyExits, hasExitedEarly, runMs } from './early-exit.ts'
 import { type WaitHistory, SAME_FAILURES } from './memory.ts'
 import { type SlotView, failureReason } from './view.ts'
+import { isHealthOverdue } from '../../services/model/first-health.ts'
 import { hasFailedToListen } from '../../services/model/listening.ts'
 import { servingText } from '../../services/model/serving-text.ts'
 import { hasFallenBack, isWatchOpen } from '../../services/model/working-revision.ts'
@@ -262,7 +263,8 @@ function ofUpdate(
  */
 function culprit(taskId: string | undefined, tasks: readonly Task[]): Task | undefined {
   const failed = tasks.filter(
-    task => hasCrashed(task) || hasExitedEarly(task) || hasFailedToListen(task),
+    task =>
+      hasCrashed(task) || hasExitedEarly(task) || hasFailedToListen(task) || isHealthOverdue(task),
   )
   return (
     failed.find(task => task.id === taskId) ??
@@ -288,6 +290,15 @@ function ofFailures(
         task: last ?? slot.abandoned,
       }
     }
+    const overdue = slot.current.find(isHealthOverdue)
+    // An update reports this failure itself, after it has paused or rolled back.
+    if (overdue && !isUpdating(service))
+      return {
+        kind: 'failed',
+        exit: Exit.FAILED,
+        reason: `${slot.name} has not passed its health check, and keeps running because it may be recovering its data`,
+        task: overdue,
+      }
     const exits = memory.exits.get(slot.key) ?? []
     if (isExcusedFailure(service, last ?? exits.at(-1))) continue
     if (exits.length >= EARLY_EXITS) {

@@ -1,6 +1,7 @@
 // Whether the peers of an unhealthy member explain its failing health check.
 // @see docs/design/groups.md#unhealthy-members
 import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
+import { mayBeRecovering } from './first-health.ts'
 import { groupOf } from './group.ts'
 import { type GroupMember, membersOf } from './group-members.ts'
 import { isEngineUp } from './node.ts'
@@ -41,7 +42,9 @@ export function peerHealth(
 /** Explains why an unhealthy task keeps running, or returns '' for any other task. */
 export function sparedText(state: GroupReader, task: Task): string {
   if (!task.spared || !failsHealthCheck(task)) return ''
-  // Only members are spared, so the layout of their volumes has been considered already.
+  if (mayBeRecovering(task))
+    return 'kept running without traffic, because it has not been healthy yet and may be recovering its data'
+  // Otherwise only members are spared, so the layout of their volumes has been considered already.
   const group = groupOf(state.list('service'), task.serviceId, [])
   if (!group) return ''
   const members = membersOf(group, {

@@ -6,6 +6,7 @@ import {
   UpdateFailureAction,
 } from '../../proto/index.ts'
 import { crashText, hasCrashed } from './crash.ts'
+import { isHealthOverdue } from './first-health.ts'
 import { eligibleNodes } from './global.ts'
 import { abandonedTask } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
@@ -98,6 +99,7 @@ function crashReason(
   const newest = slot.at(-1)
   if (newest === undefined) return undefined
   if (observedState(newest) === TaskState.RUNNING) return undefined
+  if (isHealthOverdue(newest)) return 'has not passed its health check'
   const job = service.spec !== null && isJob(service.spec)
   if (job && slot.some(task => hasCompleted(task))) return undefined
 

@@ -11,6 +11,7 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
+import { isHealthOverdue } from '../../../services/model/first-health.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
 import {
   containerName,
@@ -201,7 +202,7 @@ function availabilityOf(
 
 /** Whether it is worth holding requests for a task that is not ready. */
 function isExpectedSoon(task: Task, node: Node | undefined): boolean {
-  const isFailing = task.crashCount > 1 || hasFailedToListen(task)
+  const isFailing = task.crashCount > 1 || hasFailedToListen(task) || isHealthOverdue(task)
   const isStarting = observedState(task) < TaskState.RUNNING || awaitsContainer(task)
   return isStarting && !isFailing && !isLostNode(node)
 }

@@ -40,6 +40,12 @@ export function sparedForMs(member: UnhealthyMember): number {
   return Math.max(detectionMs, (isOnlyOne ? REJOIN_MS : FORMING_MS) + checksMs)
 }
 
+/** Returns for how long a task outside a group may fail its first checks before its deploy fails. */
+export function firstCheckLimitMs(service: Service, task: Task): number {
+  // The first task of a service may only be waiting for another service.
+  return isOnTrial(service, task) ? 0 : FORMING_MS
+}
+
 /** Whether a peer has just returned. A health check may report its absence only afterwards. */
 export function hasNewPeer(own: Task, members: readonly GroupMember[], nowMs: number): boolean {
   const sinceMs = Math.max(own.status?.runningAtMs || Infinity, nowMs - REJOIN_MS)

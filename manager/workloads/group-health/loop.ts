@@ -1,6 +1,8 @@
 // Sets Task.spared on the members of groups, and clears it once an unhealthy member should fail.
-// It also releases the groups that were kept for a change.
+// A stack's task that may be recovering its data stays spared, and gets Task.health_overdue.
+// The loop also releases the groups that were kept for a change.
 import type { Service, Task } from '../../../proto/index.ts'
+import { mayBeRecovering } from '../../../services/model/first-health.ts'
 import { groupsOf, mayBeInGroup } from '../../../services/model/group.ts'
 import { failsHealthCheck, peerHealth } from '../../../services/model/group-health.ts'
 import type { GroupMember } from '../../../services/model/group-members.ts'
@@ -9,8 +11,9 @@ import { holdsResources, isDesired } from '../../../services/model/task.ts'
 import { storedMembers } from '../../gate/group.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
+import { isDeployedFromFile } from '../../state/owner.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
-import { REJOIN_MS, sparedForMs, hasNewPeer } from './decide.ts'
+import { REJOIN_MS, firstCheckLimitMs, sparedForMs, hasNewPeer } from './decide.ts'
 import { healthConfig } from '../../nodes/dispatcher/node-health.ts'
 import { releasedServices } from '../stack/groups/kept-groups.ts'
 
@@ -27,10 +30,13 @@ interface HealthWait {
   readonly isOver: boolean
 }
 
+type HealthFlags = Pick<Task, 'id' | 'spared' | 'healthOverdue'>
+
 export function groupHealth(deps: LoopDeps): LeaderLoop {
   const { store, clock } = deps
   /** The services that may have spared tasks. */
   let serviceIds = new Set<string>()
+  let groupedIds = new Set<string>()
   let keptIds = new Set<string>()
   let waits = new Map<string, HealthWait>()
   let startedMs = 0
@@ -38,9 +44,16 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind === 'service')
       return [before, after].some(each => each && (mayBeInGroup(each) || each.keptGroup))
-    if (kind !== 'task' || !after || !serviceIds.has(after.serviceId)) return false
+    if (kind !== 'task' || !after) return false
+    if (after.serviceId && isPlaced(after) && mayBeRecovering(after))
+      serviceIds.add(after.serviceId)
+    if (!serviceIds.has(after.serviceId)) return false
+    if (after.spared && !groupedIds.has(after.serviceId)) return true
     if (keptIds.has(after.serviceId)) return true
-    return isPlaced(after) && (!after.spared || failsHealthCheck(after) || waits.has(after.id))
+    return (
+      isPlaced(after) &&
+      (!after.spared || failsHealthCheck(after) || waits.has(after.id) || after.healthOverdue)
+    )
   }
 
   const waitOf = (
@@ -70,36 +83,58 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
     }
   }
 
-  /** Returns the tasks whose flag is wrong. */
-  const plan = (tx: ReadTx): readonly Task[] => {
+  const soleWaitOf = (service: Service, task: Task): HealthWait => {
+    const nowMs = clock.monotonic()
+    const sinceMs = waits.get(task.id)?.sinceMs ?? nowMs
+    const isOver = nowMs - sinceMs >= firstCheckLimitMs(service, task)
+    return { peers: 'healthy', sinceMs, followsOutage: false, isOver }
+  }
+
+  /** Returns the flags that have to change. */
+  const plan = (tx: ReadTx): readonly HealthFlags[] => {
     const groups = groupsOf(tx.list('service'), tx.list('volume'))
     const next = new Map<string, HealthWait>()
-    const wrong: Task[] = []
+    const changes: HealthFlags[] = []
+    const isProtected = (service: Service | undefined, task: Task): service is Service =>
+      !!service && mayBeRecovering(task) && isDeployedFromFile(tx, service)
+    const want = (task: Task, spared: boolean, healthOverdue: boolean): void => {
+      if (task.spared !== spared || task.healthOverdue !== healthOverdue)
+        changes.push({ id: task.id, spared, healthOverdue })
+    }
     for (const group of groups) {
       let members: readonly GroupMember[] | undefined
       for (const service of group.services)
         for (const task of tx.tasksOfService(service.id).filter(isPlaced)) {
           if (failsHealthCheck(task))
             next.set(task.id, waitOf(tx, service, task, (members ??= storedMembers(tx, group))))
-          const isSpared = !next.get(task.id)?.isOver
-          if (task.spared !== isSpared) wrong.push(task)
+          const isOver = next.get(task.id)?.isOver ?? false
+          const isKept = isProtected(service, task)
+          want(task, isKept || !isOver, isKept && isOver)
         }
     }
-    const grouped = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
-    const former = [...serviceIds]
-      .flatMap(id => (grouped.has(id) ? [] : tx.tasksOfService(id)))
-      .filter(task => task.spared && isPlaced(task))
-    serviceIds = new Set([...grouped, ...former.map(task => task.serviceId)])
+    groupedIds = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
+    const others = serviceIds.difference(groupedIds)
+    serviceIds = new Set(groupedIds)
+    for (const id of others) {
+      const service = tx.get('service', id)
+      for (const task of tx.tasksOfService(id).filter(isPlaced)) {
+        const isKept = isProtected(service, task)
+        if (isKept && failsHealthCheck(task)) next.set(task.id, soleWaitOf(service, task))
+        if (isKept || task.spared) serviceIds.add(id)
+        want(task, isKept, next.get(task.id)?.isOver ?? false)
+      }
+    }
     keptIds = new Set(tx.list('service').flatMap(({ id, keptGroup }) => (keptGroup ? id : [])))
     waits = next
-    return [...wrong, ...former]
+    return changes
   }
 
   const reconciler = new Reconciler(deps, {
     name: 'group-health',
     notice,
     scan: tx => {
-      for (const task of tx.list('task')) if (task.spared) serviceIds.add(task.serviceId)
+      for (const task of tx.list('task'))
+        if (task.spared || mayBeRecovering(task)) serviceIds.add(task.serviceId)
     },
     async pass(writer) {
       const [released] = store.view(releasedServices)
@@ -110,9 +145,9 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
         })
       await writer.all(store.view(plan), {
         subject: ({ id }) => ({ kind: 'task', id }),
-        change(tx, { id, spared }) {
+        change(tx, { id, ...flags }) {
           const task = tx.get('task', id)
-          if (task) tx.update('task', { ...task, spared: !spared })
+          if (task) tx.update('task', { ...task, ...flags })
         },
       })
       return waits.size > 0 ? clock.now() + POLL_MS : undefined

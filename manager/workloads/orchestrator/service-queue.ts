@@ -107,6 +107,7 @@ function isSameForPlanning(before: Task | undefined, after: Task | undefined): b
     !before?.status?.anonymousVolumes === !after?.status?.anonymousVolumes &&
     before?.desiredState === after?.desiredState &&
     before?.displaced === after?.displaced &&
+    before?.healthOverdue === after?.healthOverdue &&
     before?.move?.sinceMs === after?.move?.sinceMs
   )
 }

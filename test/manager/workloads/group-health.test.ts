@@ -98,8 +98,5 @@ for (const [parallelism, seconds] of [
     await run(seconds - 10)
     t.ok(started.every(isSpared) && isUpdating(stored()))
     await run(10)
-    t.notOk(started.some(isSpared))
-    for (const task of started) report(task, 'unhealthy', FAILED)
-    await run(30)
     t.match(stored().rollout?.pause?.failure, 'failed its health check')
   })

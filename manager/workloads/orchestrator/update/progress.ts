@@ -1,5 +1,6 @@
 // Derives from a slot's tasks how far the update has got there, so that a new leader can continue.
 import { Monitoring, RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import { isHealthOverdue } from '../../../../services/model/first-health.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { lackedData } from '../../../../services/model/missing-data.ts'
 import { isMonitored } from '../../../../services/model/monitor.ts'
@@ -99,6 +100,12 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     first &&
     hasFailed(first, monitorMs) &&
     (hasOutdated || !isFinishedOneOff(draft, first, slot, monitorMs))
+  // A resumed update keeps a task that may be recovering, although an earlier version created it.
+  const stuck =
+    made.find(task => live.includes(task) && hasFailedToListen(task)) ??
+    live.find(
+      task => isHealthOverdue(task) && !draft.isDirty(task) && !isExcused(draft, slot, task),
+    )
   return {
     slot,
     dirty,
@@ -108,7 +115,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     isUnplaced: isPending && !isInGap(draft, slot),
     givenUp:
       lastMade && isFailure(lastMade) && !mayRestart(lastMade, slot.tasks) ? lastMade : undefined,
-    failed: isFailed ? first : made.find(task => live.includes(task) && hasFailedToListen(task)),
+    failed: isFailed ? first : stuck,
     monitored: first && isMonitored(first) && !onLostNode(draft, first) ? first : undefined,
     refreshable,
   }

@@ -2,6 +2,7 @@
 // @see docs/design/fallback.md#which-revision-a-slot-runs
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
+import { isHealthOverdue } from '../../../../services/model/first-health.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { hasOldFiles, isDirty } from '../../../../services/model/outdated.ts'
 import { exclusiveReason } from '../../../../services/model/overlap.ts'
@@ -126,10 +127,11 @@ function afterFailure(view: SlotView): Choice {
   return wasTried ? 'working' : 'return'
 }
 
-/** A task that has used up its time, and listens on other ports, has finished starting. */
+/** A task that has used up its time, and is unhealthy or listens on other ports, has failed. */
 function isStartingOnData(task: Task): boolean {
   if (!mayBeRunning(task) || isRunning(task) || !writesData(task) || cannotBePrepared(task))
     return false
+  if (isHealthOverdue(task)) return false
   return !(hasFailedToListen(task) && task.status?.container?.listeners?.ports.length)
 }
 

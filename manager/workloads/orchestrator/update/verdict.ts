@@ -4,6 +4,7 @@ import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/ind
 import { pluralize } from '../../../../services/format/counted.ts'
 import { hasCrashed, isShortageVictim, LOOP_FROM } from '../../../../services/model/crash.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
+import { isHealthOverdue } from '../../../../services/model/first-health.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
@@ -79,9 +80,9 @@ function keepsOldMember(draft: PlanDraft): boolean {
 function earlyFailure(draft: PlanDraft, progress: readonly SlotProgress[]): Task | undefined {
   const failures = progress.flatMap(p => p.failed ?? [])
   const touched = progress.filter(p => p.dirty || p.underWay || p.doneAtMs !== undefined).length
-  // A task that does not listen is never restarted, so tolerating it would stall the update.
+  // A task that is stuck starting is never restarted, so tolerating it would stall the update.
   return isTolerated(draft, failures.length, touched)
-    ? failures.find(hasFailedToListen)
+    ? failures.find(task => hasFailedToListen(task) || isHealthOverdue(task))
     : failures[0]
 }
 
@@ -114,7 +115,7 @@ function isTolerated({ updateConfig }: PlanDraft, failed: number, all: number): 
 function failureText(task: Task): string {
   const { container, error, reason } = task.status ?? {}
   if (container?.oomKilled) return 'ran out of memory'
-  if (reason === 'unhealthy') return 'failed its health check'
+  if (reason === 'unhealthy' || isHealthOverdue(task)) return 'failed its health check'
   if (hasFailedToListen(task))
     return `did not become ready: ${error} (to allow more time, raise deploy.update_config.monitor above 2m)`
   if (observedState(task) === TaskState.REJECTED) return `could not start: ${error}`
