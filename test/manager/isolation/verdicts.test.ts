@@ -83,7 +83,7 @@ async function aShop(t: Test, { isOldAgent = false } = {}) {
 volumes: {data: {}}
 services:
   web: {image: "${web}", environment: {DB_HOST: db}, ${ROUTED}, ${keys}}
-  db: {image: "${db}", volumes: ["data:/data"]}`,
+  db: {restart: always, image: "${db}", volumes: ["data:/data"]}`,
     )
   const images = (name = 'shop_web') => s.running(name).map(imageOf)
   const hasFailed = (): boolean => hasFailedRevision(s.service('shop_web'))
@@ -133,7 +133,7 @@ for (const name of ['cache', 'db'])
     const shared = 'networks: {proxy: {external: true}}\nservices:'
     const bank = (image: string) => `${shared}
   web: {image: "${image}", environment: {DB_HOST: db}, networks: [default, proxy]}
-  db: {image: "db:1"}`
+  db: {restart: always, image: "db:1"}`
     await s.deploy(ROOT, 'bank', bank('web:1'))
     await s.deploy(eve, 'shop', `${shared}\n  ${name}: {image: "kv:1", networks: [proxy]}`)
     await s.run(90 * SECOND, 3 * SECOND)
@@ -243,7 +243,7 @@ for (const [keys, state] of [
     await s.deploy(
       ROOT,
       'shop',
-      'volumes: {data: {}}\nservices: {db: {image: "db:1", volumes: ["data:/data"]}}',
+      'volumes: {data: {}}\nservices: {db: {restart: always, image: "db:1", volumes: ["data:/data"]}}',
     )
     await s.run(30 * SECOND)
     await s.release('bad:1', { keys })
