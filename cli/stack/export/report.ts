@@ -29,6 +29,7 @@ export function exportReport(
     rows.length > 0 && table([['DATA', 'KIND', 'NODE', 'MOUNTED AT'], ...rows]).trimEnd(),
     rows.length > 0 && steps.length === 0 && nodeId !== '' && `All data is on ${host(nodeId)}.`,
     listed(`To gather the data on ${host(nodeId)}, do this and then export ${stack} again:`, steps),
+    listed('Failed updates:', project.failedUpdates),
     listed('You must supply:', supply),
     listed('What changes with Compose:', losses),
   ]

@@ -9,6 +9,7 @@ import { ExportedFiles } from './files.ts'
 import { type ExportedImage, withExactImages } from './images.ts'
 import { lostFeatures } from './lost-features.ts'
 import { replicasOf, type StackSnapshot } from './replicas.ts'
+import { exportedServices, failedUpdateNotes } from './revisions.ts'
 import { engineKeys, engineSpec } from './service.ts'
 
 export interface StandaloneProject {
@@ -23,6 +24,8 @@ export interface StandaloneProject {
   readonly externalNetworks: readonly string[]
   /** What Compose will not do, as sentences. */
   readonly losses: readonly string[]
+  /** What is exported for each service whose update has failed, as sentences. */
+  readonly failedUpdates: readonly string[]
   readonly hasHiddenValues: boolean
 }
 
@@ -30,8 +33,12 @@ export interface StandaloneProject {
 export const HIDDEN_VARIABLE = '${SKEIN_HIDDEN_VALUE:?replace this with the real value}'
 const HIDDEN_VALUE = new RegExp(`(?<=[= "])${RegExp.escape(HIDDEN)}(?="?$)`, 'gm')
 
-/** @param givenNodeId defaults to the node that has most of the data */
-export function standaloneProject(snapshot: StackSnapshot, givenNodeId = ''): StandaloneProject {
+/**
+ * @param givenNodeId defaults to the node that has most of the data
+ * @throws StatusError FailedPrecondition if a user must first choose a service's revision
+ */
+export function standaloneProject(current: StackSnapshot, givenNodeId = ''): StandaloneProject {
+  const snapshot = { ...current, services: exportedServices(current) }
   const { stack } = snapshot
   const nodeId = givenNodeId || busiestNode(dataItems(replicasOf(snapshot, ''), snapshot))
   const stored = replicasOf(snapshot, nodeId)
@@ -74,6 +81,7 @@ export function standaloneProject(snapshot: StackSnapshot, givenNodeId = ''): St
       each?.['external'] ? String(each['name']) : [],
     ),
     losses: lostFeatures(replicas, sections, snapshot),
+    failedUpdates: failedUpdateNotes(current),
     hasHiddenValues: composeFile !== text,
   }
 }
