@@ -1,8 +1,9 @@
 // The problems of updates that have failed, are paused or cannot proceed.
-import { type Service, type Task, WaitReason } from '../../proto/index.ts'
+import { type Node, type Service, type Task, WaitReason } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
 import { hasCrashed } from '../model/crash.ts'
+import { blameFor } from '../model/excuses.ts'
 import { displayName } from '../model/object-names.ts'
 import { rolloutOf } from '../model/rollout-record.ts'
 import { isRolloutHeld, rolloutOutcome } from '../model/rollout.ts'
@@ -86,6 +87,7 @@ export function withPausedUpdate(
 export function dataFinding(
   service: Service,
   tasks: readonly Task[],
+  nodeOf: (id: string) => Node | undefined,
   nowMs: number,
 ): Finding | undefined {
   const { watch } = service
@@ -93,11 +95,12 @@ export function dataFinding(
   const fresh = tasks.filter(task => !runsWorking(service, task))
   const slow = fresh.find(task => isSlowToStart(task, nowMs) && dataObstacle(service, [task]))
   const blamedFromMs = Math.max(watch.startedAtMs, watch.excusedAtMs)
-  const task =
-    slow ??
-    fresh.findLast(
-      each => hasCrashed(each) && isMigrated(service, each) && appliedAtMs(each) > blamedFromMs,
-    )
+  const isOwnCrash = (task: Task): boolean =>
+    hasCrashed(task) &&
+    appliedAtMs(task) > blamedFromMs &&
+    blameFor(task, { watch, node: nodeOf(task.nodeId), troubledUntilMs: () => undefined }) !==
+      'excused'
+  const task = slow ?? fresh.findLast(each => isOwnCrash(each) && isMigrated(service, each))
   if (!task) return undefined
   const symptom = slow ? `is still starting: ${unreadyCause(slow)}` : 'has crashed'
   return {

@@ -108,7 +108,7 @@ function specificFinding(
   const counts = { running, desired }
   const severity = running === 0 && !isJob(spec) ? 'critical' : undefined
   const reachable = tasks.filter(task => !isUnreachable(nodes.get(task.nodeId)))
-  const known = failureFinding(service, slots, reachable, nowMs)
+  const known = failureFinding(service, slots, reachable, nodes, nowMs)
   if (known) return { ...known, ...counts }
   const held = tasks.find(stopWait)
   const wait = held && stopWait(held)
@@ -183,12 +183,17 @@ function failureFinding(
   service: Service,
   slots: readonly Slot[],
   reachable: readonly Task[],
+  nodes: NodesById,
   nowMs: number,
 ): Finding | undefined {
   const name = shellQuote(displayName(service))
   const paused = pauseFinding(service, reachable)
   if (!hasFailedRevision(service))
-    return dataFinding(service, reachable, nowMs) ?? crashFinding(slots, name, nowMs) ?? paused
+    return (
+      dataFinding(service, reachable, id => nodes.get(id), nowMs) ??
+      crashFinding(slots, name, nowMs) ??
+      paused
+    )
   if (!service.watch?.workingVersion) {
     const crash = crashFinding(slots, name, nowMs)
     return crash ? withPausedUpdate(crash, service, reachable) : paused

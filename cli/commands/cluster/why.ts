@@ -133,7 +133,7 @@ async function whyService(
   if (status !== null && status.state !== 0) {
     lines.push(pauseText(service) || `update ${updateStateName(status.state)}: ${status.message}`)
   }
-  lines.push(...revisionLines(service, tasks, names, nowMs, undo))
+  lines.push(...revisionLines(service, tasks, nodes, nowMs, undo))
   const rollout = rolloutLine(service, context.clock.now())
   if (rollout !== '') lines.push(`rollout: ${rollout}`)
   if (service.retirement) lines.push(`pruned: ${retirementText(service)}`)
@@ -194,14 +194,15 @@ function rolloutLine(service: Service, nowMs: number): string {
 function revisionLines(
   service: Service,
   tasks: readonly Task[],
-  names: NodeNameLookup,
+  nodes: readonly Node[],
   nowMs: number,
   undo: string,
 ): readonly string[] {
+  const [names, known] = [new NodeNameLookup(nodes), byId(nodes)]
   const { taskId, failure = '' } = service.rollout?.pause ?? {}
   const failed = failedTask(service, tasks)
   const reachable = tasks.filter(task => !names.isLost(task.nodeId))
-  const early = !isPaused(service) && dataFinding(service, reachable, nowMs)
+  const early = !isPaused(service) && dataFinding(service, reachable, id => known.get(id), nowMs)
   const serving = early
     ? `the service ${early.message}; ${rollbackAdvice(service, undo)}`
     : servingText(service, reachable, undo)

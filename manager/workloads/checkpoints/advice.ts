@@ -43,7 +43,8 @@ export function hasFailedRelease(
   service: Service,
   nowMs: number,
 ): boolean {
-  if (hasFailedRevision(service) || dataFinding(service, tx.tasksOfService(service.id), nowMs))
+  const tasks = tx.tasksOfService(service.id)
+  if (hasFailedRevision(service) || dataFinding(service, tasks, id => tx.get('node', id), nowMs))
     return true
   return revisionsOf(tx, stack.id).at(-1)?.outcome?.state === DeployState.DEPLOY_FAILED
 }

@@ -11,7 +11,7 @@ import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import { servingNodes } from '../../nodes/routed-workloads.ts'
 import type { Store } from '../../state/store/types.ts'
 import { addInterval, NO_RESPONSES, responsesByTask } from './responses.ts'
-import { mayBeUnreachable } from './watch/excuses.ts'
+import { mayBeUnreachable } from '../../../services/model/excuses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
 

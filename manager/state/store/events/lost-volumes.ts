@@ -1,5 +1,7 @@
-import { MountType, type Service, type Task } from '../../../../proto/index.ts'
+import { type Mount, MountType, type Service, type Task } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { PATH_LABEL } from '../../../../services/model/bound-volume.ts'
+import { deployedFiles } from '../../../../services/model/carried-files.ts'
 import { reportedVolumeChanges } from '../../../../services/model/image-volumes.ts'
 import {
   coversAnonymousVolume,
@@ -67,10 +69,20 @@ function unmountedSources(before: Service, after: Service, facts: EventContext):
   return (before.spec?.task?.container?.mounts ?? []).flatMap(mount => {
     const { source, target } = mount
     if (mount.readOnly || source === '' || kept.includes(normalPath(source))) return []
+    if (becomesProjectFile(mount, after)) return []
     const isVolume = mount.type === MountType.VOLUME
     if (!isVolume && (isSystemPath(source) || isScratchMount(facts, stack, mount))) return []
     return unmountedText(`${isVolume ? 'volume' : 'path'} ${source}`, target)
   })
+}
+
+/** With `:ro`, a file of the project is sent with the spec, so its mount becomes a copy. */
+function becomesProjectFile(mount: Mount, after: Service): boolean {
+  const isInProjectPath =
+    mount.bindVolume.includes('/') ||
+    (mount.volumeSubpath !== '' && PATH_LABEL in mount.volumeLabels)
+  const files = isInProjectPath ? deployedFiles(after.spec, mount.target) : undefined
+  return files?.configs.every(({ file }) => file?.name === mount.target) ?? false
 }
 
 export function emitUnusedVolumes(

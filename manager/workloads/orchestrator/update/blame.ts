@@ -5,7 +5,7 @@ import { hasCompleted, appliedAtMs, isDesired } from '../../../../services/model
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
-import { blameFor, NODE_REPORT_MS } from '../../rollout/watch/excuses.ts'
+import { blameFor, NODE_REPORT_MS } from '../../../../services/model/excuses.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
 import { publishedTcpPorts } from '../../../../services/model/listening.ts'
 import { WATCH_MS } from '../../../../services/model/working-revision.ts'

@@ -7,7 +7,7 @@ import { isLargeEnough } from '../../../../services/resource/demand.ts'
 import type { FailureExcuses } from '../../../../services/model/permanent-failure.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { EXCUSE_MAX_MS, troubleFinder } from '../../rollout/watch/dependencies.ts'
-import { blameFor } from '../../rollout/watch/excuses.ts'
+import { blameFor } from '../../../../services/model/excuses.ts'
 
 /** A node that was lost longer than this before the deploy is not expected back. */
 const ABSENCE_MAX_MS = 5 * 60_000

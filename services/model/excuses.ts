@@ -1,8 +1,8 @@
 // Decides whether a new task's failure counts against its revision, in an update or a deploy.
-import { type Node, type RevisionWatch, type Task, TaskState } from '../../../../proto/index.ts'
-import { appliedAtMs, createdAtMs, observedState } from '../../../../services/model/task.ts'
-import { isShortageVictim } from '../../../../services/model/crash.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
+import { type Node, type RevisionWatch, type Task, TaskState } from '../../proto/index.ts'
+import { appliedAtMs, createdAtMs, observedState } from './task.ts'
+import { isShortageVictim } from './crash.ts'
+import { isEngineUp } from './node.ts'
 
 /** The exit codes of a command that is not executable, or was not found. */
 const NOT_EXECUTED: readonly number[] = [126, 127]
