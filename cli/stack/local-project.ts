@@ -15,7 +15,13 @@ import { uploadBundle } from './bundle/upload.ts'
 import { buildNameWarnings } from './image-names.ts'
 import { type BuildFlags, type ImagePlan, planImages } from './image-plan.ts'
 import { compareSeed } from './seed/compare.ts'
-import { directoryWarnings, seedWarnings, withSeeded } from './seed/report.ts'
+import {
+  type SkippedFiles,
+  directoryWarnings,
+  seedWarnings,
+  skippedFiles,
+  withSeeded,
+} from './seed/report.ts'
 import { seedVolumes } from './seed/seed-volumes.ts'
 import { seedsOf, syncedPaths } from './seed/seeds.ts'
 import { WaitReporter } from '../wait/reporter.ts'
@@ -33,6 +39,7 @@ export function localProject(
   project: LoadedProject,
   flags: LocalFlags,
   onChanged: (path: string) => void,
+  onSkipped: (skipped: SkippedFiles) => void,
 ): LocalProject {
   const directory = projectDirectory(project.options)
   const planWork = async (located: ClassifiedStack, images: ImagePlan): Promise<LocalWork> => {
@@ -65,6 +72,7 @@ export function localProject(
           onChanged: path => changed.push(path),
         })
         for (const path of changed) onChanged(path)
+        onSkipped(skippedFiles(seeds, seeded))
         const warnings = [
           ...seedWarnings(seeds, seeded),
           ...(context.attempt ? directoryWarnings(located, changed) : []),

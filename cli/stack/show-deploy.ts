@@ -22,6 +22,7 @@ import { displayName } from '../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { isPausedManually, isRollback } from '../../services/model/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
+import type { SkippedFiles } from './seed/report.ts'
 import { waitForFiles } from './seed/reverts.ts'
 import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
 import { isWatchOpen } from '../../services/model/working-revision.ts'
@@ -38,9 +39,15 @@ export interface ApplyFlags extends FailOnFlags, ReportFlags, ValueFlags, WaitFl
   readonly message?: string
 }
 
+/** What only a deploy from Compose files has to report. */
+interface FileDeployFacts {
+  /** Whether the error of a migration lists the option that ignores it. */
+  readonly advisesIgnoring?: boolean
+  readonly skipped?: SkippedFiles | undefined
+}
+
 /**
  * Prints the steps of a deploy or dry run, and waits until the services have converged.
- * @param advisesIgnoring whether the error of a migration lists the option that ignores it
  * @throws Failure with Exit.CHANGES if --exit-code is set and the plan has changes, or with
  * Exit.MARKED if a dry run has a step that --fail-on forbids
  */
@@ -50,11 +57,10 @@ export async function showDeploy(
   name: string,
   response: DeployStackResponse,
   flags: ApplyFlags,
-  advisesIgnoring = false,
+  facts: FileDeployFacts = {},
 ): Promise<void> {
   printPlan(context, name, response, flags)
-  if (flags.dryRun !== true)
-    return awaitDeploy(context, api, name, response, flags, advisesIgnoring)
+  if (flags.dryRun !== true) return awaitDeploy(context, api, name, response, flags, facts)
   requireUnmarked(response.steps, flags)
   if (flags.exitCode === true && response.steps.some(isChange))
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
@@ -94,7 +100,7 @@ export async function awaitDeploy(
   name: string,
   response: DeployStackResponse,
   flags: WaitFlags,
-  advisesIgnoring = false,
+  { advisesIgnoring = false, skipped }: FileDeployFacts = {},
 ): Promise<void> {
   const { steps, services, atomic, revision } = response
   const hasChanges = steps.some(isChange)
@@ -153,11 +159,16 @@ export async function awaitDeploy(
   if (late.size > 0) throwLast(context, await conclude(late))
   const state =
     flags.detach === true ? 'is being deployed' : await stateOf(api, name, revision ?? 0, services)
+  const unapplied = skipped?.failure ? [skipped.failure] : []
+  // A Git link reports the outcome that the leader has decided.
+  const isPartial = unapplied.length > 0 && !context.attempt
+  const skips = skipped?.count ? ` ${pluralize(skipped.count, 'file')} skipped.` : ''
   printDataLeftBehind(context, name, response)
   context.stdout.write(
-    `${name} ${state}. ${pluralize(services.length - kept.size, 'service')} changed, ${kept.size} unchanged.\n`,
+    `${name} ${isPartial ? 'is only partly deployed' : state}. ${pluralize(services.length - kept.size, 'service')} changed, ${kept.size} unchanged.${skips}\n`,
   )
   await announceRoutes(context, api, services, context.stdout)
+  if (isPartial) throwLast(context, unapplied)
 }
 
 /**

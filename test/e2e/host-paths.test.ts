@@ -142,9 +142,9 @@ await t.test('copies the files when the service is constrained to another node',
 
   h1.disk.write('/srv/shop/app.conf', 'two\n')
   h1.disk.write('/srv/shop/data/db/rows', 'other rows\n')
-  t.match(
-    await deploy(h1, '/srv/shop', text),
-    './data: skipped 1 file (db/rows), because containers have written to this path',
+  await t.rejects(
+    deploy(h1, '/srv/shop', text),
+    /exited with 1:.*\.\/data: skipped 1 file \(db\/rows\), because containers have written to this path/s,
   )
   t.equal(await inside('shop_db', '/etc/app.conf'), 'two')
   t.equal(await inside('shop_db', '/db/rows'), 'rows\nmore')

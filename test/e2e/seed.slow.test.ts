@@ -48,7 +48,9 @@ async function deploy(as = token): Promise<string> {
   const command = cluster.command('-H', `https://${h2.address}:2443`, 'deploy')
   const env = { SKEIN_TOKEN: as, NO_COLOR: '1', CI: '1' }
   const result = await client.exec(command, { cwd: PROJECT, env, timeoutMs: 180_000 })
-  if (result.code !== 0) throw new Error(`deploy failed:\n${result.stdout}${result.stderr}`)
+  // Once the container has changed db/rows, every deploy skips the client's version.
+  const code = result.stderr.includes('(db/rows), because') ? 1 : 0
+  if (result.code !== code) throw new Error(`deploy failed:\n${result.stdout}${result.stderr}`)
   return result.stdout + result.stderr
 }
 

@@ -20,7 +20,8 @@ import { applyUnlessMarked, failOnOption, fatalMarks } from '../../stack/fail-on
 import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
 import { fileListing, overrideWarnings } from '../../stack/file-notes.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
-import { withChangedFiles } from '../../stack/seed/report.ts'
+import { UnappliedFailure } from '../../wait/unapplied.ts'
+import { type SkippedFiles, withChangedFiles } from '../../stack/seed/report.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 import { printWarnings } from '../../stack/warnings.ts'
 import { addReadOptions } from './options.ts'
@@ -125,6 +126,7 @@ export async function deploy(
   for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
   const changed: string[] = []
+  let skipped: SkippedFiles | undefined
   // An ignored setting often explains an error.
   const withRemarks = (error: unknown): never => {
     printWarnings(
@@ -135,8 +137,13 @@ export async function deploy(
   }
   const plan = await planDeploy(project, deployOptions(flags), {
     queries: planQueries(api.control),
-    local: localProject({ ...context, stdout: notes }, api, project, flags, path =>
-      changed.push(path),
+    local: localProject(
+      { ...context, stdout: notes },
+      api,
+      project,
+      flags,
+      path => changed.push(path),
+      files => (skipped = files),
     ),
     warn: warnings => printWarnings(context, warnings),
   }).catch(withRemarks)
@@ -158,9 +165,10 @@ export async function deploy(
       stack,
       response,
       { ...flags, dryRun },
-      !flags.ignoreMigrationErrors,
+      { advisesIgnoring: !flags.ignoreMigrationErrors, skipped },
     )
   } catch (error) {
+    if (error instanceof UnappliedFailure) throw error
     // An atomic deploy restores the files itself, and a first revision cannot be rolled back.
     const failure =
       dryRun || atomic || response.revision === 1

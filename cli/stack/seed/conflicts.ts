@@ -4,7 +4,7 @@ import { SeedAction, SeedMode } from '../../../proto/index.ts'
 import { SeedKind, pathKey } from '../../../services/model/seed.ts'
 import type { SeedChange, SeedChanges } from './changes.ts'
 import { SKIP_REASONS } from './policy.ts'
-import { type SeedPlan, isFileChange } from './transfer.ts'
+import { type SeedPlan, isFileChange, mayDiffer } from './transfer.ts'
 
 const isRemoval = ({ entry }: SeedChange): boolean => entry.kind === SeedKind.REMOVED
 
@@ -37,11 +37,4 @@ export function withoutPartialUpdate(
     { ...found, withheld },
     { ...plan, actions },
   ]
-}
-
-/** Without a record, every file is proposed, even if it has had only one version. */
-function mayDiffer({ entry, isDirectory }: SeedChange): boolean {
-  return (
-    !isDirectory && (!!entry.unchangedUntilMs || !(entry.committed && entry.blobIds.length === 1))
-  )
 }

@@ -4,6 +4,7 @@ import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { locationOf } from '../../../services/model/project-path.ts'
 import { Exit, Failure } from '../../failure.ts'
+import { UnappliedFailure } from '../../wait/unapplied.ts'
 import { SKIP_REASONS } from './policy.ts'
 import type { Seed, SeedResult } from './seed-volumes.ts'
 import { LISTED_FILES, describeFiles } from '../../../services/model/seed.ts'
@@ -50,6 +51,31 @@ export function seedWarnings(
       )
     return warnings.map(warning => `${name}: ${warning}`)
   })
+}
+
+export interface SkippedFiles {
+  readonly count: number
+  /** Set if the user's edits are among them. */
+  readonly failure?: UnappliedFailure
+}
+
+export function skippedFiles(
+  seeds: readonly Seed[],
+  results: ReadonlyMap<string, SeedResult>,
+): SkippedFiles {
+  const count = [...results.values()].flatMap(each => Object.values(each.skipped).flat()).length
+  const edits = seeds.flatMap(({ name, fileName }) =>
+    (results.get(name)?.skippedEdits ?? []).map(file =>
+      fileName === '' ? `${name}/${file}` : name,
+    ),
+  )
+  if (edits.length === 0) return { count }
+  const message = `your changes to ${describeFiles(edits)} were not deployed; the warnings above give the reason`
+  const next = [
+    `to overwrite a file in the cluster (never a database's), deploy with --sync ${shellQuote(sanitizeLine(edits[0] ?? ''))}`,
+    "to keep the cluster's data, undo your changes, or move the path out of the project on this machine",
+  ]
+  return { count, failure: new UnappliedFailure(message, { next }) }
 }
 
 /** The rest of the directory that a move left behind is outdated, so each file must be named. */

@@ -32,7 +32,13 @@ import { type SeedSource, SourceFiles } from './walk.ts'
 
 export type { SeedResult }
 
-const NO_CHANGES: SeedResult = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
+const NO_CHANGES: SeedResult = {
+  copied: 0,
+  copiedBytes: 0,
+  removed: 0,
+  skipped: {},
+  skippedEdits: [],
+}
 const WARNINGS_MAX = 10
 
 export interface Seed extends SeedSource, Pick<SeedPolicy, 'synced' | 'requested'> {
@@ -141,7 +147,7 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   progress.end()
   if (!policy.edits) warnSkipped(context, special)
   return {
-    ...resultOf(found, plan),
+    ...resultOf(found, plan, policy),
     ...(edited.length > 0 && { changedMounts: edited.map(path => posix.join(name, path)) }),
     ...(isChange && !begun?.version && { isIrreversible: true }),
   }

@@ -1,6 +1,6 @@
 import { SeedAction, type SeedBatch, type SeedEntry, SeedMode } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { SEED_LIMITS, SeedState, keyText, pathKey } from '../../../services/model/seed.ts'
+import { SeedKind, SEED_LIMITS, SeedState, keyText, pathKey } from '../../../services/model/seed.ts'
 import type { SeedChange, SeedChanges } from './changes.ts'
 import type { SeedProgress } from './progress.ts'
 import type { RemoteVolume } from './remote-volume.ts'
@@ -21,6 +21,8 @@ export interface SeedResult {
   readonly removed: number
   /** The paths that differ on the client but were left as they are, by reason. */
   readonly skipped: Readonly<Record<string, readonly string[]>>
+  /** The skipped files that the user has changed or added, and expects to be deployed. */
+  readonly skippedEdits: readonly string[]
   /** Set if files were changed that a rollback will not restore. */
   readonly isIrreversible?: true
   /** The mounts, as in Mount.bindVolume, whose services restart because their files change. */
@@ -126,7 +128,11 @@ export async function applyChanges(
   return { ...plan, actions }
 }
 
-export function resultOf({ withheld }: SeedChanges, { actions, isWritten }: SeedPlan): SeedResult {
+export function resultOf(
+  { withheld }: SeedChanges,
+  { actions, isWritten }: SeedPlan,
+  { git }: SeedPolicy,
+): SeedResult {
   const having = (wanted: SeedAction): readonly SeedChange[] =>
     [...actions].flatMap(([change, action]) =>
       action === wanted && !change.isDirectory ? change : [],
@@ -142,13 +148,27 @@ export function resultOf({ withheld }: SeedChanges, { actions, isWritten }: Seed
   const skipped: Record<string, string[]> = {}
   for (const [key, reason] of [...kept, ...withheld].toSorted(([a], [b]) => (a < b ? -1 : 1)))
     (skipped[reason] ??= []).push(keyText(key))
+  // A skipped removal is normal for a file that the user has handed over to the containers.
+  const edits = having(SEED_KEEP)
+    .filter(each => each.entry.kind !== SeedKind.REMOVED && !each.isOptional && mayDiffer(each))
+    .map(({ entry }) => pathKey(entry.path))
+  // If Git has failed, any of the withheld files may be tracked.
+  const unlisted = git?.error === undefined ? [] : withheld.keys()
   const copied = having(SEED_COPY)
   return {
     copied: copied.length,
     copiedBytes: copied.reduce((sum, { entry }) => sum + entry.size, 0),
     removed: having(SEED_REMOVE).length,
     skipped,
+    skippedEdits: [...edits, ...unlisted].toSorted().map(keyText),
   }
+}
+
+/** Without a record, every file is proposed, even if it has had only one version. */
+export function mayDiffer({ entry, isDirectory }: SeedChange): boolean {
+  return (
+    !isDirectory && (!!entry.unchangedUntilMs || !(entry.committed && entry.blobIds.length === 1))
+  )
 }
 
 function requestFor(batch: readonly SeedChange[]): SeedBatch {

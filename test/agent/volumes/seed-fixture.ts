@@ -27,7 +27,7 @@ import { type Side, directoryVolumes } from './two-nodes.ts'
 
 export const VOLUME = 'shop_data'
 /** The result of a seed without changes. */
-export const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
+export const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, skipped: {}, skippedEdits: [] }
 /** Syncs the whole path, as the `sync` key in a compose file does. */
 export const SYNC_KEY = { synced: [''] }
 /** Syncs the whole path, as `--sync` does. */

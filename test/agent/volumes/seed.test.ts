@@ -99,9 +99,9 @@ t.test(
       [CHANGED]: ['both', 'created', 'deleted', 'gone-used'],
       [CONFLICT]: ['gone', 'lost/new', 'old/x', 'ours', 'used/x'],
     }
-    t.same(await seed(), { ...NOTHING, skipped })
+    t.same(await seed(), { ...NOTHING, skipped, skippedEdits: ['both', 'created', 'deleted'] })
     orders.length = 0
-    t.same(await seed(), { ...NOTHING, skipped })
+    t.same(await seed(), { ...NOTHING, skipped, skippedEdits: ['both', 'created', 'deleted'] })
     t.same(
       orders.map(({ kind }) => kind),
       ['list', 'plan'],
@@ -109,7 +109,7 @@ t.test(
 
     writeTree(source, { both: 'v1', deleted: 'v1', 'gone-used': 'v1' })
     remove(source, 'created')
-    const expected = { copied: 2, copiedBytes: 4, removed: 3, skipped: {} }
+    const expected = { copied: 2, copiedBytes: 4, removed: 3, skipped: {}, skippedEdits: [] }
     const untouched = readTree(dirname(data))
     t.same(await seed({}, true), expected)
     t.same(readTree(dirname(data)), untouched, 'dry run')
