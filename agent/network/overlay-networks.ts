@@ -20,7 +20,7 @@ import { AliasKeeper } from './containers/alias-keeper.ts'
 import { type ResolvConf, taskResolvConf } from './dns/resolv-conf.ts'
 import { handleNetworkRequest } from './doctor/doctor.ts'
 import { checkTunnel, withCheckedPeers } from './doctor/tunnel.ts'
-import { type EngineNetwork, NETWORK_ID_LABEL } from './engine-network.ts'
+import type { EngineNetwork } from './engine-network.ts'
 import type { HostFirewall } from './host-firewall/host-firewall.ts'
 import { DRIFT_CHECK_MS, NetworkPass, type PassDeps } from './pass.ts'
 import type { PassResult } from './pass-result.ts'
@@ -39,6 +39,7 @@ import {
   NO_NETWORKING,
 } from './types.ts'
 import { meshMembers } from '../../services/net/ingress.ts'
+import { NETWORK_ID_LABEL } from '../../services/model/network-label.ts'
 
 const DEBOUNCE_MS = 10
 const RETRY_MS = 1_000

@@ -26,6 +26,8 @@ const COMMANDS: Readonly<Record<string, DockerCommand>> = {
   start: { needs: 1, flags: [] },
   'network create': { needs: 1, flags: ['--config-only'] },
   'network inspect': { needs: 1, flags: [] },
+  'network ls': { needs: 0, flags: ['--filter', '--format'] },
+  'network rm': { needs: 1, flags: [] },
   'container inspect': { needs: 1, flags: [] },
   'context create': { needs: 1, flags: ['--docker'] },
   'context use': { needs: 1, flags: [] },

@@ -10,7 +10,6 @@ import { ResourcePool } from '../../../runtime/resources.ts'
 import { writeRestartPolicy } from '../../../services/docker/containers/restart-policy.ts'
 import type { InspectedImage } from '../../../services/docker/images/content.ts'
 import { splitFrames } from '../../../services/docker/output-frames.ts'
-import { NETWORK_ID_LABEL } from '../../network/engine-network.ts'
 import type { LocalEngineVolume } from '../../volumes/engine-volumes.ts'
 import type { FileLink } from '../files.ts'
 import type { ContainerSummary } from '../types.ts'
@@ -22,6 +21,7 @@ import { CLUSTER, TASK_ID } from './labels.ts'
 import { linkArchive } from './links.ts'
 import { type ContainerListEntry, summaryOf } from './summary.ts'
 import { asObject, tryParseJson } from '../../../runtime/json.ts'
+import { NETWORK_ID_LABEL } from '../../../services/model/network-label.ts'
 
 /**
  * Bounds on the number of containers that the engine creates or starts concurrently. Within these

@@ -3,9 +3,9 @@ import { SetMap } from '../../../runtime/collections.ts'
 import type { LocalNetwork, Task } from '../../../proto/index.ts'
 import { StatusError, hasCode, toStatusError } from '../../../runtime/errors.ts'
 import { localNetworkName } from '../../../services/net/local.ts'
-import { NETWORK_ID_LABEL } from '../../network/engine-network.ts'
 import type { EngineAttachment } from '../../network/types.ts'
 import { type Engine, del, get, post } from './engine.ts'
+import { NETWORK_ID_LABEL } from '../../../services/model/network-label.ts'
 
 /** The fields of the GET /networks response that Skein uses. */
 interface NetworkListEntry {

@@ -1,6 +1,12 @@
 import { Command } from 'commander'
 import { type StackSummary, type Wait, WaitReason } from '../../../proto/index.ts'
-import { pluralize } from '../../../services/format/counted.ts'
+import { byId } from '../../../runtime/collections.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { occupyingTasks } from '../../../services/model/drain.ts'
+import { referenceTo } from '../../../services/model/node.ts'
+import { isUnreachable } from '../../../services/status/replicas.ts'
+import { namesText, pluralize } from '../../../services/format/counted.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import type { Api } from '../../connection.ts'
@@ -78,16 +84,25 @@ async function untilForgotten(
   flags: WaitFlags,
 ): Promise<void> {
   let left: StackSummary | undefined
+  let lost: readonly string[] | undefined
   const waits = new WaitReporter(context, flags.quiet)
   const wait = (): Wait =>
-    waitOf(WaitReason.WAIT_STACK_REMOVAL, { subject: name, detail: left ? remains(left) : '' })
+    waitOf(WaitReason.WAIT_STACK_REMOVAL, {
+      subject: name,
+      detail: left ? remains(left) + usedOn(lost) : '',
+    })
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: timeoutOf(flags) ?? FREE_MS,
     timedOut: () =>
       new Failure(
         `timed out removing stack ${name}: ${left ? remains(left) : 'its objects may'} still exist`,
-        { exit: Exit.TIMEOUT, next: [wait().override] },
+        {
+          exit: Exit.TIMEOUT,
+          why:
+            lost?.map(node => `node ${node} is down, and may still run tasks of the stack`) ?? [],
+          next: lost?.length ? lost.map(lostNodeRemedy) : [wait().override],
+        },
       ),
     continues: `stack ${name} is still being removed`,
     why: () => waits.lines(),
@@ -97,9 +112,30 @@ async function untilForgotten(
     left = (await api.control.listStacks({})).stacks.find(each => stackName(each) === name)
     // If the stack exists but is no longer marked for removal, it has been redeployed.
     if (left?.stack?.removing !== true) return true
+    // All other tasks have stopped by now, and listing the cluster's tasks is expensive.
+    lost ??= await lostNodesOf(api, name)
     waits.observe(wait())
     return undefined
   })
+}
+
+/** Returns the unreachable nodes that have not reported the end of the stack's tasks. */
+async function lostNodesOf(api: Api, stack: string): Promise<readonly string[]> {
+  const { nodes } = await api.control.listNodes({})
+  const lost = byId(nodes.filter(isUnreachable))
+  if (lost.size === 0) return []
+  const ids = occupyingTasks((await api.control.listTasks({})).tasks)
+    .filter(task => lost.has(task.nodeId) && task.serviceLabels[STACK_LABEL] === stack)
+    .map(({ nodeId }) => nodeId)
+  return [...new Set(ids)].map(id => referenceTo(id, nodes))
+}
+
+function usedOn(lost: readonly string[] = []): string {
+  return lost.length === 0 ? '' : `, which tasks on unreachable nodes may use (${namesText(lost)})`
+}
+
+function lostNodeRemedy(node: string): string {
+  return `start ${node}, and the removal finishes automatically; if it is gone for good, demote it if it is a manager, and run: skein node rm ${shellQuote(node)}`
 }
 
 function remains({ networks, secrets, configs }: StackSummary): string {

@@ -4,10 +4,11 @@ import { withProgramCheck } from '../../../runtime/shell-script.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import type { StandaloneProject } from '../../../services/compose/standalone/project.ts'
+import { NETWORK_ID_LABEL } from '../../../services/model/network-label.ts'
 import type { MissingContent } from './write.ts'
 
 export function prepareScript(
-  { stack, files, images, externalNetworks }: StandaloneProject,
+  { stack, files, images, ownNetworks, externalNetworks }: StandaloneProject,
   owners: ReadonlyMap<string, FileOwner>,
   missing: MissingContent,
 ): string {
@@ -28,6 +29,15 @@ export function prepareScript(
       ([path, what]) =>
         `[ -e ${shellQuote(path)} ] || fail ${shellQuote(`${path} is missing: ${what}`)}`,
     ),
+    // Compose rejects a network that has the name of one of its own, but not its labels.
+    `networks=$(docker network ls --filter label=${NETWORK_ID_LABEL} --format '{{.Name}}')`,
+    'for network in $networks; do',
+    '  :',
+    ...ownNetworks.map(
+      name =>
+        `  [ "$network" != ${shellQuote(name)} ] || fail ${shellQuote(`Skein still has the network ${name} on this host, so Compose cannot create it. Run "skein stack rm ${stack}" until it succeeds. If this host's daemon is stopped for good, run: docker network rm ${name}`)}`,
+    ),
+    'done',
     '',
     '[ ! -d files ] || chown -hR 0:0 files',
     ...all

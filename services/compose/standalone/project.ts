@@ -20,6 +20,8 @@ export interface StandaloneProject {
   readonly files: ExportedFiles
   readonly images: readonly ExportedImage[]
   readonly data: readonly DataItem[]
+  /** The names of the networks that Compose creates. */
+  readonly ownNetworks: readonly string[]
   /** The names of the networks that the stack does not own. */
   readonly externalNetworks: readonly string[]
   /** What Compose will not do, as sentences. */
@@ -54,8 +56,9 @@ export function standaloneProject(current: StackSnapshot, givenNodeId = ''): Sta
   const objects = { ...snapshot, secrets: [], configs: [], volumes: [], backupSettings: undefined }
   const sections = composeSections(stack, specs, objects)
   const networks = mapValues(sections.networks, bridgeNetwork)
+  const projectName = stack.toLowerCase().replaceAll(/[^a-z0-9_-]/g, '-')
   const text = yamlText({
-    name: stack.toLowerCase().replaceAll(/[^a-z0-9_-]/g, '-'),
+    name: projectName,
     services: Object.fromEntries(
       replicas.map(replica => [replica.key, engineKeys(sections.services[replica.key], replica)]),
     ),
@@ -77,6 +80,12 @@ export function standaloneProject(current: StackSnapshot, givenNodeId = ''): Sta
     files,
     images: [...images.values()],
     data,
+    ownNetworks: Object.entries<ComposeMapping | null>({ default: null, ...networks }).flatMap(
+      ([key, each]) =>
+        each?.['external']
+          ? []
+          : ((each?.['name'] as string | undefined) ?? `${projectName}_${key}`),
+    ),
     externalNetworks: Object.values(networks).flatMap(each =>
       each?.['external'] ? String(each['name']) : [],
     ),

@@ -1,6 +1,5 @@
 // The sources of the per-node socket's responses: the local engine, the agent's networks and, on a
 // manager, the cluster-wide routes.
-import { NETWORK_ID_LABEL } from '../../../../agent/network/engine-network.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type Network, type NetworkTable, type Node, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
@@ -15,6 +14,7 @@ import { localEngine } from '../engines/local-engine.ts'
 import { errorOfResponse, requestNode, withQuery } from '../engines/request.ts'
 import type { DockerRoute } from '../router.ts'
 import { isManager } from '../swarm/state.ts'
+import { NETWORK_ID_LABEL } from '../../../../services/model/network-label.ts'
 
 /** Measuring the size of containers can take minutes. */
 const LIMIT_MS = 600_000
