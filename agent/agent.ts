@@ -311,7 +311,10 @@ export class Agent {
 
   /** Schedules a report of the node's network problems. Call it after they have changed. */
   networksChanged(): void {
-    this.#describer.set({ encryptionSteps: this.#deps.networks.encryptionSteps() })
+    this.#describer.set({
+      encryptionSteps: this.#deps.networks.encryptionSteps(),
+      networkProblems: this.#deps.networks.lastingProblems(),
+    })
     this.#ackLoop.trigger()
   }
 

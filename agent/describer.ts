@@ -25,6 +25,7 @@ type AgentDescription = Pick<
   | 'encryptionSteps'
   | 'leaseReleased'
   | 'leaseSuspended'
+  | 'networkProblems'
   | 'newerContainers'
   | 'settledRestoreMs'
   | 'problems'
@@ -54,6 +55,7 @@ export class Describer {
   #host: Partial<HostDescription> = {}
   #own: AgentDescription = {
     encryptionSteps: {},
+    networkProblems: [],
     problems: [],
     volumeLeaseIds: [],
     unreachablePeers: [],

@@ -40,6 +40,7 @@ import {
 } from './types.ts'
 import { meshMembers } from '../../services/net/ingress.ts'
 import { NETWORK_ID_LABEL } from '../../services/model/network-label.ts'
+import { LastingProblems, type NetworkProblem } from './lasting-problems.ts'
 
 const DEBOUNCE_MS = 10
 const RETRY_MS = 1_000
@@ -96,6 +97,8 @@ export class OverlayNetworks implements NodeNetworks {
   /** Errors from deleting conntrack entries of removed endpoints. */
   #conntrackErrors: readonly string[] = []
   #loggedProblems = ''
+  readonly #lasting = new LastingProblems()
+  #lastingProblems: readonly NetworkProblem[] = []
   #tunnelCheck: { readonly check: TunnelCheck; readonly untilMs: number } | undefined
   #stopped = false
   /** Serializes changes to the host's firewall, so that no rule is added twice. */
@@ -216,6 +219,10 @@ export class OverlayNetworks implements NodeNetworks {
     }
   }
 
+  lastingProblems(): readonly NetworkProblem[] {
+    return this.#lastingProblems
+  }
+
   encryptionSteps(): Readonly<Record<string, EncryptionStep>> {
     return this.#done?.result.encryptionSteps ?? {}
   }
@@ -314,6 +321,17 @@ export class OverlayNetworks implements NodeNetworks {
   /** Logs and reports the current problems if they have changed. */
   #logProblems(): void {
     const { problems } = this.applied()
+    // Broken links are reported as unreachable peers.
+    const ofLinks = this.#links.problems()
+    const lasting = this.#lasting.select(
+      problems.filter(problem => !ofLinks.includes(problem)),
+      this.#done?.result.portProblems ?? [],
+      this.#deps.clock.monotonic(),
+    )
+    if (!equal(lasting, this.#lastingProblems)) {
+      this.#lastingProblems = lasting
+      this.#deps.problemsChanged?.()
+    }
     const logged = JSON.stringify(problems)
     if (logged === this.#loggedProblems) return
     this.#loggedProblems = logged

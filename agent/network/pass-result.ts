@@ -1,6 +1,7 @@
 import type { EncryptionStep } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'
 import type { NetworkPlan } from './plan/plan.ts'
+import type { NetworkProblem } from './lasting-problems.ts'
 
 export interface ReadyNetwork {
   readonly plan: NetworkPlan
@@ -17,6 +18,8 @@ export interface PassResult {
   readonly failed: ReadonlyMap<string, StatusError>
   /** User-facing messages that describe all current problems. */
   readonly problems: readonly string[]
+  /** The problems that concern one published port. */
+  readonly portProblems: readonly NetworkProblem[]
   /** Whether the kernel state matches the tables for every network that was not rejected. */
   readonly programmed: boolean
   /** Why the WireGuard tunnel could not be set up. */

@@ -78,6 +78,7 @@ const NOTHING: PassResult = {
   refused: new Map(),
   failed: new Map(),
   problems: [],
+  portProblems: [],
   programmed: true,
   encryptionSteps: {},
   hostAddresses: [],
@@ -163,7 +164,11 @@ export class NetworkPass {
     const usable = await usablePlan(this.#deps, state, devices)
     const { plan, kept } = await holdPorts(holder, nodeName, usable, state.hostPorts)
     const { networks, refused: rejected } = plan
-    const problems = [...plan.warnings, ...kept, ...[...rejected.values()].map(messageOf)]
+    const problems = [
+      ...plan.warnings,
+      ...kept.map(({ message }) => message),
+      ...[...rejected.values()].map(messageOf),
+    ]
 
     const listed = await this.#listEngine(networks, devices)
     const present = listed.networks
@@ -264,6 +269,7 @@ export class NetworkPass {
       refused: rejected,
       failed,
       problems,
+      portProblems: kept,
       programmed: kernel.ok && filter.ok && unsealed.size === 0,
       tunnelProblem: tunnel.problem,
       encryptionSteps: stepsInEffect(

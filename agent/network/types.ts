@@ -8,6 +8,7 @@ import type {
   Task,
 } from '../../proto/index.ts'
 import type { UnreachableEndpoint } from '../reachability/types.ts'
+import type { NetworkProblem } from './lasting-problems.ts'
 
 /**
  * The effective endpoint tables of this node's networks (see reachability/effective.ts). `revision`
@@ -107,6 +108,8 @@ export interface NodeNetworks {
    * task that it withdraws.
    */
   applied(): { readonly revision: number; readonly problems: readonly string[] }
+  /** Returns the problems that the managers should show to users. */
+  lastingProblems(): readonly NetworkProblem[]
   /** Returns the step that is in effect for each network that is being encrypted, by its ID. */
   encryptionSteps(): Readonly<Record<string, EncryptionStep>>
   /**

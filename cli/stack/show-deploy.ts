@@ -29,6 +29,7 @@ import { isWatchOpen } from '../../services/model/working-revision.ts'
 import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
 import { printDataLeftBehind, printPlanWarnings } from './warnings.ts'
 import { shownStep } from '../../services/format/masking.ts'
+import { checkNodes } from '../wait/unapplied.ts'
 
 const IS_UP = 'is up'
 
@@ -159,7 +160,10 @@ export async function awaitDeploy(
   if (late.size > 0) throwLast(context, await conclude(late))
   const state =
     flags.detach === true ? 'is being deployed' : await stateOf(api, name, revision ?? 0, services)
-  const unapplied = skipped?.failure ? [skipped.failure] : []
+  const unapplied = [
+    ...(flags.detach === true ? [] : await checkNodes(context, api, services)),
+    ...(skipped?.failure ? [skipped.failure] : []),
+  ]
   // A Git link reports the outcome that the leader has decided.
   const isPartial = unapplied.length > 0 && !context.attempt
   const skips = skipped?.count ? ` ${pluralize(skipped.count, 'file')} skipped.` : ''

@@ -120,9 +120,17 @@ export const NODE = message<P.Node>({
     slots: { hide: (): readonly string[] => [] },
     emptyVolumes: { hide: (): readonly string[] => [] },
   }),
-  // The memory condition lists the tasks of all stacks. Users see it as filtered problems.
+  // The memory condition and network problems name the objects of all stacks. Users see them as
+  // filtered problems.
   description: {
-    redact: (all: P.NodeDescription) => (all.memory ? { ...all, memory: null } : all),
+    redact: (all: P.NodeDescription) =>
+      all.memory || all.networkProblems.length > 0
+        ? {
+            ...all,
+            memory: null,
+            networkProblems: all.networkProblems.filter(({ port }) => port !== ''),
+          }
+        : all,
   },
   // Volume leases are redacted because they reveal the names of other stacks' volumes.
   ...status('lostChanges'),

@@ -29,6 +29,7 @@ import {
 } from '../model/restore-hold.ts'
 import { waitCause } from '../model/wait.ts'
 import { checkpointSpaceAdvice } from './checkpoints.ts'
+import { nodeNetworkProblems } from '../model/network-problems.ts'
 
 const REJOIN_HINT =
   '; if the managers have new addresses, run on it: skein swarm join --rejoin --token TOKEN ADDRESS'
@@ -58,6 +59,7 @@ export function nodeFindings(
         ...hostFindings(state, node, name, nowMs),
         shortageFinding(node),
         natFinding(state, node, name),
+        networkFinding(node),
         newerContainersFinding(node, name),
         leftContainersFinding(state, node, name),
         promotionFinding(node, name, nowMs),
@@ -173,6 +175,14 @@ function natFinding(state: StatusState, node: Node, name: string): Finding | und
       "has lost Docker Engine's NAT rules, so its containers cannot reach external addresses",
     remedy: `on ${name}, run: skein doctor`,
   }
+}
+
+function networkFinding(node: Node): Finding | undefined {
+  const output = nodeNetworkProblems(node)
+  // A node that is unable to start tasks reports that cause.
+  if (output.length === 0 || node.status?.state !== NodeState.NODE_READY) return undefined
+  const message = 'cannot apply its network configuration'
+  return { code: 'node-network-failing', message, remedy: 'skein net doctor', output }
 }
 
 function newerContainersFinding({ description }: Node, name: string): Finding | undefined {

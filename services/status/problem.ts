@@ -38,6 +38,8 @@ export const PROBLEM_CODES = {
   'node-unable': 'critical',
   'node-disk-pressure': 'warning',
   'node-nat-missing': 'warning',
+  'node-network-failing': 'warning',
+  'port-unavailable': 'critical',
   'node-newer-containers': 'warning',
   'node-out-of-memory': 'warning',
   'node-certificate-expiring': 'critical',

@@ -33,6 +33,7 @@ import { killedProcessFinding } from './memory.ts'
 import { outdatedFinding } from './outdated.ts'
 import { outdatedOptionsFinding } from './volume-options.ts'
 import { restoreFinding, withDataRollback, withUndo } from './checkpoints.ts'
+import { portFinding } from './ports.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
 export interface StatusFacts {
@@ -98,6 +99,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       restoreFinding(stack, nowMs),
     ])
   const failing = new Set<string>()
+  const reporting = [...nodes.values()].filter(node => node.description?.networkProblems.length)
   const checkSpread = spreadCheck(state, nodes)
   yield* problemsOfKind(state, 'service', service => {
     const advised = (found: Finding | undefined): Finding | undefined =>
@@ -113,6 +115,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       // The data may be why the service is failing.
       finding && data && !isReportedByLink && rollback,
       facts.newerFilesOf(service),
+      portFinding(service, reporting),
       sharedDatabaseFinding(
         service,
         state.tasksOfService(service.id),

@@ -47,6 +47,10 @@ export class FakeNetworks implements NodeNetworks {
 
   async settled(): Promise<void> {}
 
+  lastingProblems(): readonly never[] {
+    return []
+  }
+
   encryptionSteps(): Record<string, never> {
     return {}
   }

@@ -76,6 +76,10 @@ export class SimNetworks implements NodeNetworks {
     return { revision: this.#programmed?.revision ?? 0, problems: [] }
   }
 
+  lastingProblems(): readonly never[] {
+    return []
+  }
+
   encryptionSteps(): Record<string, never> {
     return {}
   }

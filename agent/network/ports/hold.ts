@@ -18,6 +18,7 @@ import {
 } from '../../../services/net/reserved-ports.ts'
 import { protocolFromName } from '../../../services/format/ports.ts'
 import { type Port, PortProtocol } from '../../../proto/index.ts'
+import type { NetworkProblem } from '../lasting-problems.ts'
 
 // The agent binds each published port to reserve it, because the firewall redirects the port's
 // packets even if a host process is listening on it. A process that tries to bind the port later
@@ -111,14 +112,14 @@ export class PortHolder {
  * Binds the plan's published ports, and removes from the plan any port that is in use by another
  * process. A port that is leaving host mode stays, so that the mesh serves it before the old task
  * stops: Skein's rules precede the engine's.
- * @returns `kept`: a message for each removed port
+ * @returns `kept`: a problem for each removed port
  */
 export async function holdPorts(
   holder: PortHolder,
   nodeName: string,
   plan: DataPlanePlan,
   hostPorts: readonly Port[] = [],
-): Promise<{ readonly plan: DataPlanePlan; readonly kept: readonly string[] }> {
+): Promise<{ readonly plan: DataPlanePlan; readonly kept: readonly NetworkProblem[] }> {
   const ports = plan.networks.find(({ ingress }) => ingress)?.ingress?.ports ?? []
   const rejected = new Map(await holder.hold(ports))
   for (const port of ports) {
@@ -135,9 +136,14 @@ export async function holdPorts(
     const held = network.ingress.ports.filter(port => !rejected.has(portName(port)))
     return { ...network, ingress: { ...network.ingress, ports: held } }
   })
-  const kept = [...rejected].map(
-    ([port, reason]) =>
-      `published port ${port} is unavailable on node ${nodeName}: ${reason}; free the port on that node or publish a different port`,
+  const kept = ports.flatMap(port =>
+    [portName(port), `[::]:${portName(port)}`]
+      .filter(name => rejected.has(name))
+      .map(name => ({
+        message: `published port ${name} is unavailable on node ${nodeName}: ${rejected.get(name)}; free the port on that node or publish a different port`,
+        port: `${port.published}/${port.protocol}`,
+        hostIp: port.hostIp,
+      })),
   )
   return { plan: { ...plan, networks }, kept }
 }

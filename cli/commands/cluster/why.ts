@@ -13,7 +13,7 @@ import { projectOfService } from '../../../services/model/compose-project.ts'
 import { shutdownDelayText } from '../../../services/model/task-shutdown.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
-import { isTerminal, observedState } from '../../../services/model/task.ts'
+import { isRunnable, isTerminal, observedState } from '../../../services/model/task.ts'
 import {
   failedTask,
   rollbackAdvice,
@@ -53,6 +53,7 @@ import { backgroundWaits, phaseWait, serviceWaits } from '../../../services/stat
 import { dataRollbackFinding } from '../../../services/status/checkpoints.ts'
 import { encryptionWait } from '../../../services/net/encryption.ts'
 import { checkpointsOf } from '../../model/stack-checkpoints.ts'
+import { networkProblemLines, unavailablePorts } from '../../../services/model/network-problems.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the
@@ -146,6 +147,11 @@ async function whyService(
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
   for (const path of pathsToTasks(brokenPaths(nodes), tasks).slice(0, TASKS_MAX))
     lines.push(`broken path: ${brokenPathText(path)}`, `  next: ${brokenPathRemedy(path)}`)
+  const unapplied = [
+    ...unavailablePorts(service, nodes).map(({ message }) => message),
+    ...networkProblemLines(nodes, tasks.filter(isRunnable)),
+  ]
+  lines.push(...unapplied.slice(0, TASKS_MAX))
   lines.push(...(await encryptionLines(api, tasks, nodes)))
   const slots = explainedSlots(service, tasks, nodes)
   const missing = slots.filter(slot => !slot.isDone)

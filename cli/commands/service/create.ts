@@ -12,6 +12,8 @@ import { withImageFlags } from '../image.ts'
 import { announceRoutes } from '../route/announce.ts'
 import { withSecurityFiles } from '../security-files.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
+import { checkNodes } from '../../wait/unapplied.ts'
+import { throwLast } from '../each.ts'
 
 /** `service create` prints the new service's ID, then waits for the service to converge. */
 export function command(context: CommandContext): Command {
@@ -45,6 +47,7 @@ export function command(context: CommandContext): Command {
       for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
       context.stdout.write(`${service.id}\n`)
       await waitForAll(context, api, [service], values, 'create')
+      if (values.detach !== true) throwLast(context, await checkNodes(context, api, [service]))
       // Scripts read the service's ID from stdout.
       await announceRoutes(context, api, [service], values.quiet ? undefined : context.stderr)
     })

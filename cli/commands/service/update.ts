@@ -12,6 +12,8 @@ import { withImageFlags } from '../image.ts'
 import { withSecurityFiles } from '../security-files.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 import { changeService } from './change.ts'
+import { checkNodes } from '../../wait/unapplied.ts'
+import { throwLast } from '../each.ts'
 
 /** Flags that do not change the service's spec. */
 const NOT_CHANGES = ['message', 'detach', 'quiet', 'timeout', 'waitWatch', 'rollback']
@@ -52,6 +54,7 @@ export function command(context: CommandContext): Command {
         : await update(context, api, reference, await withSecurityFiles(context, flags))
       context.stdout.write(`${reference}\n`)
       await waitForAll(context, api, [service], values, isRollback ? 'rollback' : 'update')
+      if (values.detach !== true) throwLast(context, await checkNodes(context, api, [service]))
     })
 }
 

@@ -372,9 +372,11 @@ t.test('reports a port used by another program as a problem until the port is fr
   t.match(w.networks.applied().problems, [
     'published port 8080/tcp is unavailable on node h1: the port is in use by another process; free the port on that node or publish a different port',
   ])
+  t.match(w.networks.lastingProblems(), { length: 1, 0: { port: '8080/tcp' } })
   w.listening.clear()
   await w.pass(6_000)
   t.match(w.kernel.table, 'port_tcp_8080')
+  t.strictSame(w.networks.lastingProblems(), [])
   t.strictSame(w.networks.applied().problems, [])
   await w.networks.stop()
 })

@@ -124,6 +124,10 @@ export class InstantNetworks implements NodeNetworks {
 
   async settled(): Promise<void> {}
 
+  lastingProblems(): readonly never[] {
+    return []
+  }
+
   encryptionSteps(): Record<string, never> {
     return {}
   }
