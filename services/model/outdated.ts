@@ -1,14 +1,6 @@
-import {
-  type Node,
-  RestartCondition,
-  type Service,
-  type Task,
-  type TaskSpec,
-  TaskState,
-} from '../../proto/index.ts'
+import { type Node, type Service, type Task, type TaskSpec, TaskState } from '../../proto/index.ts'
 import { liveIds, withoutLiveFiles } from './live-files.ts'
-import { withoutExitCondition } from './exit-condition.ts'
-import { hasCompleted, isJobTask, observedState } from './task.ts'
+import { isJobTask, observedState } from './task.ts'
 import { memoized } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withoutBindVolumes } from './bound-volume.ts'
@@ -37,9 +29,6 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (!have || !want) return false
   if (!matchesEndpoint(task.endpoint?.spec ?? null, service)) return true
   if (!hasRoutePorts(task, taskRoutes(service))) return true
-  // The task's own policy would leave the slot empty, although the service now restarts it.
-  const isFinal = hasCompleted(task) && have.restart?.condition === RestartCondition.ON_FAILURE
-  if (isFinal && want.restart?.condition === RestartCondition.ANY && !isJobTask(task)) return true
   const state = observedState(task)
   const hasRun = Boolean(task.status?.runningAtMs)
   const pulled = hasRun || (state >= TaskState.READY && state <= TaskState.RUNNING)
@@ -80,7 +69,7 @@ function differs(have: TaskSpec, want: TaskSpec, pulled: boolean): boolean {
   }
   const wanted = { ...want, logDriver: want.logDriver ?? have.logDriver }
   const [had, has] = [comparable, wanted].map(spec =>
-    withoutExitCondition(withoutStepLogins(withoutBindVolumes(withoutLiveFiles(spec)))),
+    withoutStepLogins(withoutBindVolumes(withoutLiveFiles(spec))),
   )
   return !equal(had, has)
 }

@@ -162,16 +162,12 @@ the same node as that container, starts after it, and is replaced together with 
 several replicas, each one joins the container with the same slot number. Other containers can reach the pair by either service name.
 
 ## Services that exit
-A service without \`restart:\` gets \`on-failure\`, so a script that exits with code 0 runs once. Unlike in \`docker compose\`, it is restarted after
-a crash, a reboot or the loss of its node. If the service has a \`deploy:\` section, \`ports:\`, a route or a \`healthcheck:\`, it is treated as a server,
-and is restarted whenever it exits. Set \`restart: always\` for a worker that exits with code 0 in order to be restarted.
-
-A change between \`on-failure\` and \`always\` replaces no running task of a stack. A task that was created with \`always\` is restarted one last time.
+Unlike in \`docker compose\`, a service without \`restart:\` is restarted whenever it exits, even with code 0.
 
 | service | after exiting with code 0 | \`skein deploy\` |
 |---|---|---|
 | has \`restart: "no"\` | stays stopped until its definition changes | succeeds; fails on any other exit code |
-| has or gets \`restart: on-failure\`, or other services wait for it with \`condition: service_completed_successfully\` | stays stopped until its definition changes, but is restarted after a failure | succeeds once the service has exited with code 0 |
+| has \`restart: on-failure\`, or other services wait for it with \`condition: service_completed_successfully\` | stays stopped until its definition changes, but is restarted after a failure | succeeds once the service has exited with code 0 |
 | any other service | is restarted | fails if the service exits twice in a row within 10 s of starting, and suggests \`restart: "no"\` |
 
 \`skein why SERVICE\` gives the same explanation.

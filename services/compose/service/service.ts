@@ -1,16 +1,11 @@
-import { make } from '../../../proto/codec.ts'
 import {
   EndpointMode,
   type Port,
   PublishMode,
-  RestartCondition,
   type ServiceSpecInit,
   UpdateOrder,
-  v1,
 } from '../../../proto/index.ts'
 import { serviceOfMode } from '../../model/joined.ts'
-import { labelRoutes } from '../../routes/derive.ts'
-import { RESTART_DELAY_MS } from '../../spec/defaults.ts'
 import type { ComposeContext } from '../context.ts'
 import { keys } from '../key-support.ts'
 import { LOGGING, SERVICE } from '../keys.ts'
@@ -83,26 +78,7 @@ export function readService(
   }
   const extended = withExtensions(spec, service, context)
   remarkOnOwnVolumes(extended, service)
-  return stoppedFirst(withScriptRestart(extended, service), service)
-}
-
-/**
- * Compose runs a service without `restart:` once, and Swarm repeats it forever. Unless the file
- * declares a server, exit code 0 therefore completes the task, and a failure still restarts it.
- */
-function withScriptRestart(spec: ServiceSpecInit, service: ComposeReader): ServiceSpecInit {
-  const { task, routes, replicated } = spec
-  const { labels } = make(v1.Annotations, { labels: task?.container?.labels })
-  const check = task?.container?.healthcheck
-  const isServer =
-    service.peek('deploy') !== undefined ||
-    service.peek('ports') !== undefined ||
-    Boolean(routes?.length) ||
-    labelRoutes(labels, task?.container?.env ?? []).length > 0 ||
-    Boolean(check && check.test?.[0] !== 'NONE')
-  if (task?.restart || !replicated || isServer) return spec
-  const restart = { condition: RestartCondition.ON_FAILURE, delayMs: RESTART_DELAY_MS }
-  return { ...spec, task: { ...task, restart } }
+  return stoppedFirst(extended, service)
 }
 
 /**

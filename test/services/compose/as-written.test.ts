@@ -260,7 +260,7 @@ services:
     const condition = (name: string): unknown => services.get(name)?.task?.restart?.condition
     t.equal(condition('migrate'), RestartCondition.ON_FAILURE)
     t.equal(condition('seed'), RestartCondition.ON_FAILURE)
-    t.equal(condition('db'), RestartCondition.ON_FAILURE, 'the default of a bare service')
+    t.equal(condition('db'), undefined)
     t.equal(condition('test'), RestartCondition.NONE)
     t.match(warnings, [/seed\.restart: using on-failure because other services wait/])
   },
