@@ -20,7 +20,10 @@ const MB = 1_000_000
 const { Step } = v1.RestoreOrder
 const { signal } = new AbortController()
 const target = { volume: 'db', moveId: 'm1' }
-const TOO_LARGE = { code: 'ResourceExhausted', message: /needs [23].*MB and must leave 10.*MB free/ }
+const TOO_LARGE = {
+  code: 'ResourceExhausted',
+  message: /needs [23].*MB and must leave 10.*MB free/,
+}
 const RAN_OUT = { code: 'ResourceExhausted', message: /the data must leave 10.*MB free/ }
 
 /** Gives the node a disk of 100 MB, whose reserve is 10 MB. */
