@@ -57,6 +57,7 @@ t.test('deploys a stack from the editor and promotes a new revision', async t =>
   await page.getByText('1/1').waitFor()
   await go('/stacks/demo/edit')
   await page.getByText('skein/tools:1').waitFor()
+  await press('Reveal and edit')
   await deploy(FILE(2))
   await page.getByRole('link', { name: 'demo_clock' }).click()
   await page

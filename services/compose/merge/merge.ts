@@ -70,6 +70,7 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.build.ssh', PAIRS],
   ['services.*.build.extra_hosts', HOSTS],
   ['services.*.build.tags', VALUES],
+  ['services.*.build.platforms', VALUES],
   // Duplicates are not removed, so a file that is listed again overrides the files before it.
   ['services.*.label_file', { texts: true }],
   ['services.*.pre_start', COMMANDS],
@@ -90,6 +91,7 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.profiles', VALUES],
   ['services.*.expose', VALUES],
   ['services.*.links', VALUES],
+  ['services.*.volumes_from', VALUES],
   ['services.*.group_add', VALUES],
   ['services.*.extra_hosts', HOSTS],
   ['services.*.networks.*.aliases', VALUES],

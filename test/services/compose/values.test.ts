@@ -201,6 +201,10 @@ t.test('short and long forms are merged', async t => {
     build(['include: [l/b.yml]', a('build: {target: t}')], { 'l/b.yml': a('build: {}') }),
     '/srv/l --target t',
   )
+  t.equal(
+    build([a('build: {platforms: [linux/amd64]}'), a('build: {platforms: [linux/amd64]}')], {}),
+    '/srv --platform linux/amd64',
+  )
   const labelled = read([a('label_file: 1.env'), a('label_file: [2.env]')], {
     '1.env': 'A=1',
     '2.env': 'B=2',
