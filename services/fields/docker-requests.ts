@@ -107,6 +107,13 @@ const BUILD_STEP: DockerField = {
     text(step).replace(/((?:\b(?:ENV|ARG|LABEL)|\|\d+) +[^\s=]+[= ]).*/s, `$1${HIDDEN}`),
 }
 
+export const IMAGE_INSPECT: DockerField = struct({
+  Config: CONTAINER_CONFIG,
+  // Before API 1.45, this is the config of the container used for the last build step or
+  // commit.
+  ContainerConfig: struct({ Env: ENV, Cmd: each(BUILD_STEP), Labels: LABELS }),
+})
+
 /**
  * The `ps` arguments that are safe to allow. The engine runs `ps` on its host and filters lines by
  * the PID column; other arguments could move that column or print environment variables.
@@ -263,12 +270,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
   },
   'GET /images/{id+}/json': {
     query: { manifests: flag, platform: plain },
-    response: struct({
-      Config: CONTAINER_CONFIG,
-      // Before API 1.45, this is the config of the container used for the last build step or
-      // commit.
-      ContainerConfig: struct({ Env: ENV, Cmd: each(BUILD_STEP), Labels: LABELS }),
-    }),
+    response: IMAGE_INSPECT,
   },
   'POST /images/create': {
     query: {

@@ -4,13 +4,18 @@
 import { isObject } from '../../../runtime/json.ts'
 import { requireHostAccess } from '../../../manager/access/require.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { withFingerprints } from '../../../services/docker/images/content.ts'
 import {
   hidden,
   hostAccessOf,
   withoutEmptyUndeclared,
   type DockerField,
 } from '../../../services/fields/docker-field.ts'
-import { type DockerRequest, SWARM_PATH } from '../../../services/fields/docker-requests.ts'
+import {
+  type DockerRequest,
+  IMAGE_INSPECT,
+  SWARM_PATH,
+} from '../../../services/fields/docker-requests.ts'
 import { PermissionSet } from '../../../services/model/permissions.ts'
 import { type DockerApiCall, isTrue } from '../docker/call.ts'
 import { requestOf } from '../docker/parse.ts'
@@ -73,6 +78,7 @@ export async function authorizeFields(
 
 /** The rows of a long list are processed while they are sent. */
 function hiddenResponse(fields: DockerField, json: unknown): unknown {
+  if (fields === IMAGE_INSPECT && isObject(json)) return hidden(fields, withFingerprints(json))
   const { each: row } = fields
   return row && json instanceof JsonList
     ? new JsonList([...json], item => hidden(row, item))

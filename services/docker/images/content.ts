@@ -41,6 +41,13 @@ export interface InspectedImage {
   /** Only the containerd image store reports this. */
   readonly Descriptor?: object | null
   readonly Metadata?: { readonly LastTagTime?: string } | null
+  /** See withFingerprints(). */
+  readonly Fingerprints?: { readonly Content: string; readonly Exact: string }
+}
+
+/** Adds the fingerprints to a response whose values will be hidden, and no longer yield them. */
+export function withFingerprints(image: InspectedImage): InspectedImage {
+  return { ...image, Fingerprints: { Content: contentOf(image), Exact: exactContentOf(image) } }
 }
 
 /** Returns the paths that the image declares with VOLUME. */
@@ -74,6 +81,7 @@ const CONFIG = [
  * layers.
  */
 export function contentOf(image: InspectedImage): string {
+  if (image.Fingerprints) return image.Fingerprints.Content
   const { Architecture, Os, RootFS, Config } = image
   // The containerd store reports some pulled images without any configuration.
   if (!RootFS || (!RootFS.Layers?.length && !image.Created)) return ''
@@ -89,6 +97,7 @@ export function contentOf(image: InspectedImage): string {
  * contentOf() cannot be extended, because stored specs and earlier releases use its results.
  */
 export function exactContentOf(image: InspectedImage): string {
+  if (image.Fingerprints) return image.Fingerprints.Exact
   const content = contentOf(image)
   if (content === '') return ''
   const fields = [content, plain(image.Config?.['Healthcheck']), plain(image.Config?.['Shell'])]

@@ -292,3 +292,20 @@ t.test('responses hide sensitive fields and the objects of other stacks', async 
     t.notMatch(response, new RegExp(`${OTHER}|bank_data`), path)
   }
 })
+
+t.test('images that differ only in hidden values keep their own fingerprints', async t => {
+  const image = (Id: string, Config: object) => ({ Id, RootFS: { Layers: ['l'] }, Config })
+  const images = {
+    a: image('sha256:a', { Cmd: ['serve'], Env: ['MODE=a'] }),
+    b: image('sha256:b', { Cmd: ['crash'], Env: ['MODE=a'] }),
+    c: image('sha256:c', { Cmd: ['serve'], Env: ['MODE=c'] }),
+  }
+  const entries = Object.entries(images)
+  const responses = entries.map(([name, json]) => [`GET /images/${name}/json`, json])
+  const viewer = await (await shopAndBank(t, Object.fromEntries(responses))).as('viewer')
+  for (const [name, real] of entries) {
+    const shown = JSON.parse((await viewer(`GET /images/${name}/json`)).slice('200 '.length))
+    t.strictSame(shown.Config.Cmd, ['(hidden)'])
+    t.strictSame([contentOf(shown), exactContentOf(shown)], [contentOf(real), exactContentOf(real)])
+  }
+})
