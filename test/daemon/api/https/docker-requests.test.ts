@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
+import { contentOf, exactContentOf } from '../../../../services/docker/images/content.ts'
 import { requestOf } from '../../../../daemon/api/docker/parse.ts'
 import type { EngineCalls } from '../../../../daemon/engine/calls.ts'
 import { ROUTES } from '../../../../daemon/api/rpc/rules.ts'
