@@ -295,7 +295,11 @@ t.test('responses hide sensitive fields and the objects of other stacks', async 
 })
 
 t.test('images that differ only in hidden values keep their own fingerprints', async t => {
-  const image = (Id: string, Config: object) => ({ Id, RootFS: { Layers: ['l'] }, Config })
+  const image = (Id: string, Config: Record<string, string[]>) => ({
+    Id,
+    RootFS: { Layers: ['l'] },
+    Config,
+  })
   const images = {
     a: image('sha256:a', { Cmd: ['serve'], Env: ['MODE=a'] }),
     b: image('sha256:b', { Cmd: ['crash'], Env: ['MODE=a'] }),
