@@ -222,7 +222,7 @@ export const VOLUME = message<P.Volume>({
   ...status('failoverProblem awaitsInventory isRecreated outdatedNodeIds restoringStack'),
   failover: FAILOVER,
   ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
-  ...status('dataChangedAtMs dataRestored rolledBackAtMs'),
+  ...status('dataChangedAtMs dataRestored rolledBackAtMs setAside'),
   spec: VOLUME_SPEC,
   backup: BACKUP,
   otherBackups: list(BACKUP),

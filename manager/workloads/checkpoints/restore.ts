@@ -132,9 +132,10 @@ export function recordExchanged(
 ): Checkpoint {
   const { setAsideId, targets, startedAtMs, author, replacedRevision } = restore
   releaseVolumes(tx, targets, nowMs)
+  const details = { atMs: nowMs, reason: 'replaced by a rollback' }
   for (const { volume, nodeId } of targets)
     for (const stored of tx.byName('volume', volume))
-      recordSetAside(tx, stored, { nodeId, moveId: setAsideId }, newId())
+      recordSetAside(tx, stored, { nodeId, moveId: setAsideId }, { ...details, id: newId() })
   for (const { copy } of isSetAside(checkpoint) ? checkpoint.data : [])
     for (const { id } of tx.byName('volume', copy)) tx.delete('volume', id)
   const setAside = make(v1.Checkpoint, {

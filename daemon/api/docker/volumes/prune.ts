@@ -8,7 +8,7 @@ import {
   ANONYMOUS_LABEL,
   type VolumeListEntry,
 } from '../../../../services/docker/swarm/write-volume.ts'
-import { SET_ASIDE_LABEL } from '../../../../services/model/set-aside.ts'
+import { SET_ASIDE_LABEL, setAsideFrom } from '../../../../services/model/set-aside.ts'
 import { isWorkspace } from '../../../../services/model/workspace-volume.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
@@ -43,7 +43,8 @@ interface Measured {
 export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promise<HttpResponse> {
   const filters = call.filters(FILTERS)
   const isNamedToo = filters.booleanValue('all') === true || !atLeast(call.version, KEEPS_NAMED_API)
-  const known = (await knownVolumes(backend)).filter(({ name }) => mayPrune(call, name))
+  const all = await knownVolumes(backend)
+  const known = all.filter(({ name }) => mayPrune(call, name))
   // Protect volumes that a service mounts. The engine considers them unused while the service's
   // tasks are stopped or pending.
   const kept = new Set(known.filter(each => each.services.length > 0).map(({ name }) => name))
@@ -51,6 +52,9 @@ export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promi
   const { services } = await backend.control.listServices({})
   const slots = services.flatMap(({ keptVolumes }) => keptVolumes?.slots ?? [])
   for (const { volumes } of slots) for (const name of Object.values(volumes)) kept.add(name)
+  // An anonymous volume that was set aside has the label only in the store.
+  const aside = all.filter(each => setAsideFrom(each) !== undefined)
+  for (const { name } of aside) kept.add(name)
   const anonymous = known.filter(isAnonymous)
   const isEverything =
     filters.booleanValue('all') === true &&
@@ -59,8 +63,10 @@ export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promi
     !call.scope.hidesForeign &&
     !call.scope.prunableVolumes
   const onNode = async (node: Node, limitMs: number): Promise<NodeResponse> => {
-    const hasSlotVolumes = slots.some(({ nodeId }) => nodeId === node.id)
-    const prune = { node, limitMs, isNamedToo, kept, ofContainers, anonymous, hasSlotVolumes }
+    const hasKeptVolumes =
+      slots.some(({ nodeId }) => nodeId === node.id) ||
+      aside.some(({ name, nodes }) => ANONYMOUS.test(name) && nodes.some(at => at.id === node.id))
+    const prune = { node, limitMs, isNamedToo, kept, ofContainers, anonymous, hasKeptVolumes }
     const response = await pruneNode(backend, call, prune)
     await removeCopyRecords(backend, node, response, known)
     return isEverything ? withKeptFilesPruned(backend, call, response, services) : response
@@ -100,8 +106,8 @@ interface NodePrune {
   readonly kept: ReadonlySet<string>
   /** The volumes that the managers list as used. Unless they are `kept`, only by containers. */
   readonly ofContainers: ReadonlySet<string>
-  /** Whether the node has anonymous volumes that a service keeps for its next tasks. */
-  readonly hasSlotVolumes: boolean
+  /** Whether the node has anonymous volumes that a service keeps, or that are set aside. */
+  readonly hasKeptVolumes: boolean
   /** The cluster's anonymous volumes (those created without a name). */
   readonly anonymous: readonly VolumeListEntry[]
 }
@@ -113,7 +119,7 @@ interface NodePrune {
 async function pruneNode(
   backend: Backend,
   call: DockerApiCall,
-  { node, limitMs, isNamedToo, kept, ofContainers, anonymous, hasSlotVolumes }: NodePrune,
+  { node, limitMs, isNamedToo, kept, ofContainers, anonymous, hasKeptVolumes }: NodePrune,
 ): Promise<NodeResponse> {
   const request = (method: string, path: string): Promise<NodeResponse> =>
     requestNode(backend, call, node, path, { method, limitMs })
@@ -125,7 +131,7 @@ async function pruneNode(
     !isNamedToo &&
     !isOldEngine &&
     here.length === 0 &&
-    !hasSlotVolumes &&
+    !hasKeptVolumes &&
     !call.scope.prunableVolumes
   )
     return request('POST', `/volumes/prune?${call.query.toString()}`)

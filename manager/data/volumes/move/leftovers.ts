@@ -122,7 +122,8 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
           keyOf(now, each) === keyOf(now, leftover) ||
           (hasSetAside && each.moveId === moveId && awaitsRejoin(tx, now, each))
         tx.update('volume', { ...now, leftovers: now.leftovers.filter(each => !isDone(each)) })
-        if (hasSetAside) recordSetAside(tx, now, leftover, newId(random))
+        const details = { id: newId(random), atMs: clock.now(), reason: reasonOf(leftover) }
+        if (hasSetAside) recordSetAside(tx, now, leftover, details)
         else if (!isSkipped && [Kind.REPLACED, Kind.ROLLBACK].some(kind => kind === leftover.kind))
           removeSetAsideRecord(tx, now, leftover)
         return true
@@ -138,6 +139,11 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
     stopped: () => probation.keepOnly(new Set()),
   })
   return runner
+}
+
+function reasonOf({ kind }: VolumeLeftover): string {
+  if (kind === Kind.SUPERSEDED) return 'replaced by data on another node'
+  return kind === Kind.REPLACED ? 'replaced by a restore' : 'left by a move'
 }
 
 /** Returns what the leftover's node must record, if it had the volume's data. */

@@ -61,7 +61,8 @@ export function commitRestore(
   })
   releaseDirectory(tx, volume.id, nowMs)
   if (isElsewhere) rehomeKeptSlot(tx, volume)
-  if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, id)
+  const details = { id, atMs: nowMs, reason: 'replaced by a restore' }
+  if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, details)
 }
 
 /** Drops the oldest records of removed nodes. */

@@ -22,7 +22,7 @@ import { cloneNotice } from '../../../../services/model/clone.ts'
 import { outcomeLines } from '../../../../services/model/deploy-outcome.ts'
 import { nameOf, specName, nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { reasonText } from '../../../../services/model/rollout-text.ts'
-import { SET_ASIDE_LABEL } from '../../../../services/model/set-aside.ts'
+import { setAsideFrom } from '../../../../services/model/set-aside.ts'
 import { modeName, desiredReplicas } from '../../../../services/model/service.ts'
 import {
   isTerminal,
@@ -379,7 +379,7 @@ function emitVolumeEvents(
   if (before && isEnded && lastMove.id === lastFailover?.moveId && lastMove.error === '')
     to.tell(subject, 'failover', way(lastMove, describeLoss(lastFailover)))
   emitVolumeBackupEvents(before, after, subject, to)
-  const original = before ? undefined : after.spec?.annotations?.labels[SET_ASIDE_LABEL]
+  const original = before && setAsideFrom(before) ? undefined : setAsideFrom(after)
   const [copy] = after.copies
   if (original !== undefined && copy)
     to.tell(subject, 'set-aside', { from: original, to: nodeNameOf(facts, copy.nodeId) })

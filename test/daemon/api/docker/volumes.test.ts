@@ -2,6 +2,7 @@
 // volume in use is not removed.
 // Method: run the API with an in-memory store and fake engines.
 import t from 'tap'
+import { setAside } from '../../../../manager/state/set-aside.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, v1 } from '../../../../proto/index.ts'
 import { rig } from './engines.ts'
@@ -201,6 +202,20 @@ t.test('a prune spares the anonymous volumes that a service keeps', async t => {
   await api.store.update(tx => tx.create('service', service))
   const { json } = await api.ask('POST', '/volumes/prune')
   t.strictSame(json, { VolumesDeleted: [old], SpaceReclaimed: 7 })
+})
+
+t.test('a prune spares an anonymous volume that is set aside', async t => {
+  const [aside, old] = ['a'.repeat(64), 'b'.repeat(64)] as const
+  const Labels = { 'com.docker.volume.anonymous': '' }
+  const Volumes = [aside, old].map(Name => ({ Name, Labels, UsageData: { Size: 7, RefCount: 0 } }))
+  const api = await rig(t, {
+    m1: () => ({ json: {} }),
+    w1: line => (line.startsWith('DELETE') ? { status: 204 } : { json: { Volumes } }),
+  })
+  const origin = { from: 'db.1:/data', owner: 'db', reason: 'left by a task', atMs: 1 }
+  await api.store.update(tx => setAside(tx, { ...origin, id: aside, name: aside, nodeId: 'w1' }))
+  for (const path of ['/volumes/prune', PRUNE_ALL])
+    t.match((await api.ask('POST', path)).json, { VolumesDeleted: [old], SpaceReclaimed: 7 })
 })
 
 t.test('a prune waits for the report that --rm has removed a container', async t => {
