@@ -257,13 +257,10 @@ export class AgentRuntime {
     await this.logArchive.stop()
   }
 
-  /**
-   * Removes the cluster's containers and networks from the engine when the node leaves.
-   * @param keepStandalone keep standalone containers and their data instead of removing them
-   */
-  clearEngine(keepStandalone: boolean): Promise<void> {
+  /** Call this when the node leaves. See clearEngine(). */
+  clearEngine(stayingTaskIds: readonly string[]): Promise<void> {
     const networks = dockerNetworkEngine(this.#docker, this.#options.clock)
-    return clearEngine(this.#executor, networks, keepStandalone)
+    return clearEngine(this.#executor, networks, stayingTaskIds)
   }
 
   #imageDeps(): ImageDeps {

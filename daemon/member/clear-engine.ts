@@ -5,28 +5,26 @@ import {
 } from '../../agent/network/engine-network.ts'
 
 /**
- * Removes a cluster's containers and networks from the engine. A network that stayed would keep
- * Compose or Swarm from using its name or subnet.
- * @param keepStandalone stop standalone containers instead of removing them
+ * Removes a cluster's networks and the containers of its services from the engine. A network that
+ * stayed would keep Compose or Swarm from using its name or subnet.
+ * @param stayingTaskIds the standalone containers that are left as they are. The others are set
+ * aside, because they need the cluster or because it may recreate them elsewhere.
  */
 export async function clearEngine(
-  executor: DockerExecutor,
+  executor: Pick<DockerExecutor, 'list' | 'setAside' | 'discard'> & {
+    readonly defaultBridge: Pick<DockerExecutor['defaultBridge'], 'clear'>
+  },
   networks: NetworkEngine,
-  keepStandalone: boolean,
+  stayingTaskIds: readonly string[],
 ): Promise<void> {
-  const containers = await executor.list()
-  const kept = containers.filter(
-    ({ isStandalone, isSetAside, isOfFormerNode }) =>
-      isStandalone && (keepStandalone || isSetAside || isOfFormerNode),
-  )
+  const containers = (await executor.list()).filter(it => !stayingTaskIds.includes(it.taskId))
   await Promise.all(
-    containers.map(container =>
-      kept.includes(container)
-        ? executor.setAside(container.containerId)
-        : executor.discard(container.containerId, false),
+    containers.map(({ containerId, isStandalone }) =>
+      isStandalone ? executor.setAside(containerId) : executor.discard(containerId, false),
     ),
   )
   // A stopped container cannot start again without its networks.
-  if (kept.length === 0) await removeStaleEngineNetworks(networks, await networks.list(), new Set())
+  if (!containers.some(({ isStandalone }) => isStandalone))
+    await removeStaleEngineNetworks(networks, await networks.list(), new Set())
   await executor.defaultBridge.clear()
 }

@@ -289,22 +289,22 @@ export class Membership {
   /**
    * Notifies the managers that this node is leaving. If this node is itself a manager, its own
    * address is tried last.
-   * @returns whether a manager received the notification
+   * @returns the tasks whose standalone containers may keep running on this host
    * @throws StatusError Unavailable if no manager is reachable and `force` is false
    */
-  async announceLeaving(force: boolean): Promise<boolean> {
+  async announceLeaving(force: boolean): Promise<readonly string[]> {
     // The managers would take a clone's notification for the original's.
-    if (this.#claim.rejection) return false
+    if (this.#claim.rejection) return []
     const others = this.managers().filter(address => address !== this.ownAddress)
     this.#isLeaving = true
     const addresses = this.#managing ? [...others, this.ownAddress] : others
-    const { isAnnounced, failure } = await sendLeave(this.#dialer, addresses, force)
-    if (isAnnounced) return true
+    const { response, failure } = await sendLeave(this.#dialer, addresses, force)
+    if (response) return response.stayingTaskIds
     if (force) {
       this.#options.log.warn('leaving the cluster without notifying the managers', {
         error: messageOf(failure),
       })
-      return false
+      return []
     }
     this.#isLeaving = false
     if (this.#node) this.#nodeChanged(this.#node)

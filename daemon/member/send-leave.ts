@@ -1,4 +1,5 @@
 import { unary } from '../../proto/call.ts'
+import type { LeaveClusterResponse } from '../../proto/index.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { Dialer } from './dialer.ts'
 
@@ -9,17 +10,17 @@ export async function sendLeave(
   dialer: Dialer,
   managers: readonly string[],
   force: boolean,
-): Promise<{ readonly isAnnounced: boolean; readonly failure?: unknown }> {
+): Promise<{ readonly response?: LeaveClusterResponse; readonly failure?: unknown }> {
   let failure: unknown
   for (const address of managers) {
     try {
       const client = dialer.control(address)
-      await unary(client, client.leaveCluster, { force }, { timeoutMs: LEAVE_CALL_MS })
-      return { isAnnounced: true }
+      const options = { timeoutMs: LEAVE_CALL_MS }
+      return { response: await unary(client, client.leaveCluster, { force }, options) }
     } catch (error) {
       failure = error
       if (!hasCode(error, 'Unavailable', 'DeadlineExceeded')) break
     }
   }
-  return { isAnnounced: false, failure }
+  return { failure }
 }

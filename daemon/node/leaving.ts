@@ -8,9 +8,9 @@ import { type CurrentMembership, notInCluster } from './current.ts'
 import { leaveWarning } from './leave-warning.ts'
 
 /**
- * Leaves the cluster and removes the cluster's containers and state from this host. The key that
- * lets the host rejoin as the same node (the return key) is kept. A manager can only leave with
- * `force`.
+ * Leaves the cluster and removes the containers of services and the cluster's state from this host.
+ * The key that lets the host rejoin as the same node (the return key) is kept. A manager can only
+ * leave with `force`.
  */
 export async function leave(current: CurrentMembership, force: boolean): Promise<void> {
   const membership = current.membership
@@ -25,14 +25,11 @@ export async function leave(current: CurrentMembership, force: boolean): Promise
       { reason: 'needs-force' },
     )
   }
-  const isAnnounced = await membership.announceLeaving(force)
-  // Keep standalone containers if the cluster may have been lost, because a cluster that is later
-  // restored from a backup expects them to exist.
-  const keepStandalone = !isAnnounced || membership.managing !== undefined
+  const stayingTaskIds = await membership.announceLeaving(force)
   await current.end()
   await stopProxy(current)
   await keepReturnKey(current, async () => membership.identity)
-  await membership.working?.clearEngine(keepStandalone).catch((error: unknown) =>
+  await membership.working?.clearEngine(stayingTaskIds).catch((error: unknown) =>
     current.deps.log.warn('failed to remove containers and networks after leaving the cluster', {
       error: messageOf(error),
     }),

@@ -240,7 +240,7 @@ export const VOLUME = message<P.Volume>({
 
 export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
   ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners outdatedFile'),
-  ...status('stoppedForMove'),
+  ...status('stoppedForMove staysOnHost'),
   spec: STANDALONE_CONTAINER_SPEC,
   edit: message<P.ContainerEdit>({
     ...status('holder steps name trialName restartsAlways needsStart newId outcome error'),

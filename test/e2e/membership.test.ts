@@ -140,9 +140,16 @@ t.test('demoting the leader elects a new leader, and the node stays ready', asyn
 t.test('a worker that leaves is down, can be removed, and can join again', async t => {
   await cluster.join(h4, 'worker', h2)
   await untilStatus('h4', row => row['Status'] === 'Ready')
+  const options = '-d --name box -v /data --restart always -e constraint:node==h4'.split(' ')
+  const run = ['docker', 'run', ...options, 'skein/tools:1', 'sleep', '3600']
+  const env = { DOCKER_HOST: 'unix:///run/skein/skein.sock' }
+  t.match(await h2.exec(run, { env }), { code: 0 })
+  await h4.docker('exec', 'box', 'sh', '-c', 'echo kept > /data/file')
   await cluster.run(h4, 'swarm', 'leave')
   await untilStatus('h4', row => row['Status'] === 'Down')
   await cluster.run(h1, 'node', 'rm', 'h4')
+  t.equal(await h4.docker('exec', 'box', 'cat', '/data/file'), 'kept', 'its container still runs')
+  await h4.docker('rm', '--force', '--volumes', 'box')
   t.equal(await status('h4'), undefined)
   await cluster.join(h4, 'worker', h2)
   await untilStatus('h4', row => row['Status'] === 'Ready')

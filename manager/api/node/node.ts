@@ -1,5 +1,12 @@
 import { waitUntil } from '../../../runtime/deadline.ts'
-import { NodeRole, NodeState, TaskState, type Node, type NodeSpec } from '../../../proto/index.ts'
+import {
+  type LeaveClusterResponse,
+  NodeRole,
+  NodeState,
+  TaskState,
+  type Node,
+  type NodeSpec,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { isConnected, nodeReference, runsEarlierRelease } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
@@ -8,6 +15,7 @@ import { validateNode } from '../../../services/spec/validate.ts'
 import { requireCompatibleRelease } from '../../nodes/role/earlier-release.ts'
 import { describe } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { leaveContainersOn } from '../../workloads/containers/leaving.ts'
 import type { ControlDeps } from '../deps.ts'
 import { withAvailability } from '../../data/slot-data.ts'
 import { checkQuorumWithout, otherManagers } from '../cluster/quorum.ts'
@@ -158,7 +166,7 @@ export async function leaveCluster(
   deps: ControlDeps,
   request: { readonly force: boolean },
   caller: Caller,
-): Promise<object> {
+): Promise<LeaveClusterResponse> {
   const id = selfOf(deps, caller)
   const nowMs = deps.clock.now()
   const { node: leaving, nodes } = deps.store.view(tx => ({
@@ -166,8 +174,8 @@ export async function leaveCluster(
     nodes: tx.list('node'),
   }))
   // The cluster ceases to exist when its last manager leaves, so there is no state to update.
-  if (request.force && otherManagers(leaving, nodes).length === 0) return {}
-  await deps.store.update(
+  if (request.force && otherManagers(leaving, nodes).length === 0) return { stayingTaskIds: [] }
+  const stayingTaskIds = await deps.store.update(
     tx => {
       const node = tx.resolve('node', id)
       const isManager = node.spec?.role === NodeRole.MANAGER
@@ -184,11 +192,12 @@ export async function leaveCluster(
       }
       const spec = node.spec && { ...node.spec, role: NodeRole.WORKER }
       tx.update('node', { ...node, status, spec }, { spec: isManager })
+      return leaveContainersOn(tx, node)
     },
     { author: id },
   )
   await waitForRaftRemoval(deps, id)
-  return {}
+  return { stayingTaskIds }
 }
 
 /** Resolves when the node has left the Raft group, or after LEAVE_MS at the latest. */

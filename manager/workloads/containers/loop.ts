@@ -104,6 +104,10 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
       if (task) tx.update('task', { ...task, routeHold: null })
       return ''
     }
+    if (verdict.do === 'adopt') {
+      tx.update('container', { ...container, staysOnHost: false })
+      return ''
+    }
     const name = specName(container.spec) || id
     if (verdict.do === 'forget') {
       removeTasks(tx, container)

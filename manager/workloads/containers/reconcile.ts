@@ -9,7 +9,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { hasExclusiveVolume, wasFenced } from '../../../services/model/fencing.ts'
-import { acceptsTasks, isEngineDown } from '../../../services/model/node.ts'
+import { acceptsTasks, isEngineDown, isEngineUp } from '../../../services/model/node.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { platformCheck } from '../../../services/model/platform.ts'
 import {
@@ -39,6 +39,8 @@ export const CREATE_ERROR_RETENTION_MS = 30_000
 export const RETRY_MS = 10_000
 /** How long a container that died with its engine waits for the engine to restart it. */
 export const ENGINE_WAIT_MS = 30_000
+/** A node that is leaving counts as ready until its session has closed, which takes less time. */
+const REJOINED_MS = 60_000
 
 export interface ContainerReconcileInput {
   readonly container: StandaloneContainer
@@ -71,6 +73,8 @@ export type ContainerDecision =
    * its node.
    */
   | { readonly do: 'forget' }
+  /** Clear StandaloneContainer.staysOnHost, because the host has rejoined the cluster. */
+  | { readonly do: 'adopt' }
   /** End the task's RouteHold. */
   | { readonly do: 'release' }
   /** Create a new task on any suitable node. */
@@ -96,6 +100,8 @@ function decidePlacement(input: ContainerReconcileInput): ContainerDecision {
   const { container, task, successor, nodes, hasData = false, nowMs } = input
   if (!task) return { do: 'forget' }
   const isRemoved = task.nodeId !== '' && !nodes.has(task.nodeId)
+  if (container.staysOnHost)
+    return isRemoved ? { do: 'forget' } : awaitRejoin(nodes.get(task.nodeId), nowMs)
   // The move was abandoned, so the volume stays on the old node, where the previous task has
   // already stopped.
   if (task.awaitsMove !== '' && (!isDesired(task) || isRemoved)) return { do: 'move' }
@@ -125,6 +131,12 @@ function decidePlacement(input: ContainerReconcileInput): ContainerDecision {
   // The container may still be running, so it is given up only if it can be replaced.
   if (isRemoved || (input.fitsElsewhere?.() ?? true)) return { do: 'move' }
   return { do: 'keep', dueAtMs: nowMs + RETRY_MS }
+}
+
+function awaitRejoin(node: Node | undefined, nowMs: number): ContainerDecision {
+  if (!isEngineUp(node)) return { do: 'keep' }
+  const dueAtMs = (node?.status?.sinceMs ?? 0) + REJOINED_MS
+  return nowMs < dueAtMs ? { do: 'keep', dueAtMs } : { do: 'adopt' }
 }
 
 /**
