@@ -18,6 +18,7 @@ import { reaper } from './workloads/orchestrator/reaper.ts'
 import { withdrawal } from './workloads/orchestrator/withdrawal.ts'
 import { directoryVolumes } from './workloads/stack/paths/loop.ts'
 import { dataMarker } from './data/marks/loop.ts'
+import { setAsideLoop } from './data/volumes/set-aside/loop.ts'
 import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/lifecycle/reconciler.ts'
@@ -93,6 +94,7 @@ export function leaderLoops(given: LeaderDeps): {
       stackReconciler(nodeDeps),
       deployOutcomes(deps, declaredSettings),
       checkpoints.loop,
+      setAsideLoop(nodeDeps),
       volumeInventory(nodeDeps, checkpoints.onListed),
       pathSurveyor(nodeDeps),
       fileCopyChecker(nodeDeps),

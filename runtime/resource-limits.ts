@@ -54,6 +54,12 @@ export const RESOURCE_LIMITS = {
     per: 'leader',
     whenFull: 'waits',
   },
+  set_aside_checks: {
+    limit: 4,
+    what: 'set-aside volumes that are being renamed or measured',
+    per: 'leader',
+    whenFull: 'waits',
+  },
   data_checks: {
     limit: 32,
     what: 'running checks for missing data',

@@ -33,6 +33,7 @@ import { measureRestore, restoreVolume } from './restore.ts'
 import { RollbackPriority } from './seed/priority.ts'
 import { Seeder, type SeederDeps } from './seed/seeder.ts'
 import { isSeedWrite } from './seed/step.ts'
+import { measureSetAside } from './set-aside.ts'
 import { resumeAll } from './suspension.ts'
 import { fetchVolume, offerVolume } from './transfer.ts'
 
@@ -119,6 +120,8 @@ export class VolumeOrders {
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'measure')
       report({ space: await measureRestore(this.#deps, order.measure, abort.signal) })
+    else if (order.kind === 'sizeOf')
+      report({ sizeBytes: await measureSetAside(this.#deps, order.sizeOf, abort.signal) })
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
     else if (order.kind === 'check') report({ checked: await this.#check(order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })

@@ -5,6 +5,7 @@ import { type BackupDeps, SEEDED_TAG } from './backup.ts'
 import { Replacement } from './replacement.ts'
 import { Restic } from './restic/restic.ts'
 import { RECORD_DIRECTORY, recordPath } from './seed/record.ts'
+import { copySetAside } from './set-aside.ts'
 import { diskSpace, fillWithinReserve, type SpaceDeps } from './space.ts'
 import { requireLocalVolume } from './transfer.ts'
 import { runTool, Workspace, QUICK_MS, LONG_MS } from './workspace.ts'
@@ -28,7 +29,11 @@ export async function restoreVolume(
   order: RestoreOrder,
   signal: AbortSignal,
 ): Promise<Partial<VolumeReport>> {
-  const fill = (path: string): Promise<string> => restoreInto(deps, order, path, signal)
+  const fill = async (path: string): Promise<string> => {
+    if (!order.setAside) return restoreInto(deps, order, path, signal)
+    await copySetAside(deps, order.setAside, path, signal)
+    return ''
+  }
   const replacement = new Replacement(deps, volume, moveId)
   if (order.step === Step.STAGE) return { snapshot: await replacement.stage(fill) }
   if (order.step === Step.SWAP) return { setAside: await replacement.swap(order.spec) }

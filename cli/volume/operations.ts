@@ -82,15 +82,17 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
         })
       const names = new NodeNameLookup((await api.control.listNodes({})).nodes)
       const [from, aside] = [names.of(fromNodeId), setAsideName(name, id)]
-      const result = [
-        `volume ${name} was restored on ${names.of(toNodeId)} from snapshot ${snapshot.slice(0, 8)}`,
-      ]
+      const source = restore?.setAside ?? `snapshot ${snapshot.slice(0, 8)}`
+      const result = [`volume ${name} was restored on ${names.of(toNodeId)} from ${source}`]
+      const kept = `the replaced data is kept on ${from} as volume ${aside}`
+      const fate = restore?.discard
+        ? `${kept} until the tasks are healthy`
+        : `${kept}; to put it back, run: skein volume restore --set-aside ${aside}`
       const note =
         directoryNotes(initial, names)[0] ??
         (restore?.homeLost === true
           ? `if ${from} comes back online, its data will be kept as volume ${aside}`
-          : !restore?.stack &&
-            `the replaced data is kept on ${from} as volume ${aside} until the tasks are healthy`)
+          : !restore?.stack && fate)
       return { result: note ? [...result, note] : result }
     },
   }

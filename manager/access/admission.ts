@@ -134,6 +134,7 @@ function withOwner(
   if (!requested || !recordsOwner(kind)) return requested
   // A one-off command belongs to the owner of its service, whatever its own name is.
   if (kind === 'service' && (requested as Service).oneOff) return requested
+  if (isSetAsideByManager(kind, requested) && !stored) return requested
   const keeper = stored ? undefined : keeperOf(tx, kind, requested)
   if (keeper) return { ...requested, owner: ownerOf(tx, 'service', keeper) }
   const stackOf = (object: StoreObject): unknown =>
@@ -148,6 +149,11 @@ function withOwner(
           user ? declaredAccess(kind, requested).references : [],
         )
   return { ...requested, owner }
+}
+
+/** No request can set this field. The managers have chosen the volume's name and owner. */
+function isSetAsideByManager(kind: Kind, object: StoreObject): boolean {
+  return kind === 'volume' && Boolean((object as Volume).setAside)
 }
 
 /** The engine has named an anonymous volume, which belongs to the owner of the service that keeps it. */
@@ -217,7 +223,10 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   // already passed admission control.
   if (!recordsOwner(kind)) return
   const isOneOff = kind === 'service' && Boolean((requested as Service).oneOff)
-  const isNamedByUser = !isOneOff && (stored !== undefined || !keeperOf(tx, kind, requested))
+  const isNamedByUser =
+    !isOneOff &&
+    !isSetAsideByManager(kind, requested) &&
+    (stored !== undefined || !keeperOf(tx, kind, requested))
   if (owner !== previous && isNamedByUser) requireName(user, kind, nameOf(kind, requested), owner)
   if (kind === 'network' && (requested as Network).spec?.ingress)
     requireEverywhere(user, 'cluster', `ingress ${what}`)

@@ -70,6 +70,7 @@ import { backupVolume, cancelVolumeBackup } from './volume/backup/backup.ts'
 import { failoverVolume, setVolumeFailover } from './volume/failover.ts'
 import { removeBackupDestination } from './volume/backup/destinations.ts'
 import { restoreVolume } from './volume/backup/restore.ts'
+import { restoreSetAside } from './volume/backup/restore-set-aside.ts'
 import {
   createBackupTarget,
   listBackupTargets,
@@ -266,7 +267,9 @@ function volumeHandlers({ call, serialized, read, dryRun }: Bindings, shared: Sh
     createBackupTarget: call(createBackupTarget),
     listBackupTargets: read(listBackupTargets),
     removeBackupTarget: call(removeBackupTarget),
-    restoreVolume: call(restoreVolume),
+    restoreVolume: call((own, request, caller) =>
+      (request.setAside ? restoreSetAside : restoreVolume)(own, request, caller),
+    ),
     prepareSeed: call(prepareSeed),
     readSeed: async (request, caller) => {
       await shared.current?.()

@@ -231,7 +231,7 @@ export const VOLUME = message<P.Volume>({
     ...status('copiedBytes totalBytes keepSource force error together wait groupWait forDrain'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
-      ...status('volumeId holderId dataId unconfirmed repositoryName stack'),
+      ...status('volumeId holderId dataId unconfirmed repositoryName stack setAside discard'),
       ...plain('snapshot secret volume'),
       ...status('reason homeLost homeSinceMs automatic'),
     }),

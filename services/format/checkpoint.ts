@@ -151,7 +151,9 @@ export function backupRestoreSummary(
       `These services stop while the data is restored: ${stoppedServices.join(', ')}.`,
     runningServices.length > 0 &&
       `These keep running, with whatever they have cached: ${runningServices.join(', ')}. To restart them too, restore between "skein stack stop ${stack}" and "skein stack start ${stack}".`,
-    'The replaced data is set aside until you remove it.',
+    plan.setAsideId === ''
+      ? 'The replaced data is deleted, unless the tasks fail with the restored data.'
+      : 'The replaced data is set aside until you remove it.',
   ]
   return {
     restores: `This restores the data of backup ${backup?.id.slice(0, 8)}.`,

@@ -27,7 +27,10 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   'network resolve': [['Show how the task web.1 resolves the name db', '--from web.1 db']],
   'network trace': [['Trace a packet from one task to another', 'web.1 db.1']],
   'volume create': [['Create a volume with a label', '--label team=shop pgdata']],
-  'volume ls': [['List the volumes stored on a node', '--filter node=node1']],
+  'volume ls': [
+    ['List the volumes stored on a node', '--filter node=node1'],
+    ['List the data that restores and removed stacks have set aside', '--set-aside'],
+  ],
   'volume inspect': [
     ['Show where a volume is stored and which services and containers mount it', 'pgdata'],
   ],
@@ -50,6 +53,7 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
     ["Replace the volume's data with the latest backup", 'pgdata'],
     ['Restore the latest backup into a new volume', '--as pgdata-copy pgdata'],
     ["Copy production's latest backup into staging", '--into shop-staging_db shop_db'],
+    ['Put back the data that a restore replaced', '--set-aside pgdata-before-s8rpxxb5'],
     ['Cancel a restore', '--cancel pgdata'],
   ],
   'volume failover': [

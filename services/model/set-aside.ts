@@ -1,6 +1,6 @@
 // Data that Skein stops using remains on its node as a labeled volume, until a user removes it.
 // @see docs/design/volumes.md#set-aside-data
-import type { Volume } from '../../proto/index.ts'
+import type { SetAside, Volume } from '../../proto/index.ts'
 
 /** Label on a volume that holds set-aside data. Its value says where the data came from. */
 export const SET_ASIDE_LABEL = 'io.skein.set-aside'
@@ -15,4 +15,21 @@ export function setAsideName(volume: string, moveId: string): string {
 /** Returns where the volume's data came from, or undefined unless it is set aside. */
 export function setAsideFrom({ spec }: Pick<Volume, 'spec'>): string | undefined {
   return spec?.annotations?.labels[SET_ASIDE_LABEL]
+}
+
+export function isSetAsideVolume(volume: Pick<Volume, 'spec'>): boolean {
+  return setAsideFrom(volume) !== undefined
+}
+
+/** A volume that was found on an engine has only the label. */
+export function setAsideOf({ setAside, meta }: Volume): SetAside {
+  const atMs = meta?.createdAtMs ?? 0
+  return (
+    setAside ?? { reason: '', atMs, dataId: '', partial: false, path: '', checkpointCopies: {} }
+  )
+}
+
+/** Identifies an anonymous volume by its place, which outlasts the volume's name. */
+export function slotVolumeName(service: string, slot: number, target: string): string {
+  return `${service}.${slot}:${target}`
 }

@@ -1,7 +1,7 @@
 // What checkpoints add to status: a way to undo a failed release, and the restores in progress.
 import { type Checkpoint, type Service, type Stack, type Task, v1 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { checkpointInRollback, isSetAside, shortCheckpointId } from '../model/checkpoint.ts'
+import { checkpointInRollback, shortCheckpointId, takenCheckpoints } from '../model/checkpoint.ts'
 import { displayName, nameOf } from '../model/object-names.ts'
 import { rollbackAdvice, rollbackRisk } from '../model/serving-text.ts'
 import { isPausedManually } from '../model/update.ts'
@@ -81,16 +81,10 @@ function isWaiting(restore: NonNullable<Checkpoint['restore']>, nowMs: number): 
 
 /** Continues the remedy for a node that is low on disk space, or returns ''. */
 export function checkpointSpaceAdvice(state: StatusState, nodeId: string): string {
-  const onNode = ({ checkpoints }: Stack): readonly Checkpoint[] =>
-    checkpoints.filter(({ data }) => data.some(each => each.nodeId === nodeId))
-  const stacks = state.list('stack').filter(stack => onNode(stack).length > 0)
+  const isThere = ({ data }: Checkpoint): boolean => data.some(each => each.nodeId === nodeId)
+  const stacks = state.list('stack').filter(stack => takenCheckpoints(stack).some(isThere))
   if (stacks.length === 0) return ''
-  const all = stacks.flatMap(onNode)
-  const kinds = [
-    all.some(each => !isSetAside(each)) && 'checkpoints',
-    all.some(isSetAside) && 'data that rollbacks have set aside',
-  ]
   const names = stacks.slice(0, NAMED_MAX).map(nameOf).join(', ')
   const more = stacks.length > NAMED_MAX ? ` and ${stacks.length - NAMED_MAX} more` : ''
-  return `; it has ${kinds.filter(Boolean).join(' and ')} (stacks: ${names}${more}); see: skein stack checkpoints STACK`
+  return `; it has checkpoints (stacks: ${names}${more}); see: skein stack checkpoints STACK`
 }

@@ -29,6 +29,7 @@ import {
 } from '../model/restore-hold.ts'
 import { waitCause } from '../model/wait.ts'
 import { checkpointSpaceAdvice } from './checkpoints.ts'
+import { setAsideSpaceAdvice } from './set-aside.ts'
 import { nodeNetworkProblems } from '../model/network-problems.ts'
 
 const REJOIN_HINT =
@@ -139,7 +140,7 @@ function hostFindings(
     diskPressure !== '' && {
       code: 'node-disk-pressure',
       message: `accepts no new tasks: ${diskPressure}`,
-      remedy: `free up disk space on ${name}${checkpointSpaceAdvice(state, id)}`,
+      remedy: `free up disk space on ${name}${checkpointSpaceAdvice(state, id)}${setAsideSpaceAdvice(state, id)}`,
     },
     Boolean(proxy?.problem) && {
       code: 'proxy-failing',

@@ -71,6 +71,7 @@ export const PROBLEM_CODES = {
   'failover-blocked': 'critical',
   'copy-conflict': 'warning',
   'volume-outdated': 'warning',
+  'set-aside-data': 'warning',
   'backup-failed': 'critical',
   'backup-overdue': 'critical',
   'backup-unprotected': 'warning',

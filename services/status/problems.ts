@@ -26,6 +26,7 @@ import { keptPortFinding } from './handovers.ts'
 import { type NewerData, newerDataFinding, newerDataText } from './migrations.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
+import { setAsideFinding } from './set-aside.ts'
 import { spreadCheck } from './spread.ts'
 import { retirementFinding, rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
@@ -93,6 +94,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     ...volumeFindings(each, facts.groupWaitOf, nowMs),
     backupGapFinding(facts.backupGapsOf(each)),
     facts.volumePasswordOf(each),
+    setAsideFinding(state, each, nowMs),
   ])
   for (const stack of state.list('stack'))
     yield problemsFrom('stack', stack.id, displayName(stack), displayName(stack), [

@@ -107,8 +107,12 @@ t.test(
     t.match(await run('volume ls'), new RegExp(`${aside} .*h2.*set aside from data`))
     t.equal(await contentOf(h2, aside), 'newer')
 
-    await run(`volume backup ${aside} --to ${backups}`)
-    await run(`volume restore data --from ${backups}/${aside}`)
-    t.equal(await inDb(h1, 'cat /data/file'), 'newer', 'the documented rollback procedure works')
+    const row = new RegExp(`${aside} +data +h2 +[\\d.]+kB`)
+    await eventually(async () => row.test(await run('volume ls --set-aside')), 'it has no size')
+    await run(`volume restore --set-aside ${aside}`)
+    t.equal(await inDb(h2, 'cat /data/file; stat -c %u /data'), 'newer\n70', 'the data is back')
+    await run(`volume rm ${aside}`)
+    t.notMatch(await h2.docker('volume', 'ls', '-q'), aside)
+    t.notMatch(await run('volume ls --set-aside -q'), aside)
   },
 )

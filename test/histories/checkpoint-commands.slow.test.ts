@@ -74,7 +74,7 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   t.equal(redone.exit, 0)
   t.same([shop.read(), shop.images()], [all('two'), ['site:2', 'store:1']])
   const removed = await cluster.skein('stack', 'rm', STACK)
-  t.match(removed.output, /set aside is kept; to delete it, run: skein volume rm app_db\S+ /)
+  t.match(removed.output, /kept as volumes until you remove them.*skein volume ls --set-aside/)
 })
 
 t.test('the plan of a rollback with data says that every service stops', async t => {

@@ -57,7 +57,9 @@ export class SimulatedBackups {
       }
     }
     if (order.kind === 'remove') this.#cleanUp(order.volume, order.moveId, order.remove.kind)
-    if (order.kind === 'list') finish(() => [{ snapshots: this.#snapshots(order.list) }])
+    if (order.kind === 'remove' && order.remove.kind === v1.VolumeLeftover.Kind.SUPERSEDED)
+      finish(() => [{ setAside: this.#supersede(order) }])
+    else if (order.kind === 'list') finish(() => [{ snapshots: this.#snapshots(order.list) }])
     else if (order.kind === 'measure') finish(() => [{ space: this.space }])
     else if (order.kind === 'restore') finish(() => [this.#restore(order, order.restore)])
     else if (order.kind === 'serve')
@@ -98,7 +100,16 @@ export class SimulatedBackups {
     throw new StatusError('NotFound', `there is no backup repository at ${keyOf(order)}`)
   }
 
-  #restore({ volume, moveId }: VolumeOrder, { restore, link }: RestoreOrder): Report {
+  #restore(
+    { volume, moveId }: VolumeOrder,
+    { restore, link, setAside, step }: RestoreOrder,
+  ): Report {
+    if (setAside) {
+      const content = this.#disk.contents.get(setAside) ?? ''
+      this.#workspaces.set(moveId, { content, isSwapped: false })
+      if (step === v1.RestoreOrder.Step.CREATE) this.#exchange(volume, moveId)
+      return {}
+    }
     this.onStep(restore ? 'stage' : 'swap')
     if (!restore) {
       if (this.#workspaces.get(moveId)?.isSwapped === false) this.#exchange(volume, moveId)
@@ -111,6 +122,16 @@ export class SimulatedBackups {
     if (!found) throw new StatusError('NotFound', `no backup ${restore.snapshot}`)
     this.#workspaces.set(moveId, { content: found.content, isSwapped: false })
     return { snapshot: found.id }
+  }
+
+  #supersede({ volume, moveId }: VolumeOrder): boolean {
+    const aside = setAsideName(volume, moveId)
+    if (this.#disk.volumes.delete(volume)) {
+      this.#disk.volume(aside, { [SET_ASIDE_LABEL]: volume }).isWritten = true
+      this.#disk.contents.set(aside, this.#disk.contents.get(volume) ?? '')
+      this.#disk.contents.delete(volume)
+    }
+    return this.#disk.volumes.has(aside)
   }
 
   #cleanUp(volume: string, moveId: string, kind: number): void {

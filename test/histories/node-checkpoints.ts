@@ -56,6 +56,7 @@ export class SimulatedCheckpoints {
       if (step === Step.VERIFY) this.#verify(source)
       else if (step === Step.EXCHANGE) this.#exchange(source)
       else if (step === Step.REVERT) this.#revert(source)
+      else if (step === Step.SET_ASIDE) this.#setAside(source)
       else if (step === Step.REMOVE) this.#remove(source.copy)
       else if (source.directory || this.#disk.volumes.has(source.volume)) {
         this.#put(source.copy, source.directory || source.volume)
@@ -83,6 +84,13 @@ export class SimulatedCheckpoints {
     this.#put(copy, directory || volume)
     this.#put(directory || volume, aside)
     this.#remove(aside)
+  }
+
+  #setAside({ volume, copy, aside }: CheckpointSource): void {
+    if (this.#disk.volumes.has(aside)) return
+    this.#require(copy)
+    this.#put(aside, copy, { [SET_ASIDE_LABEL]: volume })
+    this.#remove(copy)
   }
 
   #put(to: string, from: string, labels = {}): void {

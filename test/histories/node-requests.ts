@@ -86,6 +86,7 @@ function volumeReport({ id, disk }: AskedNode, order: VolumeOrder): object | und
     if (!exists) return { checked: { mark, missing: mark && 'it does not exist' } }
     return { checked: { mark: mark || (isPath ? '1:1:/' : 'mark') } }
   }
+  if (order.kind === 'sizeOf') return { sizeBytes: 1e6 }
   if (order.kind === 'probe') return { empty: !disk.hasData(order.probe.volume) }
   if (order.kind === 'offer') return { offer: { address: `${id}:1`, token: 't', atMs: 1 } }
   if (order.kind === 'fetch') {

@@ -103,6 +103,7 @@ export class Disks {
 
   #carryOut(hostId: string, order: VolumeOrder): readonly Partial<VolumeReport>[] {
     if (order.kind === 'fetch') return [{ reserved: true }]
+    if (order.kind === 'sizeOf') return [{ sizeBytes: 1 }]
     if (order.kind === 'check') return [{ checked: make(v1.DataMark, { mark: hostId }) }]
     const directories = this.#directories
     const [named, staged, aside] = [

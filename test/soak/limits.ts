@@ -46,6 +46,7 @@ export const COUNTS: Readonly<Record<ResourceName, 'calls' | 'no request' | 'wor
   git_statuses: 'no request',
   certificate_orders: 'no request',
   data_checks: 'no request',
+  set_aside_checks: 'no request',
   status_reports: 'no request',
   dns_forwards: 'no request',
   dns_connections: 'no request',

@@ -69,6 +69,7 @@ const LOOPS_WITHOUT_ROW: Readonly<Record<string, string>> = {
   role: 'carries out `node promote` and `node demote`',
   'root rotation': 'carries out `swarm ca --rotate`',
   'seed-reverts': 'carries out a rollback',
+  'set-aside': 'carries out `stack rm`, and measures data',
   timekeeper: 'corrects stored timestamps',
   'volume-mover': 'carries out the moves and restores that a user or another loop starts',
   withdrawal: 'is a step of every planned stop',

@@ -4,8 +4,9 @@ import type { CheckpointSource } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
 import { isCopyName } from '../../../services/model/checkpoint.ts'
+import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
-import { COMPLETE, removeVolume } from '../replacement.ts'
+import { COMPLETE, moveData, removeVolume } from '../replacement.ts'
 import { LONG_MS, runTool, type WorkspaceDeps } from '../workspace.ts'
 
 export { COMPLETE }
@@ -76,4 +77,36 @@ export async function removeCopies(
   if (kept.length === 0) return
   const message = `cannot remove volume ${kept.join(', ')}; remove the containers that mount it`
   throw new StatusError('FailedPrecondition', message)
+}
+
+/** Renames copies to ordinary volumes, which are labeled as set aside. */
+export async function setCopiesAside(
+  deps: WorkspaceDeps,
+  sources: readonly CheckpointSource[],
+): Promise<void> {
+  requireCopyNames(sources)
+  for (const source of sources) {
+    const { volume, aside: name } = source
+    const copy = await deps.volumes.inspect(source.copy)
+    const known = await deps.volumes.inspect(name)
+    if (known && known.labels[SET_ASIDE_LABEL] !== volume)
+      throw new StatusError('FailedPrecondition', `volume name ${name} is already in use`)
+    // The marker is removed after the rename, and before the copy's directory is created again.
+    const hasData =
+      copy &&
+      (await hasMarker(deps, copy, COMPLETE)) &&
+      (await deps.hostFiles.kind(copy.path)) === 'directory'
+    if (!hasData && !known)
+      throw new StatusError('NotFound', `the copy of ${volume} has been removed from the node`)
+    if (hasData) {
+      const labels = { [SET_ASIDE_LABEL]: volume }
+      await moveData(
+        deps,
+        copy,
+        known ?? (await deps.volumes.create({ name, labels, options: {} })),
+      )
+    }
+    if (copy) await setMarker(deps, copy, COMPLETE, false)
+    await removeCopies(deps, [source])
+  }
 }

@@ -3,7 +3,7 @@
 import { type CheckpointOrder, type CheckpointSource, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { withDirectories } from '../directories.ts'
-import { removeCopies } from './copies.ts'
+import { removeCopies, setCopiesAside } from './copies.ts'
 import { Exchange, verifyAll } from './exchange.ts'
 import { copyLeftPath, requireLeftPath } from './left-path.ts'
 import { type CheckpointContext, type CheckpointDeps, takeCopies } from './take.ts'
@@ -13,6 +13,7 @@ const { Step } = v1.CheckpointOrder
 /** Returns the volumes on which the request cancels earlier work (see LatestWork). */
 export function checkpointVolumes({ step, sources }: CheckpointOrder): readonly string[] {
   if (step === Step.VERIFY) return []
+  if (step === Step.SET_ASIDE) return sources.flatMap(({ copy, aside }) => [copy, aside])
   return sources.flatMap(({ volume, copy, aside }) => [volume, copy, aside].filter(Boolean))
 }
 
@@ -29,6 +30,7 @@ export function runCheckpointStep(
   const { step, sources } = order
   const { signal } = context
   if (step === Step.REMOVE) return removeCopies(engine, sources)
+  if (step === Step.SET_ASIDE) return setCopiesAside(engine, sources)
   const run = (deps: CheckpointDeps): Promise<void> => {
     if (step === Step.TAKE) return takeCopies(deps, order, context)
     if (step === Step.VERIFY) return verifySources(deps, sources, signal)

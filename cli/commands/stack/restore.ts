@@ -12,6 +12,7 @@ import { confirm } from '../../output/confirm.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { setAsideText, summaryText } from '../../stack/data-rollback.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
+import { discardOption } from '../../volume/discard-option.ts'
 import { volumeReplacement } from '../../volume/operations.ts'
 import { restoredTasks } from '../../volume/restored-tasks.ts'
 import { waitForOperation } from '../../wait/operation.ts'
@@ -22,6 +23,7 @@ interface RestoreFlags extends StackSourceFlags, WaitFlags {
   readonly snapshot?: string
   readonly at?: string
   readonly force?: boolean
+  readonly discardReplaced?: boolean
   readonly cancel?: boolean
   readonly dryRun?: boolean
   readonly yes?: boolean
@@ -42,6 +44,7 @@ export function command(context: CommandContext): Command {
       '--force',
       "restore even though user ID ranges differ or a volume's node is down (make sure that it is powered off)",
     )
+    .addOption(discardOption())
     .option('--dry-run', 'show what would be restored and discarded, without changing anything')
     .option('-y, --yes', 'do not prompt for confirmation')
     .option('--cancel', 'cancel a restore that is in progress')
@@ -65,13 +68,19 @@ async function restoreStack(
   name: string,
   flags: RestoreFlags & { readonly atMs: number | undefined },
 ): Promise<void> {
-  const { atMs, force = false } = flags
+  const { atMs, force = false, discardReplaced: discard = false } = flags
   const source = sourceOf(name, flags)
   const snapshot =
     atMs === undefined
       ? (flags.snapshot ?? '')
       : backupAt(`stack ${name}`, (await api.control.listStackBackups(source)).backups, atMs).id
-  const preview = await api.control.restoreStack({ ...source, snapshot, force, dryRun: true })
+  const preview = await api.control.restoreStack({
+    ...source,
+    snapshot,
+    force,
+    discard,
+    dryRun: true,
+  })
   const { plan, backup } = preview
   if (!plan || !backup) throw new Failure(`the leader returned no plan for stack ${name}`)
   context.stdout.write(summaryText(backupRestoreSummary(name, preview, plan, context.clock.now())))
@@ -79,15 +88,14 @@ async function restoreStack(
   if (flags.dryRun) return
   if (!flags.yes) await confirm(context, commandFor(name, backup.id, flags))
   // A newer backup may have been made since the plan was shown.
-  const begun = await api.control.restoreStack({ ...source, snapshot: backup.id, force })
+  const begun = await api.control.restoreStack({ ...source, snapshot: backup.id, force, discard })
   printWarnings(
     context,
     begun.warnings.filter(each => !preview.warnings.includes(each)),
   )
   if (!flags.detach) return followRestore(context, api, name, begun, flags)
-  context.stdout.write(
-    `${name} is being restored. To find the replaced data afterwards, run: skein stack checkpoints ${shellQuote(name)}\n`,
-  )
+  const hint = ` To find the replaced data afterwards, run: skein stack checkpoints ${shellQuote(name)}`
+  context.stdout.write(`${name} is being restored.${discard ? '' : hint}\n`)
 }
 
 /** Returns the command line that restores the same backup. */
@@ -95,7 +103,8 @@ function commandFor(name: string, id: string, flags: RestoreFlags): string {
   const source = (['from', 'secret', 'node'] as const).flatMap(flag =>
     flags[flag] ? [`--${flag}`, flags[flag]] : [],
   )
-  const words = [...source, ...(flags.force ? ['--force'] : []), name]
+  const switches = [flags.force && '--force', flags.discardReplaced && '--discard-replaced']
+  const words = [...source, ...switches.filter(each => typeof each === 'string'), name]
   return `skein stack restore --snapshot ${id.slice(0, SHORT_SNAPSHOT_ID)} ${words.map(each => shellQuote(each)).join(' ')}`
 }
 

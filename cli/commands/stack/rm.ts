@@ -33,7 +33,7 @@ const POLL_MS = 200
  */
 export function command(context: CommandContext): Command {
   return addWaitOptions(new Command('rm'))
-    .description('Remove one or more stacks (their volumes are not removed)')
+    .description('Remove one or more stacks (their volumes and checkpoints are kept)')
     .argument('<stack...>')
     .option('--wait', 'wait until the stack is fully removed (default)')
     .action(async (names: readonly string[], flags: WaitFlags) => {

@@ -3,12 +3,13 @@ import type { Volume, VolumeBackup } from '../../../proto/index.ts'
 import { humanSize } from '../../../services/format/size.ts'
 import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
 import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import { isSetAsideVolume, SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import type { CommandContext } from '../../context.ts'
 import { matchExact, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
+import { setAsideFields } from '../../volume/set-aside-list.ts'
 import { volumeSizes } from '../../volume/sizes.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 
@@ -19,13 +20,14 @@ export function command(context: CommandContext): Command {
     .description(
       'List volumes with the nodes that store their data and the services or containers that mount them',
     )
-    .action(async (flags: ListFlags) => {
+    .option('--set-aside', 'list only the data that is set aside, with its origin, size and age')
+    .action(async (flags: ListFlags & { readonly setAside?: boolean }) => {
       const filters = parseFilters(flags.filter, FILTERS)
       const api = await context.connect()
       const [{ volumes, users }, { nodes }, sizes] = await Promise.all([
         api.control.listVolumes({ askEngines: true }),
         api.control.listNodes({}),
-        flags.quiet === true ? undefined : volumeSizes(api),
+        flags.quiet === true || flags.setAside ? undefined : volumeSizes(api),
       ])
       const shown = volumeRows(volumes, users, nodes).filter(
         ({ volume: { spec }, ...row }) =>
@@ -34,6 +36,10 @@ export function command(context: CommandContext): Command {
           [...row.nodes, ...row.unusedNodes, ''].some(node => matchExact(filters, 'node', node)) &&
           filters.labels('label', spec?.annotations?.labels),
       )
+      if (flags.setAside) {
+        const aside = shown.filter(({ volume }) => isSetAsideVolume(volume))
+        return context.stdout.write(renderList(aside, setAsideFields(context.clock.now()), flags))
+      }
       const hasPolicy = shown.some(({ volume }) => volume.failover)
       context.stdout.write(renderList(shown, fields(sizes, context.clock.now(), hasPolicy), flags))
       for (const { name, volume } of flags.quiet || flags.format ? [] : shown) {

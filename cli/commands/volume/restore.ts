@@ -13,6 +13,7 @@ import { timeoutOption } from '../../spec/options.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { cancelRestore } from '../../volume/cancel-restore.ts'
 import { copyAdvice } from '../../volume/copy-advice.ts'
+import { discardOption } from '../../volume/discard-option.ts'
 import { restoreFailure } from '../../volume/restore-failure.ts'
 import { getVolume } from '../get.ts'
 
@@ -25,6 +26,8 @@ interface RestoreFlags extends WaitFlags {
   readonly from?: string
   readonly secret?: string
   readonly stack?: string
+  readonly setAside?: boolean
+  readonly discardReplaced?: boolean
   readonly force?: boolean
   readonly cancel?: boolean
 }
@@ -36,9 +39,11 @@ interface RestoreFlags extends WaitFlags {
 export function command(context: CommandContext): Command {
   return new Command('restore')
     .description('Restore a backup in place, into another volume or as a new volume')
-    .argument('<volume>', 'the volume that was backed up')
+    .argument('<volume>', 'the volume that was backed up, or with --set-aside, that was set aside')
     .option('--as <name>', 'restore into a new volume with this name instead of replacing the data')
     .option('--into <volume>', "replace the data of this other volume instead, such as staging's")
+    .option('--set-aside', 'copy set-aside data back to where it came from, instead of a backup')
+    .addOption(discardOption())
     .option('--snapshot <id>', 'ID of the backup to restore (default: the latest)')
     .option(
       '--at <time>',
@@ -75,6 +80,7 @@ export function command(context: CommandContext): Command {
       if (flags.into === '') throw new Failure('--into requires a volume')
       if (flags.as !== undefined && flags.into !== undefined)
         throw usage('use only one of --as and --into')
+      checkReplacement(flags)
       if (flags.cancel === true) return cancelRestore(context, flags.into ?? flags.as ?? id)
       if (flags.at !== undefined && flags.snapshot !== undefined)
         throw usage('use only one of --at and --snapshot')
@@ -85,9 +91,11 @@ export function command(context: CommandContext): Command {
       const destination = target
         ? { name: nameOf(target), replace: true }
         : { name: flags.as ?? '' }
-      const request = { id, ...destination, node, snapshot, repository, secret, stack, force }
+      const { setAside = false, discardReplaced: discard = false } = flags
+      const source = { id, snapshot, repository, secret, setAside }
+      const request = { ...source, ...destination, node, stack, force, discard }
       const explain = (error: unknown): never => {
-        throw restoreFailure(error, id, flags)
+        throw setAside ? error : restoreFailure(error, id, flags)
       }
       if (atMs !== undefined) {
         const { backups } = await api.control.listVolumeBackups({ id, repository, secret, node })
@@ -116,4 +124,11 @@ export function command(context: CommandContext): Command {
       }
       context.stdout.write(`${nameOf(volume)}\n`)
     })
+}
+
+function checkReplacement(flags: RestoreFlags): void {
+  if (flags.discardReplaced && flags.as !== undefined)
+    throw usage('--as replaces nothing, so it does not accept --discard-replaced')
+  const other = (['snapshot', 'at', 'from', 'secret'] as const).find(flag => flag in flags)
+  if (flags.setAside && other) throw usage(`use only one of --set-aside and --${other}`)
 }

@@ -26,7 +26,7 @@ export function command(context: CommandContext): Command {
         response.resume()
         const removed = volumes.find(({ spec }) => spec?.annotations?.name === name)
         if (removed?.backup?.holders.length) await noteHeldBackups(context, api, removed)
-        const path = boundDirectory(removed)
+        const path = removed?.setAside?.path || boundDirectory(removed)
         if (path) context.stderr.write(`The files in ${path} were not deleted.\n`)
         return name
       })

@@ -26,7 +26,7 @@ import { findPreviousDeployment } from '../../workloads/stack/data/previous-depl
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/model/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
-import { setAsideWarnings } from '../../workloads/checkpoints/warnings.ts'
+import { setCheckpointsAside } from '../../workloads/checkpoints/removed-stack.ts'
 import { requireNoRollback } from '../../workloads/checkpoints/records.ts'
 import { declaredAt, revisionAt } from '../../workloads/stack/history/revisions.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/model/labels.ts'
@@ -314,7 +314,10 @@ export async function removeStack(
   const removed = await deps.store.update(tx => {
     const warnings = [
       ...pauseLink(tx, request.name, 'the stack was removed', deps.clock.now()),
-      ...setAsideWarnings(tx, request.name),
+      ...setCheckpointsAside(tx, request.name, {
+        nowMs: deps.clock.now(),
+        newId: () => newId(deps.random),
+      }),
     ]
     forgetRevisions(tx, request.name)
     return { ...removeFrom(deps, tx, request.name, id), warnings }

@@ -13,6 +13,7 @@ import { isSetAside } from '../../../services/model/checkpoint.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { holdsResources, isRunnable, taskName } from '../../../services/model/task.ts'
+import { dataIdOf } from '../../data/volumes/identity.ts'
 import { recordSetAside, removeSetAsideRecord } from '../../data/volumes/restore/set-aside.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { type DataCopies, nodesObstacle } from './orders.ts'
@@ -133,9 +134,11 @@ export function recordExchanged(
   const { setAsideId, targets, startedAtMs, author, replacedRevision } = restore
   releaseVolumes(tx, targets, nowMs)
   const details = { atMs: nowMs, reason: 'replaced by a rollback' }
-  for (const { volume, nodeId } of targets)
-    for (const stored of tx.byName('volume', volume))
-      recordSetAside(tx, stored, { nodeId, moveId: setAsideId }, { ...details, id: newId() })
+  for (const { volume, nodeId, scope } of targets)
+    for (const stored of tx.byName('volume', volume)) {
+      const own = { id: newId(), dataId: dataIdOf(stored), partial: Boolean(scope) }
+      recordSetAside(tx, stored, { nodeId, moveId: setAsideId }, { ...details, ...own })
+    }
   for (const { copy } of isSetAside(checkpoint) ? checkpoint.data : [])
     for (const { id } of tx.byName('volume', copy)) tx.delete('volume', id)
   const setAside = make(v1.Checkpoint, {

@@ -1,4 +1,4 @@
-// Deletes the copies that no stack refers to. A name is never referred to again once its record
+// Deletes the copies that no record refers to. A name is never referred to again once its record
 // is gone, so a deletion cannot race with a new checkpoint.
 import { type CheckpointData, type Stack, v1 } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
@@ -21,15 +21,16 @@ export class CopySweeper {
     const copies = volumes.filter(isCopyName)
     if (copies.length === 0) return false
     const stacks = this.#deps.store.view(tx => tx.list('stack'))
-    const used = new Set(stacks.flatMap(copiesOf).map(({ copy }) => copy))
+    const used = new Set([...stacks.flatMap(copiesOf).map(({ copy }) => copy), ...this.#setAside()])
     for (const name of copies.filter(each => !used.has(each))) this.#add(nodeId, name)
     return this.#unused.has(nodeId)
   }
 
   changed(before: Stack | undefined, after: Stack | undefined): void {
     const used = new Set(copiesOf(after).map(({ copy }) => copy))
-    for (const { nodeId, copy } of copiesOf(before))
-      if (isCopyName(copy) && !used.has(copy)) this.#add(nodeId, copy)
+    const unused = copiesOf(before).filter(({ copy }) => isCopyName(copy) && !used.has(copy))
+    const kept = unused.length > 0 ? this.#setAside() : []
+    for (const { nodeId, copy } of unused) if (!kept.includes(copy)) this.#add(nodeId, copy)
   }
 
   isPending(nodeId: string): boolean {
@@ -58,6 +59,12 @@ export class CopySweeper {
         if (unused.size === 0) this.#unused.delete(nodeId)
       },
     }))
+  }
+
+  /** Returns the copies of removed stacks that their nodes have yet to rename. */
+  #setAside(): readonly string[] {
+    const volumes = this.#deps.store.view(tx => tx.list('volume'))
+    return volumes.flatMap(({ setAside }) => Object.values(setAside?.checkpointCopies ?? {}))
   }
 
   #add(nodeId: string, name: string): void {

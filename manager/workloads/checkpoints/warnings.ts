@@ -1,7 +1,6 @@
-// Warnings for changes that bypass or end a stack's checkpoints.
+// Warnings for changes that bypass a stack's checkpoints.
 import type { Service } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { isSetAside } from '../../../services/model/checkpoint.ts'
 import { hasSameImage } from '../../../services/model/same-tasks.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackOf } from '../revisions/stacks.ts'
@@ -17,17 +16,5 @@ export function noCheckpointWarnings(
   if (!tx.byName('stack', name)[0]?.checkpointSettings?.enabled) return []
   return [
     `a service update takes no checkpoint, although stack ${name} has x-skein.checkpoint; next time, use skein deploy, or first run: skein stack checkpoint ${shellQuote(name)}`,
-  ]
-}
-
-/** Removing a stack deletes its checkpoints, but not the volumes that a rollback has set aside. */
-export function setAsideWarnings(tx: ReadTx, stack: string): readonly string[] {
-  const data = (tx.byName('stack', stack)[0]?.checkpoints ?? [])
-    .filter(isSetAside)
-    .flatMap(each => each.data)
-  const kept = new Set(data.map(({ copy }) => copy).filter(copy => tx.byName('volume', copy)[0]))
-  if (kept.size === 0) return []
-  return [
-    `the data that rollbacks set aside is kept; to delete it, run: skein volume rm ${[...kept].map(shellQuote).join(' ')}`,
   ]
 }

@@ -309,6 +309,23 @@ const HANDLERS: {
     return backup !== undefined && restore(context, backup, `--snapshot ${backup.id}`)
   },
 
+  /** Only what is written between the two restores may be lost. */
+  async 'undo-restore'(context) {
+    const { team, episode, oracle, app } = context
+    if (!(await backUp(context))) return false
+    const fromMs = Date.now()
+    const [backup] = await oracle.checkBackups(app, await volumeOf(context))
+    if (!backup || !(await restore(context, backup, `--snapshot ${backup.id}`))) return false
+    const volume = await volumeOf(context)
+    const [newest] = ((await context.site.query('volume ls --set-aside')) ?? [])
+      .filter(row => row['From'] === volume)
+      .toSorted((a, b) => (b['SetAsideAt'] ?? '').localeCompare(a['SetAsideAt'] ?? ''))
+    const { code, stderr } = await team.skein(`volume restore --set-aside ${newest?.['Name']}`)
+    if (code === 0) episode.restored.set(app.id, { fromMs, toMs: Date.now() })
+    else oracle.report({ check: 'restore-failed', app, evidence: stderr.trim() })
+    return code === 0
+  },
+
   'back-up-stack': backUpStack,
   'restore-stack': restoreStack,
 

@@ -106,6 +106,7 @@ const PARAMETERS: {
   'restore-stack': app => hasVolume(app) && {},
   'add-destination': app => hasVolume(app) && {},
   'restore-at': (app, choose) => hasVolume(app) && { from: choose('cluster', 'offsite') },
+  'undo-restore': app => hasVolume(app) && {},
 }
 export const ACTIONS = Object.keys(PARAMETERS) as readonly Action['do'][]
 export const BACKUP_ACTIONS = [
@@ -115,6 +116,7 @@ export const BACKUP_ACTIONS = [
   'restore-stack',
   'add-destination',
   'restore-at',
+  'undo-restore',
 ] as const
 
 /** Every kind of step is drawn once before any is repeated. */

@@ -96,6 +96,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'restore-stack': {},
   'add-destination': {},
   'restore-at': { from: ['cluster', 'offsite'] },
+  'undo-restore': {},
 }
 
 /** @throws an error that names the invalid field and its valid values */

@@ -18,7 +18,7 @@ t.test('a seed determines the plan, which includes every action and fault', asyn
 })
 
 t.test('--only backups draws every backup action', async t => {
-  const { steps } = planOf(3, { steps: '6', only: 'backups' })
+  const { steps } = planOf(3, { steps: '7', only: 'backups' })
   t.strictSame(steps.map(step => step.do).toSorted(), [
     'add-destination',
     'back-up',
@@ -26,6 +26,7 @@ t.test('--only backups draws every backup action', async t => {
     'restore',
     'restore-at',
     'restore-stack',
+    'undo-restore',
   ])
 })
 

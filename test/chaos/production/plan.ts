@@ -115,6 +115,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'restore-stack' }
   | { readonly do: 'add-destination' }
   | { readonly do: 'restore-at'; readonly from: 'cluster' | 'offsite' }
+  | { readonly do: 'undo-restore' }
 )
 
 export const FAULTS = [

@@ -52,4 +52,23 @@ t.test('a failed release is undone with its data', { timeout: 600_000 }, async t
     [],
     'all acknowledged uploads are back',
   )
+
+  // A checkpoint outlives its stack, and can be restored and removed without it.
+  const run = (line: string): Promise<string> =>
+    cluster.run(cluster.firstHost(), ...line.split(' '))
+  const id = (await run('stack checkpoint gallery')).match(/--checkpoint (\w+)/)?.[1] ?? ''
+  await run('stack rm gallery')
+  const kept = async (): Promise<readonly string[]> =>
+    (await run('volume ls --set-aside --format {{.Name}},{{.Size}}'))
+      .split('\n')
+      .filter(line => line.includes(`-before-${id}`))
+  const isMeasured = async () => (await kept()).every(line => /,[\d.]+[kM]?B$/.test(line))
+  await until(isMeasured, 15_000, () => run('volume ls --set-aside'))
+  const names = (await kept()).map(line => line.split(',')[0] ?? '')
+  t.equal(names.length, 3)
+  await run(`volume restore --set-aside ${names[0]} --as recovered`)
+  await run(`volume rm ${names.join(' ')}`)
+  t.strictSame(await kept(), [])
+  for (const host of cluster.lab.hosts)
+    t.notMatch(await host.docker('volume', 'ls', '-q'), new RegExp(`checkpoint-|-before-${id}`))
 })

@@ -34,6 +34,7 @@ export const VOLUMES: readonly CommandScenario[] = [
   scenario('volume restore', async c => {
     await c.ok('data --as copy', /^copy$/m)
     await c.fails('data --as copy', /copy/)
+    await c.fails('--set-aside data', /is not set aside/)
   }),
   scenario('stack backup', async c => {
     const app = {

@@ -115,9 +115,9 @@ export function Restore({
       <SelectInput label="Restore to" options={MODES} {...fields.mode} />
       {isInPlace ? (
         <p class="callout">
-          Everything written to {titleOf(volume)} after this backup is discarded, so back it up
-          first if you might need that data. Its containers restart once the backup has been
-          restored and verified. Volumes that were backed up together with it are restored too.
+          Everything written to {titleOf(volume)} after this backup is replaced. The replaced data
+          is set aside until you remove it. Its containers restart once the backup has been restored
+          and verified. Volumes that were backed up together with it are restored too.
         </p>
       ) : (
         <TextInput

@@ -34,6 +34,7 @@ export interface InPlaceRequest {
    */
   readonly node: string
   readonly force: boolean
+  readonly discard?: boolean
   /** Backups by volume name, as returned by listSets(). */
   readonly listed: ReadonlyMap<string, readonly ListedBackup[]>
   readonly user: Principal | undefined
@@ -73,7 +74,11 @@ export function restoreInPlace(
   const snapshots = selected.snapshotsFor(toNodeId)
   const copy = request.isCopy && { origin: restore, reason: `copy of ${restore.volume}` }
   const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }), ...copy }
-  const [stored = volume] = beginRestore(tx, volumes, { ...plan, ignoresGroup: !!obstacle })
+  const [stored = volume] = beginRestore(tx, volumes, {
+    ...plan,
+    ignoresGroup: !!obstacle,
+    discard: request.discard === true,
+  })
   return {
     volume: stored,
     warnings: [

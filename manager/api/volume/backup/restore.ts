@@ -54,7 +54,7 @@ export async function restoreVolume(
   const { snapshot, node, force } = request
   const isForeign = request.repository !== '' && !deps.store.view(tx => sourceVolume(tx, request))
   const name = request.replace ? request.name : request.name || (isForeign ? request.id : undefined)
-  if (name !== undefined && !VOLUME_NAME.test(name)) throw invalid(name, 'volume name')
+  if (name !== undefined) requireVolumeName(name)
   if (!SNAPSHOT.test(snapshot)) throw invalid(snapshot, 'snapshot ID')
   if (request.stack !== '') checkObjectName(request.stack, 'stack')
   const before = deps.store.view(tx => authorizedSource(tx, request, name, caller, nowMs))
@@ -92,6 +92,7 @@ export async function restoreVolume(
       ...(target ? copyRequest(select(), source, id) : { restore, isForeign, listed }),
       node,
       force,
+      discard: request.discard === true,
       user,
       id: moveId,
       nowMs,
@@ -158,7 +159,11 @@ function withSnapshot(
   return { ...selected, ...restoredData(restore, selected.snapshot, listed, newDataId) }
 }
 
-function newVolume(
+export function requireVolumeName(name: string): void {
+  if (!VOLUME_NAME.test(name)) throw invalid(name, 'volume name')
+}
+
+export function newVolume(
   tx: ReadTx,
   request: RestoreVolumeRequest,
   restore: VolumeRestore,

@@ -12,6 +12,7 @@ import {
 } from '../../../../services/model/host-path.ts'
 import { fromBody, objectOf } from '../../../../services/docker/containers/run-body.ts'
 import { runBinds } from '../../../../services/docker/containers/run-binds.ts'
+import { requireRenamed } from '../set-aside/guards.ts'
 import { expandedMounts } from '../mounted.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../../../services/model/task.ts'
@@ -56,12 +57,14 @@ export function requireDirectoryBackup(
     reject(`--stop cannot stop tasks that mount ${directory.path} as a host path; use --pause`)
 }
 
-/** @throws StatusError FailedPrecondition if no engine has the volume, because it is a directory */
+/** @throws StatusError FailedPrecondition if no engine has the volume's data by that name */
 export function requireEngineVolume(tx: ReadTx, name: string): void {
-  const path = boundDirectory(tx.byName('volume', name)[0])
-  if (path === undefined) return
+  const [volume] = tx.byName('volume', name)
+  const path = volume?.setAside?.path || boundDirectory(volume)
+  const isPending = Object.keys(volume?.setAside?.checkpointCopies ?? {}).length > 0
+  if (path === undefined && !isPending) return
   // Unlike byName(), this throws NotFound if the caller may not view the volume.
-  tx.resolve('volume', name)
+  requireRenamed(tx, tx.resolve('volume', name))
   throw new StatusError(
     'FailedPrecondition',
     `the data of volume ${name} is in the host path ${path}; use that path instead of the volume's name`,

@@ -8,7 +8,7 @@ import {
 } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { isDesired, observedState } from '../../../../services/model/task.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
 import {
   type LeaderOperation,
@@ -17,7 +17,7 @@ import {
 } from '../../../loops/operations.ts'
 import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
-import { HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
+import { HEALTHY_FOR_MS, HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
 import { blocksTasks, homeNodeIds } from '../restore/state.ts'
 import { removeSetAsideRecord, recordSetAside } from '../restore/set-aside.ts'
 import { isOn } from '../together.ts'
@@ -62,7 +62,10 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
           if (awaitsRejoin(tx, volume, leftover)) return []
           if (leftover.kind !== Kind.REPLACED) return dueOf(tx, volume, leftover)
           const passedAtMs = probation.passedAtMs(tx, volume, keyOf(volume, leftover), nowMs)
-          return replacedDueOf(dueOf(tx, volume, leftover), passedAtMs, nowMs)
+          const idleAtMs = isIdle(tx, volume, leftover)
+            ? leftover.sinceMs + HEALTHY_FOR_MS
+            : Infinity
+          return replacedDueOf(dueOf(tx, volume, leftover), Math.min(passedAtMs, idleAtMs), nowMs)
         }),
       ),
     )
@@ -201,12 +204,19 @@ function dueOf(tx: ReadTx, volume: Volume, leftover: VolumeLeftover): ScheduledR
     tasksUsing(tx, nameOf(volume), nodeId).some(task => observedState(task) === TaskState.RUNNING),
   )
   const atMs = isRemovable ? removableAtMs(leftover, isUsed) : Infinity
-  return { volume, leftover, atMs, isSkipped: !node || leftover.kept === true }
+  const isKept = leftover.kind === Kind.REPLACED && !leftover.discard
+  return { volume, leftover, atMs, isSkipped: !node || isKept }
+}
+
+/** Whether data is to be discarded, and there is no task whose health could be waited for. */
+function isIdle(tx: ReadTx, volume: Volume, { discard }: VolumeLeftover): boolean {
+  const users = (nodeId: string): readonly Task[] => tasksUsing(tx, nameOf(volume), nodeId)
+  return discard === true && !['', ...homeNodeIds(volume)].flatMap(users).some(isDesired)
 }
 
 /**
- * Data replaced by a restore is removed once the tasks are healthy. It is kept if they take too
- * long to become healthy.
+ * The record of replaced data is removed once the tasks are healthy. If they take too long, the
+ * data is kept even if the user has asked to discard it.
  */
 function replacedDueOf(due: ScheduledRemoval, passedAtMs: number, nowMs: number): ScheduledRemoval {
   const endMs = due.leftover.sinceMs + PROBATION_MS

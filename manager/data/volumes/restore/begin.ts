@@ -37,6 +37,10 @@ export interface RestorePlan {
   readonly origin?: Pick<VolumeRestore, 'volume' | 'volumeId'>
   /** See VolumeRestore.stack. */
   readonly stack?: string
+  /** See VolumeRestore.setAside. */
+  readonly setAside?: string
+  /** Whether to delete the replaced data instead of keeping it. Defaults to false. */
+  readonly discard?: boolean
   /** The reason shown in the restore's events. */
   readonly reason?: string
   /**
@@ -96,6 +100,8 @@ export function beginRestore(
         ...(dataId && mayWrite(tx, 'dataIds') && { dataId }),
         ...(unconfirmed && mayWrite(tx, 'dataIds') && { unconfirmed }),
         ...(plan.stack && { stack: plan.stack }),
+        ...(plan.setAside && { setAside: plan.setAside }),
+        ...(plan.discard && { discard: true }),
         reason: plan.reason ?? '',
         homeLost: isOutOfService(home),
         homeSinceMs: home?.status?.sinceMs ?? 0,

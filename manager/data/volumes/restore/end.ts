@@ -7,7 +7,7 @@ import { releaseDirectory } from '../directories/release.ts'
 import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
 import { marksExcept } from '../marks.ts'
-import { withRestoredData } from '../identity.ts'
+import { dataIdOf, withRestoredData } from '../identity.ts'
 import { rehomeKeptSlot } from '../anonymous.ts'
 
 const { Kind } = v1.VolumeLeftover
@@ -39,17 +39,17 @@ export function commitRestore(
   const { fromNodeId, toNodeId, restore } = move
   const { hasSetAside, id, nowMs } = how
   const isElsewhere = fromNodeId !== toNodeId
-  const left: Pick<VolumeLeftover, 'nodeId' | 'kind' | 'kept'>[] = [
+  const left: Pick<VolumeLeftover, 'nodeId' | 'kind' | 'kept' | 'discard'>[] = [
     { nodeId: toNodeId, kind: Kind.WORKSPACE },
   ]
-  const isBound = boundDirectory(volume) !== undefined
+  const path = boundDirectory(volume)
+  const isBound = path !== undefined
   if (isElsewhere && !isBound) left.push({ nodeId: fromNodeId, kind: Kind.SUPERSEDED })
   // A lost node's data is kept, because it is newer than the backup and no user chose to discard
   // it.
   const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside || isBound
-  // A stack's restore keeps that data, but needs the record to suspend the backup schedule.
-  if (isReplaced)
-    left.push({ nodeId: fromNodeId, kind: Kind.REPLACED, ...(restore?.stack && { kept: true }) })
+  const fate = restore?.discard && !isBound ? { discard: true } : { kept: true }
+  if (isReplaced) left.push({ nodeId: fromNodeId, kind: Kind.REPLACED, ...fate })
   const { lastMove, leftovers } = withMoveEnded(volume, '', nowMs, left)
   tx.update('volume', {
     ...withRestoredData(volume, nowMs),
@@ -61,8 +61,10 @@ export function commitRestore(
   })
   releaseDirectory(tx, volume.id, nowMs)
   if (isElsewhere) rehomeKeptSlot(tx, volume)
-  const details = { id, atMs: nowMs, reason: 'replaced by a restore' }
+  const details = { id, atMs: nowMs, reason: 'replaced by a restore', dataId: dataIdOf(volume) }
   if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, details)
+  else if (path && !restore?.discard)
+    recordSetAside(tx, volume, { nodeId: fromNodeId, moveId: move.id }, { ...details, path })
 }
 
 /** Drops the oldest records of removed nodes. */

@@ -42,7 +42,10 @@ export async function orderRestore(
     })
   }
   if (!restore || step === v1.RestoreOrder.Step.SWAP) await send({ spec: volume.spec }, signal)
-  else await withBackup(deps, volume, { toNodeId, restore }, signal, send)
+  else if (restore.setAside) {
+    const [source] = deps.store.view(tx => tx.byName('volume', restore.setAside ?? ''))
+    await send({ setAside: source?.setAside?.path || restore.setAside }, signal)
+  } else await withBackup(deps, volume, { toNodeId, restore }, signal, send)
   return result
 }
 

@@ -16,7 +16,7 @@ export function recordReplacedData(tx: Tx, members: readonly RestoreMember[], no
   // Finds the first volume's restore. The IDs of the others are its ID with a suffix.
   const move = members.find(each => !each.move.id.includes('-'))?.move
   const [stack] = move?.restore?.stack ? tx.byName('stack', move.restore.stack) : []
-  if (!move || !stack) return
+  if (!move || !stack || move.restore?.discard) return
   const { covered } = stackData(tx, nameOf(stack), { isForBackup: true })
   const data = members.flatMap(
     ({ volume, job, move: { fromNodeId, toNodeId } }): readonly CheckpointData[] => {

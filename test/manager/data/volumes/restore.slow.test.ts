@@ -85,10 +85,10 @@ async function setUp(t: Test, names = ['db-data'], repository = 's3:host/bucket'
   return { w, id, disks, home, other, volume, inUse, listed, ...acts }
 }
 
-t.test('the replaced data is kept and backups wait until the task is healthy', async t => {
+t.test('discarding and backups wait until the task is healthy', async t => {
   const { w, id, disks, home, volume, restore, change, inUse, listed } = await setUp(t)
   const [before] = w.running(id)
-  await restore()
+  await restore({ discard: true })
   await change('db-data', { everyMs: 10 * SECOND })
   await w.run(200)
   t.equal(w.running(id)[0]?.id, before?.id, 'the task runs while the backup is staged')
@@ -105,7 +105,7 @@ t.test('the replaced data is kept and backups wait until the task is healthy', a
 t.test('the replaced data stays if the task never becomes healthy', async t => {
   const { w, disks, home, volume, restore, listed } = await setUp(t)
   w.agent(home).outcome = () => TaskState.STARTING
-  await restore()
+  await restore({ discard: true })
   await w.run(PROBATION_MS + 5 * SECOND)
   t.same([[...disks.setAside.values()], listed(), volume().leftovers], [[OLD], [home], []])
 })
@@ -276,7 +276,7 @@ t.test('a restore back to the former home waits until its data is set aside', as
   disks.refusals.set(home, new StatusError('FailedPrecondition', 'in use'))
   reconnect(home)
   await w.run(SECOND)
-  await restore({ node: home, snapshot: 'b7' })
+  await restore({ node: home, snapshot: 'b7', discard: true })
   await w.run(10 * SECOND)
   disks.refusals.clear()
   t.equal(await inUse(), 7)

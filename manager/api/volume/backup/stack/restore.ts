@@ -36,7 +36,7 @@ export async function restoreStack(
   request: RestoreStackRequest,
   caller: Caller,
 ): Promise<RestoreStackResponse> {
-  const { name, force } = request
+  const { name, force, discard = false } = request
   const deadlineMs = deps.clock.monotonic() + REPOSITORY_TIMEOUT_MS
   const listing = await listStack(deps, request, caller)
   const set = chooseSet(name, listing, request.snapshot)
@@ -51,7 +51,7 @@ export async function restoreStack(
   const [id, nowMs] = [newId(deps.random), deps.clock.now()]
   const begin = (tx: Tx): RestoreStackResponse => {
     const stack = requireStack(tx, name)
-    const obstacle = setAsideObstacle(stack)
+    const obstacle = discard ? '' : setAsideObstacle(stack)
     if (obstacle !== '') throw failedPrecondition(`cannot restore stack ${name}: ${obstacle}`)
     const members = storedVolumes(tx, name, new Set(backups.keys()))
     const nodeIds = destinations(tx, members, request, nowMs)
@@ -65,7 +65,7 @@ export async function restoreStack(
       return { toNodeId: nodeIds.get(homeNodeId(volume)) ?? '', source, origin: source, snapshots }
     }
     // A group has nothing to spare, because all of its members go back to one instant.
-    const plan = { id, nowMs, toNodeId: '', ignoresGroup: true, stack: name }
+    const plan = { id, nowMs, toNodeId: '', ignoresGroup: true, stack: name, discard }
     const begun = beginRestore(tx, members, { ...plan, reason: `backup of stack ${name}` }, planOf)
     const owners = begun.flatMap(each => wrongOwners(tx, each, backups.get(each.id), {}))
     const all = owners.map(({ text }) => text)
@@ -75,7 +75,10 @@ export async function restoreStack(
         `skein stack restore --force --snapshot ${set.id.slice(0, 8)} ${name}`,
       )
     return {
-      ...describeRestore(tx, stack, members, { takenAtMs: set.atMs, setAsideId: id }),
+      ...describeRestore(tx, stack, members, {
+        takenAtMs: set.atMs,
+        setAsideId: discard ? '' : id,
+      }),
       volumes: begun,
       backup: set,
       warnings: [...new Set([...notes, ...all])],
