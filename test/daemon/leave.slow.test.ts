@@ -30,7 +30,7 @@ async function leftCluster(t: Test, more: object = {}) {
     else w.agent(home).cut()
     await w.run(70 * SECOND)
   }
-  const response = await leaveCluster(deps, { force: true }, { nodeId: home } as Caller)
+  const response = await leaveCluster(deps, { force: false }, { nodeId: home } as Caller)
   await setPower(false)
   const calls: string[] = []
   const listed = [
