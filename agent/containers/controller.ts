@@ -1,5 +1,6 @@
 import type { ContainerSpec, NetworkAttachment, Task } from '../../proto/index.ts'
 import { failAs, hasCode, messageOf, toStatusError } from '../../runtime/errors.ts'
+import { writtenPaths } from '../../services/docker/containers/written-files.ts'
 import { hasProcess } from '../../services/model/task.ts'
 import { type ContainerInspectData, graceMsOf } from '../executor/docker/adapter.ts'
 import { observedVolumes } from '../executor/docker/anonymous-volumes.ts'
@@ -16,6 +17,7 @@ import { requireNativeSubpaths } from '../executor/docker/subpath-body.ts'
 import { setAsideSuffix } from '../executor/docker/summary.ts'
 import { requireTaskData } from '../executor/docker/task-mounts.ts'
 import { NETWORKS_TIMEOUT_MS, prepareNetworks } from '../executor/docker/task-networks.ts'
+import { VolumeWriteWatch } from '../executor/docker/volume-writes.ts'
 import { PortWatch } from '../executor/port-watch.ts'
 import { ABSENT, type Controller, type Observation } from '../executor/types.ts'
 import { engineResolvConf } from '../network/dns/resolv-conf.ts'
@@ -28,6 +30,7 @@ import { filesToCopy, provideWritableCopy, sharedCopies, withCopiedFiles } from 
 import { repeatUploads } from './uploads.ts'
 import { lostLeaseFile, restoreLeaseFile, writeLeaseFile } from './lease-file.ts'
 import { OutdatedCheck } from './outdated.ts'
+import { isSetAsideContainer, setContainerAside } from './set-aside.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -44,6 +47,9 @@ export class ContainerController implements Controller {
   readonly #outdated: OutdatedCheck
   readonly #ports: PortWatch
   readonly #connections: ContainerConnections
+  readonly #writes: VolumeWriteWatch
+  /** Whether the managers have recreated the container, although no user has removed it. */
+  #isReplaced: boolean
   readonly #crashLoops = new CrashLoopDetector()
   /** The last log lines of a failing container, and the restart count when they were read. */
   #lastLines: { readonly restarts: number; readonly lines: readonly string[] } | undefined
@@ -64,11 +70,13 @@ export class ContainerController implements Controller {
     this.#outdated = new OutdatedCheck(deps)
     this.#ports = new PortWatch(task, deps)
     this.#connections = new ContainerConnections(deps)
+    this.#writes = new VolumeWriteWatch(task, deps)
+    this.#isReplaced = task.storage?.keepsVolumes ?? false
   }
 
   async observe(): Promise<Observation> {
     const found = await this.#find()
-    if (!found) return ABSENT
+    if (!found) return this.#writes.annotate(ABSENT)
     const awaitsLease = (await lostLeaseFile(this.#deps.files, this.#task, found)) !== undefined
     const repaired = (await this.#repairAfterReboot(found, awaitsLease)) ?? found
     this.#deps.memory?.observed(this.#task, repaired)
@@ -98,15 +106,20 @@ export class ContainerController implements Controller {
       },
       ...observedVolumes({ spec: null }, inspect),
       recheckInMs,
-      isSetAside: awaitsLease || inspect.Name.endsWith(setAsideSuffix(inspect.Id)),
+      isSetAside: awaitsLease || isSetAsideContainer(inspect),
       ...(dataError && { dataError }),
       isMisconnected: networks.missing.length + networks.strays.length > 0,
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
     }
+    this.#writes.inspected(inspect)
     return this.#ports.annotate(
-      seen,
+      await this.#writes.annotate(seen),
       this.#ports.hasPorts && hasVisibleSockets(inspect, this.#deps.processes),
     )
+  }
+
+  keepVolumes(): void {
+    this.#isReplaced = true
   }
 
   rewire(networks: readonly NetworkAttachment[]): void {
@@ -123,7 +136,7 @@ export class ContainerController implements Controller {
     if (!inspect) return
     const { adapter, files } = this.#deps
     const { Id: id, Name: name, State: state, HostConfig: host } = inspect
-    const isRenamed = name.endsWith(setAsideSuffix(id))
+    const isRenamed = isSetAsideContainer(inspect)
     const policy = (isRenamed ? this.#task.engine?.restartPolicy : host.RestartPolicy?.Name) || 'no'
     // The task still has the status that the managers sent, which reflects the container's state
     // before Executor.setAside() stopped it. Without a lease file, the engine's restart has failed.
@@ -202,7 +215,7 @@ export class ContainerController implements Controller {
 
   /**
    * Stops and removes the container. The managers stop a standalone container only when it must be
-   * moved off this node.
+   * moved off this node. A replaced one is set aside instead if it has files outside its volumes.
    */
   async stop(maxGraceMs = Infinity): Promise<void> {
     const inspect = await this.#find()
@@ -210,6 +223,15 @@ export class ContainerController implements Controller {
     const graceMs = graceMsOf(inspect)
     if (inspect.State.Running)
       await this.#deps.adapter.stop(inspect.Id, Math.min(graceMs, maxGraceMs), maxGraceMs < graceMs)
+    // The process may have saved its data as it stopped.
+    const volumes = observedVolumes({ spec: null }, inspect)
+    await this.#writes.annotate({ ...ABSENT, ...volumes, phase: 'exited' })
+    if (this.#isReplaced && (await this.#hasWrittenFiles(inspect))) {
+      await setContainerAside(this.#deps.adapter, inspect)
+      const name = `${this.#task.serviceName}${setAsideSuffix(inspect.Id)}`
+      this.#deps.log.warn('keeping a replaced container, because it has written files', { name })
+      return
+    }
     // As with `docker rm`, anonymous volumes stay until they are pruned.
     await this.#deps.adapter.remove(inspect.Id, !inspect.HostConfig.AutoRemove)
   }
@@ -223,7 +245,7 @@ export class ContainerController implements Controller {
 
   async remove(): Promise<void> {
     const inspect = await this.#find()
-    if (inspect) await this.#deps.adapter.remove(inspect.Id)
+    if (inspect) await this.#deps.adapter.remove(inspect.Id, this.#isReplaced)
     this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()
   }
@@ -250,7 +272,17 @@ export class ContainerController implements Controller {
     this.#id ??= await adapter.findByTask(this.#task.id)
     const found = this.#id === undefined ? undefined : await adapter.inspect(this.#id)
     if (!found) this.#id = undefined
-    return found
+    // Such a container no longer belongs to the task, which can therefore end.
+    return found && this.#isReplaced && isSetAsideContainer(found) ? undefined : found
+  }
+
+  #hasWrittenFiles({ Id, Mounts }: ContainerInspectData): Promise<boolean> {
+    const isMountPoint = (path: string): boolean => Mounts.some(it => it.Destination === path)
+    return this.#deps.adapter.changes(Id).then(
+      changes => !writtenPaths(this.#task, changes).every(isMountPoint),
+      // A container that cannot be read may have data.
+      () => true,
+    )
   }
 
   /**

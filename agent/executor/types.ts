@@ -44,6 +44,8 @@ export interface Observation {
   readonly anonymousVolumes?: Readonly<Record<string, string>>
   /** True if those volumes must be kept even though the managers have not requested it. */
   readonly hasVolumeData?: boolean
+  /** See AnonymousVolumes.are_empty. */
+  readonly areVolumesEmpty?: boolean
   /**
    * True if the container's networks differ from the task's. Applies only to standalone containers.
    */
@@ -133,7 +135,7 @@ export interface Controller {
    * updated in a running container.
    */
   amend?(task: Task): void
-  /** Called if the task starts to keep its anonymous volumes after it was assigned. */
+  /** Called if TaskStorage.keeps_volumes is set after the task was assigned. */
   keepVolumes?(): void
   /**
    * Writes the updated spec's secrets and configs into the running container, and sends any signals

@@ -1,25 +1,34 @@
 import { type AnonymousVolumes, type Task, TaskState } from '../../proto/index.ts'
 import type { Observation } from '../executor/types.ts'
 import { isStepTask } from '../../services/model/pre-start.ts'
+import { isTerminal, observedState } from '../../services/model/task.ts'
 
 /**
  * Returns the anonymous volumes that outlive the task. Returns null if the task does not keep its
  * volumes, or if its container has never started and therefore has no data.
  */
-export function volumeReport(
+export function volumeReport(task: Task, seen: Observation): AnonymousVolumes | null {
+  const names = keptNames(task, seen)
+  return names ? { names, ...(seen.areVolumesEmpty && { areEmpty: true }) } : null
+}
+
+function keptNames(
   { status, storage, engine }: Task,
   seen: Observation,
-): AnonymousVolumes | null {
-  if (status?.anonymousVolumes) return status.anonymousVolumes
-  if (engine) return seen.anonymousVolumes ? { names: seen.anonymousVolumes } : null
+): AnonymousVolumes['names'] | undefined {
+  if (status?.anonymousVolumes) return status.anonymousVolumes.names
+  if (engine) return seen.anonymousVolumes
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
   const isKept = storage?.keepsVolumes || seen.hasVolumeData
-  return isKept && hasStarted ? { names: seen.anonymousVolumes ?? {} } : null
+  return isKept && hasStarted ? (seen.anonymousVolumes ?? {}) : undefined
 }
 
 /** Whether a report is due. A starting task without volumes reports with its next state. */
 export function hasUnreportedVolumes(task: Task, seen: Observation): boolean {
-  if (task.status?.anonymousVolumes || !volumeReport(task, seen)) return false
+  const reported = task.status?.anonymousVolumes
+  if (reported)
+    return !isTerminal(observedState(task)) && !reported.areEmpty !== !seen.areVolumesEmpty
+  if (!volumeReport(task, seen)) return false
   return seen.anonymousVolumes !== undefined || task.status?.state === TaskState.RUNNING
 }
 

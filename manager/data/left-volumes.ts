@@ -8,7 +8,7 @@ import { dataMounts } from './mount-changes.ts'
 const LISTED_MAX = 10
 
 export const REMOUNT_ADVICE =
-  'To use an old volume, declare a volume with that "name:" in the compose file, mount it, and constrain the service to its node; otherwise skein volume prune removes it'
+  'To use an old volume, declare a volume with that "name:" in the compose file, mount it, and constrain the service to its node; otherwise remove it with: skein volume rm VOLUME'
 
 /** Lists the volumes that no service mounts by name, or returns '' if there are none. */
 export function leftVolumesText(tx: ReadTx, slots: readonly SlotVolumes[]): string {

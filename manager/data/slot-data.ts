@@ -1,17 +1,20 @@
-// Slot data is what a slot gives up only if its node is lost: volumes and host paths with preferred
-// locality, and kept anonymous volumes.
+// Slot data is what follows a slot to another node: volumes and host paths with preferred locality,
+// and kept anonymous volumes. Apart from awaitedTargets(), it is given up if its node is lost.
 // @see docs/design/volumes.md#data-that-follows-its-slot
 import { make } from '../../proto/codec.ts'
 import {
   type DispensableData,
   type Node,
   NodeAvailability,
+  type SlotVolumes,
   type Task,
   v1,
+  type Volume,
   VolumeLocality,
 } from '../../proto/index.ts'
+import { hasExclusiveVolume } from '../../services/model/fencing.ts'
 import { boundPaths } from '../../services/model/host-path.ts'
-import { inheritsVolumes } from '../../services/model/kept-volumes.ts'
+import { inheritsVolumes, isPreferredTarget } from '../../services/model/kept-volumes.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { byAge } from '../../services/model/task.ts'
 import { claimedPaths } from './paths/record.ts'
@@ -29,6 +32,25 @@ type ServiceSlot = Pick<Task, 'serviceId' | 'slot'>
 /** Whether the slot starts without its data on this node. */
 export function isDataGivenUp(node: Node | undefined, slot: ServiceSlot): boolean {
   return !node || hasUnplannedOutage(node) || (isDrainedNode(node) && isDiscarded(node, slot))
+}
+
+/**
+ * Returns the targets of the anonymous volumes for which a task waits even if their node is lost.
+ * @param volumeOf finds a volume by its name
+ */
+export function awaitedTargets(
+  task: Task,
+  { nodeId, volumes, areEmpty }: Pick<SlotVolumes, 'nodeId' | 'volumes' | 'areEmpty'>,
+  volumeOf: (name: string) => Volume | undefined,
+): readonly string[] {
+  // An exclusive volume, a failover and a restore all declare that the task is to run elsewhere.
+  const hasLeft = ({ name }: { readonly name: string }): boolean => {
+    const { lastMove, copies = [] } = volumeOf(name) ?? {}
+    const isHome = copies.some(copy => copy.nodeId === nodeId && !copy.unclaimed)
+    return lastMove?.fromNodeId === nodeId && lastMove.error === '' && !isHome
+  }
+  if (areEmpty || hasExclusiveVolume(task) || mountedVolumes(task).some(hasLeft)) return []
+  return Object.keys(volumes).filter(target => !isPreferredTarget(task.spec, target))
 }
 
 /** A node that was drained when it went down is expected to return, whatever happens meanwhile. */

@@ -1,11 +1,21 @@
 // Records the anonymous volumes that tasks report.
-import type { Task } from '../../proto/index.ts'
-import { isRenewedSpec } from '../../services/model/kept-volumes.ts'
-import { byAge, isDesired, isRunningAsDesired, isSameSlot } from '../../services/model/task.ts'
+import type { SlotVolumes, Task } from '../../proto/index.ts'
+import { isPreferredTarget, isRenewedSpec } from '../../services/model/kept-volumes.ts'
+import { isEngineUp } from '../../services/model/node.ts'
+import { setAsideFrom } from '../../services/model/set-aside.ts'
+import {
+  byAge,
+  isDesired,
+  isRunningAsDesired,
+  isSameSlot,
+  isTerminal,
+  observedState,
+} from '../../services/model/task.ts'
 import type { ReadTx, Tx } from './store/types.ts'
 import { isJob } from '../../services/model/service.ts'
 import { mayWrite } from './store/log-format.ts'
 import { isStepTask } from '../../services/model/pre-start.ts'
+import { setAsideLeftVolumes } from './left-volumes.ts'
 
 /** Maximum number of slots whose volumes are kept. It bounds the size of the service. */
 export const KEPT_SLOTS_MAX = 1_000
@@ -16,8 +26,14 @@ const RECORD_CHARS_MAX = 400_000
  * are known by the time it is replaced.
  */
 export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
-  const names = task.status?.anonymousVolumes?.names
-  if (!names || Object.keys(names).length === 0) return
+  if (!task.status?.anonymousVolumes) return
+  recordNames(tx, before, task)
+  if (!isTerminal(observedState(before))) recordEmptiness(tx, task)
+}
+
+function recordNames(tx: Tx, before: Task, task: Task): void {
+  const { names = {}, areEmpty } = task.status?.anonymousVolumes ?? {}
+  if (Object.keys(names).length === 0) return
   // A `pre_start` step prepares the volumes of its service's slot.
   const isStep = isStepTask(task)
   const service = tx.get('service', ((isStep && task.oneOffSource) || task).serviceId)
@@ -31,6 +47,8 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   // Volumes that the task does not mount stay recorded, because a rollback may need them.
   const earlier = known?.nodeId === nodeId && !isRenewed ? known.volumes : {}
   if (Object.entries(names).every(([target, name]) => earlier[target] === name)) return
+  // A lost node may report volumes that a user has given up meanwhile.
+  if (Object.values(names).some(name => tx.byName('volume', name).some(setAsideFrom))) return
   // A step only adds volumes, because the previous revision may still be using the recorded ones.
   const isAdded = known?.nodeId === nodeId && !isRenewed
   if (known && !(isStep ? isAdded : hasTakenOver(tx, before, task))) return
@@ -39,9 +57,48 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
     each => each !== known && (each.slot !== 0 || tx.get('node', each.nodeId)),
   )
   const volumes = isStep ? { ...names, ...earlier } : { ...earlier, ...names }
-  const slots = [...others, { slot, nodeId, predatesRenewal, volumes }]
+  const hasNoData = areEmpty && (!isStep || !isAdded || known.areEmpty)
+  const record = { slot, nodeId, predatesRenewal, volumes, ...(hasNoData && { areEmpty: true }) }
+  const slots = [...others, record]
   if (slots.length > KEPT_SLOTS_MAX || JSON.stringify(slots).length > RECORD_CHARS_MAX) return
   tx.update('service', { ...service, keptVolumes: { ...kept, slots } })
+  if (!known || isAdded) return
+  const left = Object.entries(known.volumes).filter(
+    ([target, name]) => volumes[target] !== name && mayHaveData(tx, task, known, target),
+  )
+  const atMs = task.status?.appliedAtMs ?? 0
+  setAsideLeftVolumes(tx, task, { nodeId: known.nodeId, volumes: Object.fromEntries(left) }, atMs)
+}
+
+/** Whether the volume that the slot had at the target before this task is worth listing. */
+function mayHaveData(tx: ReadTx, task: Task, known: SlotVolumes, target: string): boolean {
+  const node = tx.get('node', known.nodeId)
+  const wasEmpty = Boolean(known.areEmpty) && !isPreferredTarget(task.spec, target)
+  if (!node) return !wasEmpty
+  if (node.dispensable?.emptyVolumes.includes(known.volumes[target] ?? '')) return false
+  // A node that is cut off may have written to the volume since its last report.
+  return !isEngineUp(node) || !(wasEmpty || task.storage?.leavesData)
+}
+
+/** A one-off command may mount only some of the slot's volumes, so it only ever reports data. */
+function recordEmptiness(tx: Tx, task: Task): void {
+  const service = tx.get('service', (task.oneOffSource ?? task).serviceId)
+  const { names = {}, areEmpty: hasNoFiles } = task.status?.anonymousVolumes ?? {}
+  const mounted = Object.values(names)
+  const areEmpty = mounted.length === 0 || hasNoFiles === true
+  if (!service?.keptVolumes || (areEmpty && task.oneOffSource)) return
+  const known = service.keptVolumes.slots.find(
+    each =>
+      each.nodeId === task.nodeId &&
+      (mounted.length === 0
+        ? isSameSlot(each, task) && isRunningAsDesired(task)
+        : Object.values(each.volumes).some(name => mounted.includes(name))),
+  )
+  if (!known || Boolean(known.areEmpty) === areEmpty) return
+  const slots = service.keptVolumes.slots.map(each =>
+    each === known ? { ...each, areEmpty } : each,
+  )
+  tx.update('service', { ...service, keptVolumes: { ...service.keptVolumes, slots } })
 }
 
 /** Records the reports that a 0.4 leader stored, but ignored because it had not requested them. */

@@ -8,6 +8,7 @@ import {
   type SlotVolumes,
   type Task,
   type TaskSpec,
+  VolumeLocality,
 } from '../../proto/index.ts'
 import { normalPath } from './host-path.ts'
 import { isSameSlot, isTerminal, observedState } from './task.ts'
@@ -39,6 +40,12 @@ export function withRenewal(service: Service, renewal: number): Service {
 
 export function isAnonymousMount({ type, source }: Mount): boolean {
   return type === MountType.VOLUME && source === ''
+}
+
+/** Whether the spec declares that a task may start without the anonymous volume at the target. */
+export function isPreferredTarget(spec: TaskSpec | null | undefined, target: string): boolean {
+  const mount = spec?.container?.mounts.find(each => normalPath(each.target) === target)
+  return mount?.volumeLocality === VolumeLocality.PREFERRED
 }
 
 /** Whether the spec mounts something other than an anonymous volume at the target. */

@@ -126,8 +126,6 @@ function validateVolume(mount: Mount, place: string, fail: FailValidation): void
         `${place}.readOnly`,
         'an anonymous volume cannot be read-only, because it starts out empty',
       )
-    if (mount.volumeLocality !== 0)
-      fail(`${place}.volumeLocality`, 'is only supported for named volumes')
     if (mount.volumeExclusive)
       fail(`${place}.volumeExclusive`, 'is only supported for named volumes')
   } else if (!isTemplate(source) && !VOLUME_NAME.test(source)) {

@@ -191,7 +191,10 @@ class CaseRun {
       ({ id, isLost, wasLostInDrain }) =>
         wasLostInDrain || (isLost && isDrained(this.#cluster.node(id))),
     )
-    const isBound = shape.isTight || (shape.hasLocalData && (!shape.movesData || awaitsNode))
+    const isBound =
+      shape.isTight ||
+      (shape.hasLocalData && (!shape.movesData || awaitsNode)) ||
+      (shape.keepsVolumes && shape.hasLocalData && hasLostNode)
     const lacksRoom =
       (shape.isUnfenced && hasLostNode) ||
       (isBound && (hasLostNode || (cause.needsRoom && event !== 'undo')))

@@ -131,10 +131,6 @@ export const BAD_SPECS: readonly BadSpecCase[] = [
   ),
   mount(volume({ source: '', readOnly: true }), '[0].readOnly: an anonymous volume cannot be'),
   mount(
-    volume({ source: '', volumeLocality: 1 }),
-    '[0].volumeLocality: is only supported for named volumes',
-  ),
-  mount(
     volume({ source: '', volumeExclusive: true }),
     '[0].volumeExclusive: is only supported for named volumes',
   ),

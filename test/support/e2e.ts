@@ -117,6 +117,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'new-addresses': '10.80.166',
   staging: '10.80.125',
   placement: '10.80.113',
+  'lost-node': '10.80.97',
   'sick-node': '10.80.231',
   undo: '10.80.158',
   'undo-local': '10.80.159',

@@ -202,7 +202,7 @@ export class DockerController implements Controller {
   }
 
   keepVolumes(): void {
-    this.#writes.stop()
+    this.#writes.keep()
     this.#needsMarks = true
     this.#running = undefined
   }

@@ -22,6 +22,7 @@ import { containerName } from '../../../services/model/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
 import { runTool } from '../../volumes/workspace.ts'
 import { ContainerController } from '../../containers/controller.ts'
+import { setContainerAside } from '../../containers/set-aside.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { LogArchive } from '../../logs/archive.ts'
 import { LogCopier } from '../../logs/copy.ts'
@@ -58,7 +59,6 @@ import { NewDirectories } from './new-directories.ts'
 import { Processes } from './processes.ts'
 import { type CopyImageFromPeer, Puller } from './pull.ts'
 import { Subpaths } from './subpaths.ts'
-import { setAsideSuffix } from './summary.ts'
 import { type ClaimImage, TaskImages } from './task-images.ts'
 import { mayHaveKeptVolumes } from './anonymous-volumes.ts'
 import { markDeps } from './task-mounts.ts'
@@ -255,10 +255,7 @@ export class DockerExecutor implements Executor {
     await this.#adapter.stop(containerId, graceMsOf(inspect))
     // If the container was started with `--rm`, stopping it has already removed it.
     if (inspect.HostConfig.AutoRemove && inspect.State.Running) return
-    await this.#adapter.setRestartPolicy(containerId, 'no')
-    const suffix = setAsideSuffix(inspect.Id)
-    if (!inspect.Name.endsWith(suffix))
-      await this.#adapter.rename(containerId, `${inspect.Name.slice(1)}${suffix}`)
+    await setContainerAside(this.#adapter, inspect)
   }
 
   watch(listener: ChangeListener, onNode?: () => void): () => void {

@@ -1,11 +1,12 @@
-// Notices when a service's container first stores data in an anonymous volume. Many stateless
-// images declare a volume, and keeping it would cost them start-first updates and fast failover.
+// Notices when a container first stores data in an anonymous volume. Many stateless images declare
+// a volume, and treating it as data would cost them start-first updates and fast failover.
 // @see docs/design/volumes.md#anonymous-volumes
 import type { Task } from '../../../proto/index.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
 import { runsDatabase } from '../../../services/model/databases.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
-import { isJobTask, isTerminal, observedState } from '../../../services/model/task.ts'
+import { isPreferredTarget } from '../../../services/model/kept-volumes.ts'
+import { isJobTask, isStandalone, isTerminal, observedState } from '../../../services/model/task.ts'
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import type { TaskDeps } from './controller-deps.ts'
@@ -22,8 +23,13 @@ type VolumeWriteDeps = Pick<TaskDeps, 'changed' | 'clock' | 'hostPaths' | 'pinDi
 
 export class VolumeWriteWatch {
   readonly #deps: VolumeWriteDeps
-  #isWatched: boolean
+  readonly #spec: Task['spec']
+  readonly #isWatched: boolean
+  /** A kept volume may be older than its container, so every file in it counts as data. */
+  #isKept: boolean
   #hasData: boolean
+  /** Whether the last search found nothing, and came after the container had stopped. */
+  #wasLeftEmpty = false
   #inspect: ContainerInspectData | undefined
   #dueMs = -Infinity
   #entries = 0
@@ -32,9 +38,10 @@ export class VolumeWriteWatch {
 
   constructor(task: Task, deps: VolumeWriteDeps) {
     this.#deps = deps
+    this.#spec = task.spec
+    this.#isKept = Boolean(task.storage?.keepsVolumes) || isStandalone(task)
     // A task that ended under an earlier agent may have older data than its successor.
-    this.#isWatched =
-      !task.storage?.keepsVolumes && !isJobTask(task) && !isTerminal(observedState(task))
+    this.#isWatched = (this.#isKept || !isJobTask(task)) && !isTerminal(observedState(task))
     // Redis, for example, may write its first file only when it stops.
     this.#hasData = runsDatabase(task)
   }
@@ -44,14 +51,17 @@ export class VolumeWriteWatch {
     this.#inspect = inspect
   }
 
-  stop(): void {
-    this.#isWatched = false
+  keep(): void {
+    this.#isKept = true
+    this.#dueMs = -Infinity
     this.#unwatch()
   }
 
   async annotate(seen: Observation): Promise<Observation> {
     const { anonymousVolumes, phase } = seen
     if (phase !== 'running') this.#unwatch()
+    if (phase === 'exited' && this.#isKept && !this.#wasLeftEmpty) this.#dueMs = -Infinity
+    if (phase === 'absent' && this.#wasLeftEmpty) return { ...seen, areVolumesEmpty: true }
     if (!this.#isWatched || !this.#inspect || !anonymousVolumes || phase === 'created') return seen
     const { clock } = this.#deps
     if (!this.#hasData && clock.monotonic() >= this.#nextSearchMs()) {
@@ -62,11 +72,15 @@ export class VolumeWriteWatch {
       this.#dueMs = clock.monotonic() + Math.max(POLL_MS, this.#entries * POLL_MS_PER_ENTRY)
       if (this.#hasData) this.#unwatch()
     }
+    this.#wasLeftEmpty = this.#isKept && !this.#hasData && phase === 'exited'
     if (this.#hasData) return { ...seen, hasVolumeData: true }
-    if (phase !== 'running') return seen
+    const empty = this.#isKept ? { ...seen, areVolumesEmpty: true } : seen
+    if (phase !== 'running') return empty
     const dueInMs = Math.max(1, Math.ceil(this.#nextSearchMs() - clock.monotonic()))
+    const recheckInMs = Math.min(seen.recheckInMs ?? Infinity, dueInMs)
+    if (this.#isKept) return { ...empty, recheckInMs }
     const container = seen.container && { ...seen.container, hasUnwrittenVolumes: true }
-    return { ...seen, container, recheckInMs: Math.min(seen.recheckInMs ?? Infinity, dueInMs) }
+    return { ...seen, container, recheckInMs }
   }
 
   #nextSearchMs(): number {
@@ -100,7 +114,7 @@ export class VolumeWriteWatch {
       this.#entries += 1
       // The engine copies the image's files before the start, with their modification times.
       if (kind !== 'directory')
-        return kind === 'file' && (modifiedUs > createdUs || changedUs > startedUs)
+        return kind === 'file' && (this.#isKept || modifiedUs > createdUs || changedUs > startedUs)
       this.#watch(file)
       for await (const name of file.names()) {
         const inner = `${path}/${name}`
@@ -112,6 +126,7 @@ export class VolumeWriteWatch {
     }
     this.#entries = 0
     for (const target of Object.keys(volumes)) {
+      if (this.#isKept && isPreferredTarget(this.#spec, target)) continue
       const source = sources.get(target)
       if (!source) return true
       const root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))

@@ -3,7 +3,8 @@
 import { type Node, type Volume, v1 } from '../../../proto/index.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { isSameSlot, taskName } from '../../../services/model/task.ts'
+import { setAsideLeftVolumes } from '../../state/left-volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { withUser } from '../paths/record.ts'
 import { releaseObstacle } from '../volumes/directories/limits.ts'
@@ -36,8 +37,8 @@ export function newHomeObstacle(tx: ReadTx, { volumes, paths }: LostSlotData, no
   return volumes.map(volume => releaseObstacle(volume, node)).find(Boolean) ?? ''
 }
 
-/** Anonymous volumes need no change, because they never tie a slot to a lost node. */
 export function abandonData(tx: Tx, lost: LostSlotData, home: NewHome): void {
+  abandonAnonymousVolumes(tx, lost, home.nowMs)
   for (const volume of lost.volumes) {
     tx.update('volume', withNewHome(tx, volume, lost, home))
     releaseDirectory(tx, volume.id, home.nowMs)
@@ -53,6 +54,15 @@ export function abandonData(tx: Tx, lost: LostSlotData, home: NewHome): void {
     )
     tx.update('path', { ...record, copies, marks: marksExcept(record, lost.nodeId) })
   }
+}
+
+function abandonAnonymousVolumes(tx: Tx, { task, nodeId }: LostSlotData, nowMs: number): void {
+  const service = tx.get('service', task.serviceId)
+  const kept = service?.keptVolumes?.slots.find(each => isSameSlot(each, task))
+  if (!service?.keptVolumes || kept?.nodeId !== nodeId) return
+  const slots = service.keptVolumes.slots.filter(each => each !== kept)
+  tx.update('service', { ...service, keptVolumes: { ...service.keptVolumes, slots } })
+  setAsideLeftVolumes(tx, task, kept, nowMs)
 }
 
 /** Returns the volumes through which the slot's absolute paths are backed up. */

@@ -16,6 +16,7 @@ import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
+import { settleLeftVolumes } from '../../state/left-volumes.ts'
 import { markVolumesIfVanished } from '../../state/kept-volume-objects.ts'
 import { publicError } from './public-error.ts'
 
@@ -208,6 +209,7 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   const updated = { ...task, status: merged }
   tx.update('task', updated)
   recordKeptVolumes(tx, task, updated)
+  settleLeftVolumes(tx, task, updated, nowMs)
   markVolumesIfVanished(tx, task, updated)
   return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
 }

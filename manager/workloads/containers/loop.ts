@@ -1,4 +1,4 @@
-import type { StandaloneContainer } from '../../../proto/index.ts'
+import type { StandaloneContainer, Task } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isStandalone, diedWithoutEngine } from '../../../services/model/task.ts'
@@ -6,6 +6,7 @@ import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import { hasNewState } from '../../state/task-status.ts'
+import { awaitedTargets } from '../../data/slot-data.ts'
 import { hasPathOn } from '../../data/paths/record.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx, Tx } from '../../state/store/types.ts'
@@ -13,7 +14,14 @@ import { hasBackupsOfDataOn } from '../../data/volumes/restore/lost-home.ts'
 import { hasDataOn } from '../../data/volumes/users.ts'
 import { capacityOutlook } from '../scheduler/room.ts'
 import { decideContainer, type ContainerReconcileInput } from './reconcile.ts'
-import { prepare, recreateContainer, removeTasks, stay, successorOf } from './recreate.ts'
+import {
+  prepare,
+  recreateContainer,
+  removeTasks,
+  stay,
+  successorOf,
+  withKeptFiles,
+} from './recreate.ts'
 import { isOutOfService } from '../../data/volumes/restore/state.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 
@@ -32,14 +40,20 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     nodes: ContainerReconcileInput['nodes'],
   ): ContainerReconcileInput => {
     const task = tx.get('task', container.taskId)
+    const isAway = !!task && isOutOfService(nodes.get(task.nodeId))
+    const hasVolumeData = isAway && hasDataOn(tx, task, task.nodeId)
+    const hasAnonymous = isAway && hasAnonymousData(tx, task)
     const hasData =
-      isOutOfService(nodes.get(task?.nodeId ?? '')) &&
-      !!task &&
-      (hasDataOn(tx, task, task.nodeId) ||
+      isAway &&
+      (hasVolumeData ||
+        hasAnonymous ||
         hasPathOn(tx, task, task.nodeId) ||
         isUnfencedWriter(tx, task))
     const isRestorable =
-      hasData && !hasPathOn(tx, task, task.nodeId) && hasBackupsOfDataOn(tx, task, task.nodeId)
+      hasData &&
+      (hasVolumeData || !hasAnonymous) &&
+      !hasPathOn(tx, task, task.nodeId) &&
+      hasBackupsOfDataOn(tx, task, task.nodeId)
     const successor = task && successorOf(tx, task)
     const fitsElsewhere = (): boolean =>
       !!task && capacityOutlook({ ...task, nodeId: '' }, [], tx) === 'soon'
@@ -119,7 +133,7 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
       else if (task && verdict.do === 'stay') stay(tx, task, verdict.reason)
       return ''
     }
-    recreateContainer(tx, container, task, newId(random))
+    recreateContainer(tx, container, task && withKeptFiles(task), newId(random), clock.now())
     return `recreating container ${name} on another node`
   }
 
@@ -129,4 +143,10 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     notice,
     pass,
   })
+}
+
+function hasAnonymousData(tx: ReadTx, task: Task): boolean {
+  const { names: volumes = {}, areEmpty = false } = task.status?.anonymousVolumes ?? {}
+  const own = { nodeId: task.nodeId, volumes, areEmpty }
+  return awaitedTargets(task, own, name => tx.byName('volume', name)[0]).length > 0
 }

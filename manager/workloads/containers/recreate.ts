@@ -1,6 +1,9 @@
-import { type StandaloneContainer, type Task, TaskState } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type StandaloneContainer, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
 import { isDesired } from '../../../services/model/task.ts'
+import { setAsideLeftVolumes } from '../../state/left-volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { createdOrder } from '../../state/task-order.ts'
 import { taskOf } from './reconcile.ts'
@@ -17,6 +20,7 @@ export function recreateContainer(
   container: StandaloneContainer,
   before: Task | undefined,
   newId: string,
+  nowMs: number,
 ): void {
   const fresh = taskOf(container, newId, createdOrder(tx), before)
   const prepared = before && successorOf(tx, before)
@@ -25,7 +29,10 @@ export function recreateContainer(
     if (prepared) remove(tx, prepared)
     tx.create('task', fresh)
   } else tx.require('task', next.id)
-  if (before) remove(tx, before)
+  if (before) {
+    remove(tx, before)
+    setAsideVolumes(tx, before, nowMs)
+  }
   const former = before?.status?.container?.containerId ?? ''
   const formerIds = former === '' ? container.formerIds : [...container.formerIds, former]
   tx.update('container', {
@@ -34,6 +41,19 @@ export function recreateContainer(
     taskId: next.id,
     formerIds: formerIds.slice(-FORMER_IDS_MAX),
   })
+}
+
+/** Tells the node to keep the container's writable layer too, which no user has given up. */
+export function withKeptFiles(task: Task): Task {
+  return { ...task, storage: make(v1.TaskStorage, { ...task.storage, keepsVolumes: true }) }
+}
+
+function setAsideVolumes(tx: Tx, task: Task, nowMs: number): void {
+  const { names: volumes = {}, areEmpty } = task.status?.anonymousVolumes ?? {}
+  // A node that is cut off may have written to the volumes since its last report.
+  const node = tx.get('node', task.nodeId)
+  if (areEmpty && (!node || isEngineUp(node))) return
+  setAsideLeftVolumes(tx, task, { nodeId: task.nodeId, volumes }, nowMs)
 }
 
 /** Removes a container from all nodes that have it. */

@@ -10,6 +10,7 @@ import {
 } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { isLostNode } from '../../../services/model/node.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
 import { tiedMemberWarnings } from '../../../services/model/tied-members.ts'
@@ -96,7 +97,9 @@ function stepsOf(run: DrainDryRun): readonly DrainStep[] {
   const { tx, node, followers, access } = run
   const tasks = occupyingTasks(tx.tasksOnNode(node.id))
   const remaining = tasks.filter(({ id }) => !followers.has(id))
-  const displaced = displace(run, remaining).map(withAnonymousData)
+  const displaced = displace(run, remaining).map(each =>
+    isLostNode(node) ? each : withAnonymousData(each),
+  )
   const evicted = new Map<string, readonly Task[]>()
   const nodeIds = placeReplacements(run, displaced, evicted)
   const byTask = new Map(displaced.map(each => [each.task.id, each]))
@@ -111,7 +114,7 @@ function stepsOf(run: DrainDryRun): readonly DrainStep[] {
     })
 }
 
-/** Anonymous volumes do not restrict a replacement, because they are either empty or moved. */
+/** Anonymous volumes on a reachable node are either empty or moved, so they restrict nothing. */
 function withAnonymousData(displacement: Displacement): Displacement {
   const { replacement } = displacement
   if (!replacement?.storage || replacement.nodeId !== '') return displacement

@@ -12,6 +12,7 @@ import type { DrainDryRun, ReplacementRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { isPreferredTarget } from '../../../services/model/kept-volumes.ts'
 import { isDataGivenUp, waitsForSlotData, preferredPaths } from '../../data/slot-data.ts'
 
 /** Describes a task that moves with its volumes. */
@@ -96,11 +97,14 @@ export function volumesLeft(
       return nodeIds.includes(node.id) && !nodeIds.includes(toNodeId)
     })
     .map(({ name }) => name)
-    .concat(preferredPaths(task), anonymousVolumesOf(task))
+    .concat(preferredPaths(task), anonymousVolumesOf(task, task.status?.anonymousVolumes?.areEmpty))
     .join(', ')
 }
 
-function anonymousVolumesOf({ status, storage }: Task): readonly string[] {
+/** @param areEmpty omits the volumes that AnonymousVolumes.are_empty covers */
+function anonymousVolumesOf({ status, storage, spec }: Task, areEmpty = false): readonly string[] {
   const volumes = status?.anonymousVolumes?.names ?? storage?.inheritedVolumes ?? {}
-  return Object.keys(volumes).map(target => `the anonymous volume at ${target}`)
+  return Object.keys(volumes)
+    .filter(target => !areEmpty || isPreferredTarget(spec, target))
+    .map(target => `the anonymous volume at ${target}`)
 }

@@ -4,6 +4,7 @@ import type { Task } from '../../../proto/index.ts'
 import type { ReplacementRun } from '../drain/dry-run.ts'
 import { filtersFor } from '../scheduler/filters.ts'
 import { JOINED_SERVICE } from '../scheduler/filters/joined-service.ts'
+import { LOCAL_DATA } from '../scheduler/filters/local-data.ts'
 import { UNFENCED_REMEDY } from '../../data/unfenced.ts'
 
 export interface LossObstacle {
@@ -29,6 +30,7 @@ export const OBSTACLES = {
 const BY_FILTER: ReadonlyMap<string, LossObstacle> = new Map([
   ['volume', { code: 'data', reason: 'no other node has its volumes' }],
   ['host-path', { code: 'data', reason: 'no other node has the host paths that it mounts' }],
+  [LOCAL_DATA, { code: 'data', reason: 'no other node has its anonymous volumes' }],
   ['constraints', { code: 'placement', reason: 'no other node matches its constraints' }],
   [
     'platform',

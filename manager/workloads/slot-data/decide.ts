@@ -24,6 +24,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { maxReplicas } from '../scheduler/filters/capacity-filters.ts'
 import {
+  awaitedVolumes,
   isExcludedBySpec,
   type SlotData,
   slotDataOf,
@@ -78,7 +79,8 @@ export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDe
   if (all.length === 0) return {}
   // A container can outlive its engine, and then its data is not lost.
   const isInUse = view.slots.others(task).some(other => isServing(other.task))
-  if (!isInUse && all.every(({ home }) => hasFailed(home.node, task, context.nowMs)))
+  const mayGiveUp = !isInUse && !awaitedVolumes(task, view)
+  if (mayGiveUp && all.every(({ home }) => hasFailed(home.node, task, context.nowMs)))
     return { leavesData: true }
   const anchors = anchorFilters(task, view)
   const anchored = [...view.nodes.values()].filter(info => passesAll(anchors, info))

@@ -10,13 +10,15 @@ import type { ComposeExtension } from './extension.ts'
 
 const KEYS = keys('per_slot locality exclusive shared')
 const PATH_KEYS = keys('locality shared')
+const ANONYMOUS_KEYS = keys('locality')
 const HAS_DATA: ReadonlySet<MountInit['type']> = new Set([MountType.VOLUME, MountType.BIND])
 export const SLOT_SUFFIX = '-{{.Task.Slot}}'
 
 /**
  * Settings for named volumes: whether each slot has a separate volume, how strictly tasks are
  * scheduled on the node that holds the data, whether only one task may use the volume at a time,
- * and whether replicas share one copy. Host paths support only `locality` and `shared`.
+ * and whether replicas share one copy. Host paths support only `locality` and `shared`. An
+ * anonymous volume is identified by its target, and supports only `locality`.
  */
 export const volumes: ComposeExtension = {
   keys: { 'volumes.NAME': KEYS },
@@ -30,8 +32,11 @@ export const volumes: ComposeExtension = {
         ]),
     )
     const mounted = new Set<string | undefined>()
+    const sources = new Set(mountsOf(spec).map(({ source }) => source))
+    const keyOf = ({ source, target }: MountInit): string =>
+      source || (sources.has(normalPath(target ?? '')) ? '' : normalPath(target ?? ''))
     const mounts = mountsOf(spec).map((mount): MountInit => {
-      const found = HAS_DATA.has(mount.type) ? own.get(mount.source ?? '') : undefined
+      const found = HAS_DATA.has(mount.type) ? own.get(keyOf(mount)) : undefined
       if (found === undefined) return mount
       mounted.add(found.key)
       const declared = context.volumes.get(found.key)
@@ -48,16 +53,16 @@ export const volumes: ComposeExtension = {
   write({ task }, { names }) {
     const entries = (task?.container?.mounts ?? []).flatMap(mount => {
       const settings = pruned(settingsOf(mount))
-      return settings === undefined
-        ? []
-        : [[mount.type === MountType.BIND ? mount.source : names.key(volumeName(mount)), settings]]
+      if (settings === undefined) return []
+      const isNamed = mount.type === MountType.VOLUME && mount.source !== ''
+      return [[isNamed ? names.key(volumeName(mount)) : mount.source || mount.target, settings]]
     })
     return Object.fromEntries(entries)
   },
 }
 
 function changesOf({ type, source }: MountInit, settings: ComposeReader): MountInit {
-  settings.only(type === MountType.BIND ? PATH_KEYS : KEYS)
+  settings.only(type === MountType.BIND ? PATH_KEYS : source ? KEYS : ANONYMOUS_KEYS)
   const locality = settings.get('locality')
   const volumeShared = settings.get('shared')?.boolean()
   return {
@@ -73,12 +78,12 @@ const isPerSlot = (settings: ComposeReader): boolean => settings.get('per_slot')
 
 function settingsOf(mount: Mount): object {
   const { type, source, volumeLocality, volumeExclusive, volumeShared } = mount
-  if (!HAS_DATA.has(type) || source === '') return {}
+  if (!HAS_DATA.has(type)) return {}
   return {
     per_slot: type === MountType.VOLUME && source.endsWith(SLOT_SUFFIX),
     locality: volumeLocality === VolumeLocality.PREFERRED ? 'preferred' : undefined,
     exclusive: volumeExclusive,
-    shared: volumeShared === undefined ? undefined : explicit(volumeShared),
+    shared: volumeShared === undefined || source === '' ? undefined : explicit(volumeShared),
   }
 }
 

@@ -11,14 +11,21 @@ const DELETED = 2
 /** Go's fs.ModeType. A regular file has none of these bits. */
 const MODE_TYPE = 0x8f28_0000
 
+/** Returns the paths that may be data, among the engine's list of a container's changes. */
+export function writtenPaths(task: Task, listed: unknown): readonly string[] {
+  const changes = Array.isArray(listed) ? listed.map(each => asObject(each)) : []
+  const kinds = new Map(changes.map(each => [each['Path'], each['Kind']]))
+  return (
+    ownFiles(changes, task)
+      .filter(path => !DISPOSABLE.test(path) && kinds.get(path) !== DELETED)
+      // Entrypoints adjust the image's configuration at every start.
+      .filter(path => !(path.startsWith('/etc/') && kinds.get(path) === MODIFIED))
+  )
+}
+
 /** Describes what a recreated container would lose, or returns '' if it has stored nothing. */
 export async function writtenFileLoss(task: Task, layer: ContainerLayer): Promise<string> {
-  const changes = Array.isArray(layer.changes) ? layer.changes.map(each => asObject(each)) : []
-  const kinds = new Map(changes.map(each => [each['Path'], each['Kind']]))
-  const files = ownFiles(changes, task)
-    .filter(path => !DISPOSABLE.test(path) && kinds.get(path) !== DELETED)
-    // Entrypoints adjust the image's configuration at every start.
-    .filter(path => !(path.startsWith('/etc/') && kinds.get(path) === MODIFIED))
+  const files = writtenPaths(task, layer.changes)
   const hasUploads = Boolean(task.engine?.uploads?.archives.length)
   for (const path of files.slice(0, FILES_MAX)) {
     const stat = await layer.stat(path)

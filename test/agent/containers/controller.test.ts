@@ -294,3 +294,19 @@ t.test("a CPU limit is capped at the node's cores, with a warning", async t => {
     t.match((await controller.observe()).container?.warnings, warnings)
   }
 })
+
+for (const [path, isKept] of Object.entries({ '/notes': true, '/tmp/cache': false }))
+  t.test(`a replaced container that has written ${path} is kept: ${isKept}`, async t => {
+    const { controller, held, changes } = rig(aTask(CONFIG))
+    await controller.prepare(new AbortController().signal)
+    await controller.start()
+    changes.push({ Path: path, Kind: 1 })
+    controller.keepVolumes()
+    await controller.stop()
+    await controller.remove()
+    t.equal((await controller.observe()).phase, 'absent')
+    t.strictSame(
+      [...held.values()].map(({ name, state }) => `${name} ${state.Status}`),
+      isKept ? ['redis-1.set-aside-000000000000 exited'] : [],
+    )
+  })

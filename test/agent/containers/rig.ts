@@ -17,7 +17,7 @@ export const NETWORKING: TaskNetworking = {
 
 interface Held {
   readonly id: string
-  readonly name: string
+  name: string
   readonly body: {
     readonly Labels: Record<string, string>
     readonly HostConfig: { readonly Mounts?: readonly { readonly Target: string }[] }
@@ -37,6 +37,7 @@ interface Reboot {
 export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
   const held = new Map<string, Held>()
   const calls: string[] = []
+  const changes: object[] = []
   /** The paths that every container may read on an engine with SELinux. */
   const shared: string[] = []
   const onHost = new Map([['/mydata/redis.conf', 'port 6379']])
@@ -62,6 +63,8 @@ export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' })
     if (path.startsWith('/images/')) return {}
     if (path.endsWith('/connect')) return {}
     if (!one) return undefined
+    if (path.endsWith('/changes')) return changes
+    if (path.endsWith('/rename')) one.name = String(request.query?.['name'])
     if (path.endsWith('/start'))
       one.state = { ...one.state, Status: 'running', Running: true, Error: '', StartedAt: 'now' }
     if (path.endsWith('/stop')) one.state = { ...one.state, Status: 'exited', Running: false }
@@ -130,7 +133,7 @@ export function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' })
     apiVersion: async () => '1.41',
     nanoCpus: async () => 2e9,
   } as unknown as ConstructorParameters<typeof ContainerController>[1])
-  return { controller, held, calls, onHost, files, shared, log, outOfMemory }
+  return { controller, held, calls, changes, onHost, files, shared, log, outOfMemory }
 }
 
 export function aTask(

@@ -6,7 +6,11 @@ import { rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { DockerController } from '../../../agent/executor/docker/controller.ts'
 import { isReported } from '../../../agent/task/observer.ts'
-import { leavesVolumes } from '../../../agent/task/volume-report.ts'
+import {
+  hasUnreportedVolumes,
+  leavesVolumes,
+  volumeReport,
+} from '../../../agent/task/volume-report.ts'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -97,4 +101,20 @@ t.test('the status shows an unwritten volume until the first write', async t => 
   await isKept()
   writeFileSync(`${dir}/sub/table`, 'row')
   t.notOk((await controller.observe(true)).container?.hasUnwrittenVolumes)
+})
+
+t.test('a kept volume is reported as empty only while it has no file', async t => {
+  const storage = { keepsVolumes: true }
+  const { dir, inspect, controller } = rig(t, { storage })
+  rmSync(`${dir}/sub/image`)
+  const anonymousVolumes = volumeReport(aTask({ storage }), await controller.observe())
+  t.match(anonymousVolumes, { areEmpty: true })
+  const task = aTask({ storage, status: { state: TaskState.RUNNING, anonymousVolumes } })
+  writeFileSync(`${dir}/sub/saved`, 'at the stop')
+  Object.assign(inspect.State, { Status: 'exited', Running: false, ExitCode: 0 })
+  const seen = await controller.observe()
+  t.ok(hasUnreportedVolumes(task, seen))
+  t.notOk(volumeReport(task, seen)?.areEmpty)
+  const inherited = await rig(t, { storage }).controller.observe()
+  t.notOk(inherited.areVolumesEmpty, 'a file that is older than the container is data')
 })

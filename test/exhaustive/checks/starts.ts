@@ -14,7 +14,8 @@ export function startCheck(
 ): (container: ModelContainer) => void {
   const data = new Map<string, { nodeId: string; volume: string | undefined }>()
   const isGivenUp = (id: string): boolean | undefined =>
-    cluster.agent(id)?.isLost || Boolean(cluster.node(id).dispensable?.slots.length)
+    (cluster.agent(id)?.isLost && !shape.keepsVolumes) ||
+    Boolean(cluster.node(id).dispensable?.slots.length)
   return ({ task, volume, fault }) => {
     const running = cluster.processes().map(each => each.task)
     const local = running.filter(({ nodeId }) => nodeId === task.nodeId)

@@ -59,7 +59,7 @@ export function finalCheckOperation(
         if (tx.get('volume', volume.id)?.move?.id !== move.id) return
         for (const task of tasks.flatMap(({ id }) => tx.get('task', id) ?? [])) {
           const container = containerOf(tx, task)
-          if (container) deps.remake(tx, container, task, newId(deps.random))
+          if (container) deps.remake(tx, container, task, newId(deps.random), deps.clock.now())
         }
       })
       job.progress = { ...job.progress, failure: undefined }

@@ -43,7 +43,7 @@ export function writeMoveStep(
       stopsLater: task =>
         needsFinalCheck(task, move) ||
         (isDrainMove(tx, volume) && hasRunningDependent(tx, task, stoppedBy(tx, volume, move))),
-      remake: (container, task) => remake(tx, container, task, newId(random)),
+      remake: (container, task) => remake(tx, container, task, newId(random), nowMs),
     })
   if (step.do === 'report') {
     const { wait: _, ...rest } = volume.move

@@ -25,6 +25,7 @@ export type RecreateContainer = (
   container: StandaloneContainer,
   before: Task,
   newId: string,
+  nowMs: number,
 ) => void
 
 /** Runs before a restore is committed. See manager/workloads/stack/backup/replaced.ts. */
@@ -148,7 +149,7 @@ export class Restorer {
       const volumes = members.map(({ volume }) => volume)
       const wait = stopForMove(tx, volumes, first.move, {
         nowMs,
-        remake: (container, task) => this.#remake(tx, container, task, newId(random)),
+        remake: (container, task) => this.#remake(tx, container, task, newId(random), nowMs),
       })
       if (wait) return
     }

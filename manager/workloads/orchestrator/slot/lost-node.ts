@@ -18,8 +18,8 @@ import { hasWritableMount } from '../../../data/unfenced.ts'
 /** How long a node that has returned is given to report that a task stopped meanwhile. */
 export const CONFIRMATION_MS = 10_000
 /**
- * How long a slot with anonymous volumes waits before it is replaced without them. This covers a
- * network pause or a daemon restart, but not a lost host.
+ * How long a slot with anonymous volumes waits before it gets a successor. This covers a network
+ * pause or a daemon restart. The scheduler then decides whether the successor needs the volumes.
  */
 export const ANONYMOUS_VOLUME_WAIT_MS = 30_000
 

@@ -2,7 +2,14 @@
 import type { Task } from '../../../../proto/index.ts'
 import { inheritsVolumes, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { isPortable } from '../../../data/paths/home.ts'
-import { isDrainedNode, mayHaveSlotData, preferredPaths } from '../../../data/slot-data.ts'
+import {
+  areKnownEmpty,
+  awaitedTargets,
+  isDiscarded,
+  isDrainedNode,
+  mayHaveSlotData,
+  preferredPaths,
+} from '../../../data/slot-data.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { isOn } from '../../../data/volumes/together.ts'
 import type { ClusterView } from '../cluster-view.ts'
@@ -53,6 +60,21 @@ export function slotDataOf(
     for (const [target, name] of Object.entries(kept.volumes))
       add(kept.nodeId, 'anonymous', name, `the anonymous volume at ${target}`)
   return found
+}
+
+/** Returns the slot's anonymous volumes that the task must not start without, on whatever node. */
+export function awaitedVolumes(
+  task: Task,
+  view: ClusterView,
+): { readonly nodeId: string; readonly targets: readonly string[] } | undefined {
+  if (task.oneOffSource || !inheritsVolumes(task)) return undefined
+  const kept = keptVolumesOf(view.volumeKeepers.get(task.serviceId), task, task.spec)
+  if (!kept) return undefined
+  const node = view.nodes.get(kept.nodeId)?.node
+  if (node && (isDiscarded(node, task) || areKnownEmpty(node, Object.values(kept.volumes))))
+    return undefined
+  const targets = awaitedTargets(task, kept, name => view.volumes.volume(name))
+  return targets.length > 0 ? { nodeId: kept.nodeId, targets } : undefined
 }
 
 /** Unlike a node that is restarting, paused or full, such a node is not worth waiting for. */

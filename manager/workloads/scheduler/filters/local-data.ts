@@ -1,6 +1,7 @@
 import type { Task } from '../../../../proto/index.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
+import { replaceAdvice } from '../../../../services/model/missing-data.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import { isImageKnown, isStandby } from '../../../../services/model/standby.ts'
 import {
@@ -16,7 +17,7 @@ import { userOf } from '../../../data/paths/task-paths.ts'
 import { isDataGivenUp, isDrainedNode } from '../../../data/slot-data.ts'
 import { isSlotDataHeld } from '../../../data/volumes/home.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import { isExcludedBySpec, type SlotData, slotDataOf } from './data-home.ts'
+import { awaitedVolumes, isExcludedBySpec, type SlotData, slotDataOf } from './data-home.ts'
 import { type Filter, passesAll, rejecting } from './filter.ts'
 import { hostPathFilter } from './host-paths.ts'
 import { joinedServiceFilter } from './joined-service.ts'
@@ -35,6 +36,8 @@ export function localDataFilter(
   replicaLimit: Filter | undefined,
 ): Filter | undefined {
   if (task.slot === 0 || task.awaitsMove !== '') return undefined
+  const lost = lostVolumeFilter(task, view)
+  if (lost) return lost
   const all = slotDataOf(task, view, replicaLimit)
   const needed = task.storage?.leavesData
     ? []
@@ -58,6 +61,22 @@ export function localDataFilter(
 /** Returns the filters that tie a task to its required data, and to the task that it joins. */
 export function anchorFilters(task: Task, view: ClusterView): readonly Filter[] {
   return [volumeFilter, hostPathFilter, joinedServiceFilter].flatMap(each => each(task, view) ?? [])
+}
+
+/** As with a named volume, only a user gives up the data that a lost node has in anonymous ones. */
+function lostVolumeFilter(task: Task, view: ClusterView): Filter | undefined {
+  const awaited = awaitedVolumes(task, view)
+  if (!awaited) return undefined
+  const home = view.nodes.get(awaited.nodeId)
+  if (!isLostNode(home?.node) || !isDataGivenUp(home?.node, task)) return undefined
+  const where = home ? `node ${home.hostname}, which is down` : 'a node that was removed'
+  const location = `the anonymous volume at ${awaited.targets.join(', ')} is on ${where}`
+  return {
+    name: LOCAL_DATA,
+    check: ({ node }) => (node.id === awaited.nodeId ? undefined : location),
+    explain: () => `${location}; ${replaceAdvice(taskName(task))}`,
+    everywhere: true,
+  }
 }
 
 function locationOf({ name, label, home }: SlotData, view: ClusterView): string {

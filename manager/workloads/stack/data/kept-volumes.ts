@@ -54,7 +54,7 @@ export function deployKeptVolumes(
     const subject = `service ${nameOf(service)}: the anonymous volume at ${targets}`
     if (isSupported && !isRenewed && !isGlobal(service.spec))
       plan.remark([
-        `${subject} is lost if its node fails; use a named volume for data that must survive`,
+        `${subject} keeps its replica on one node once it has data, even while that node is down; mount a tmpfs there if the data is not needed`,
       ])
     const texts = isRenewed
       ? [

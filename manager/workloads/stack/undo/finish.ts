@@ -15,7 +15,7 @@ import { servicesOf } from '../../revisions/stacks.ts'
 import type { ApplyBackupSettings } from '../data/backup-settings.ts'
 import { deployInto } from '../deploy.ts'
 import { declaredAt } from '../history/revisions.ts'
-import { startObstacle, startServices } from '../lifecycle/stop.ts'
+import { startServices } from '../lifecycle/stop.ts'
 
 export function rollbackEndings(
   { clock, random }: LoopDeps,
@@ -51,10 +51,10 @@ export function rollbackEndings(
   }
 }
 
-/** Starts a stack that was stopped only for its rollback, unless it would lack data. */
+/** Starts a stack that was stopped only for its rollback. */
 export function resumeStack(tx: Tx, { stack, restore }: Restoring, nowMs: number): void {
   const name = nameOf(stack)
-  if (!restore.wasStopped && startObstacle(tx, name) === '') startServices(tx, name, nowMs)
+  if (!restore.wasStopped) startServices(tx, name, nowMs)
 }
 
 /** A service that the failed release had removed is new, and has no record of its volumes. */

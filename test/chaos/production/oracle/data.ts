@@ -1,6 +1,6 @@
 // Data is kept: what an application stored can be read back, and it has no undeclared second
 // writer.
-import { type App, canScaleOut, serviceOf } from '../plan.ts'
+import { type App, canScaleOut } from '../plan.ts'
 import { type Container, covers, type Episode, timeOf, type Violation } from './episode.ts'
 
 /** The sampling error of a container's lifetime. */
@@ -23,11 +23,6 @@ export function checkRecords(
 ): readonly Violation[] {
   // Compose also discards an image's volume together with the service.
   if (app.storage === 'image' && episode.removed.has(app.id)) return []
-  const hasLeftNode = episode.fault !== undefined || episode.drained !== undefined
-  const isReported = events.some(
-    event => event['Action'] === 'volume-lost' && event['Service'] === serviceOf(app),
-  )
-  if (app.storage === 'image' && hasLeftNode && isReported) return []
   const restored = episode.restored.get(app.id)
   const announcedMs = announcedLossFrom(app, events)
   const lost = missing.filter(

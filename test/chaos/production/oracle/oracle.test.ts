@@ -90,8 +90,7 @@ t.test('data is kept', async t => {
 
   const inImage: App = { ...DB, storage: 'image' }
   const reported = [{ Action: 'volume-lost', Service: 'shop_db' }]
-  t.strictSame(lost(inImage, episode('power-cut'), 50, reported), [])
-  t.strictSame(lost(inImage, episode('power-cut'), 50), ['records-lost'], 'without an event')
+  t.strictSame(lost(inImage, episode('power-cut'), 50, reported), ['records-lost'])
   t.strictSame(lost(inImage, episode(), 50, reported), ['records-lost'], 'its node was available')
 
   const writers = (app: App, stop: number) =>

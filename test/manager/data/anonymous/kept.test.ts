@@ -32,7 +32,7 @@ t.test('the volume survives a crash, updates, a canary and scaling to zero', asy
   t.not(task().id, first.id)
   t.equal(data(), original)
   const { warnings } = await deploy(db(2, { update: { order: UpdateOrder.START_FIRST } }))
-  t.match(warnings, [/data is lost if its node fails/, /updates are stop-first/])
+  t.match(warnings, [/data keeps its replica on one node/, /updates are stop-first/])
   t.same([task().spec?.container?.image, data()], ['db:2', original])
   await deploy(db(3, { rollout: { canary: { tasks: 1, bakeMs: SECOND } } }))
   await w.run(20 * SECOND)
@@ -46,8 +46,8 @@ t.test('the volume survives a crash, updates, a canary and scaling to zero', asy
   )
 })
 
-t.test('a task does not wait for a lost node, and an event reports the loss', async t => {
-  const { w, deploy, task, data, losses } = await volumeCluster(t)
+t.test('an empty volume is left on a lost node, and an event reports that', async t => {
+  const { w, deploy, task, data, losses } = await volumeCluster(t, undefined, true)
   await deploy(db(1))
   const first = task()
   const { details } = w.agent(first.nodeId)
@@ -140,8 +140,8 @@ t.test('a renewal that is rolled back keeps the volume, even after a forced upda
   t.same([data(), losses()], [original, []])
 })
 
-t.test('a task waits for an engine restart, but not for a dead engine', async t => {
-  const { w, deploy, task, data, losses } = await volumeCluster(t)
+t.test('a task with an empty volume waits for an engine restart, but not longer', async t => {
+  const { w, deploy, task, data, losses } = await volumeCluster(t, undefined, true)
   await deploy(db(1))
   const first = task()
   const problems = [{ part: 'engine', reason: 'connection refused' }]

@@ -5,7 +5,11 @@ import { type ServiceSpec, type Task, TaskState, v1 } from '../../../../proto/in
 import { drainCluster, LOCAL } from '../../workloads/drain/cluster.ts'
 import { aWorld, SECOND } from '../../world.ts'
 
-export async function volumeCluster(t: Test, nodeIds: readonly string[] = ['n1', 'n2']) {
+export async function volumeCluster(
+  t: Test,
+  nodeIds: readonly string[] = ['n1', 'n2'],
+  areEmpty = false,
+) {
   const w = await aWorld(t, nodeIds)
   const cluster = drainCluster(w)
   const pruned = new Set<string>()
@@ -16,7 +20,7 @@ export async function volumeCluster(t: Test, nodeIds: readonly string[] = ['n1',
   for (const agent of w.agents.values())
     agent.details = (task, state) =>
       task.storage?.keepsVolumes && state >= TaskState.RUNNING
-        ? { anonymousVolumes: { names: { '/data': volumeOf(task) } } }
+        ? { anonymousVolumes: { names: { '/data': volumeOf(task) }, areEmpty } }
         : {}
   const running = (): readonly Task[] =>
     w.running(w.store.view(tx => tx.resolve('service', 'shop_db').id))

@@ -176,7 +176,7 @@ for (const kind of ['preferred', 'anonymous'] as const) {
       t.match(r.reason(), `cannot be moved: ${r.home} is down`)
       await r.control.removeNode({ id: r.home, force: true }, LOCAL)
       await r.w.run(5 * SECOND)
-      t.same(r.rows(), [0])
+      t.same(r.rows(), kind === 'preferred' ? [0] : [])
     },
   )
 }

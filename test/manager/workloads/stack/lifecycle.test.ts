@@ -230,11 +230,10 @@ t.test('anonymous volumes are kept, and a start waits for their node', async t =
   await w.run(20 * SECOND)
   w.agent(home).silent = true
   await w.run(40 * SECOND)
-  await t.rejects(control.startStack(SHOP, LOCAL), /volume at \/data is on node n\d, which is down/)
-  await t.rejects(deploy(spec('db')), /which is down/)
-  w.connect(home).details = details
-  await w.run(SECOND)
   await control.startStack(SHOP, LOCAL)
+  await w.run(40 * SECOND)
+  t.equal(data(), '')
+  w.connect(home).details = details
   await w.run(20 * SECOND)
   t.same([data(), losses()], [original, []])
 })

@@ -1,0 +1,135 @@
+// Goal: nothing starts on an empty stand-in for an anonymous volume that a lost node has, and the
+// volumes that a replaced task or container leaves there are set aside.
+// Method: run the real CLI against simulated nodes, and cut off the node that has the volume.
+import t, { type Test } from 'tap'
+import { make } from '../../proto/codec.ts'
+import { TaskState, v1 } from '../../proto/index.ts'
+import { setAsideFrom } from '../../services/model/set-aside.ts'
+import { isDesired, observedState } from '../../services/model/task.ts'
+import { aDescription } from '../manager/fake-agent.ts'
+import { aTaskSpec, SECOND } from '../manager/world.ts'
+import { aCluster } from './cluster.ts'
+
+const PGDATA = '/var/lib/postgresql/data'
+const POSTGRES = { image: 'postgres:17' }
+const CACHE = { image: 'site:1', volumes: ['/cache'] }
+
+/** Starts the service, or else a standalone container, on the worker n2. */
+async function onWorker(t: Test, db: object | undefined, { areEmpty = false } = {}) {
+  const cluster = await aCluster(t, { nodes: [{}, { isWorker: true }] })
+  const disk = { areEmpty }
+  for (const node of cluster.nodes) {
+    node.imageVolumes.set('postgres:17', [PGDATA])
+    const { details } = node
+    node.details = (task, state) => {
+      const own = task.engine && { names: { '/data': `of-${task.id}` } }
+      const volumes = own ?? details(task, state).anonymousVolumes
+      return volumes ? { anonymousVolumes: { ...volumes, ...disk } } : {}
+    }
+  }
+  await cluster.skein('node', 'update', '--availability', 'pause', 'n1')
+  if (db) await cluster.deploy({ 'compose.yml': JSON.stringify({ services: { db } }) })
+  else {
+    const spec = make(v1.StandaloneContainerSpec, {
+      annotations: { name: 'box' },
+      task: aTaskSpec({}),
+      engineConfig: Buffer.from('{"Image":"box:1","Volumes":{"/data":{}}}'),
+      restartPolicy: 'always',
+    })
+    await cluster.during(cluster.api.control.createContainer({ spec }))
+    await cluster.run(2 * SECOND)
+  }
+  await cluster.skein('node', 'update', '--availability', 'active', 'n1')
+  await cluster.run(5 * SECOND)
+  const running = () =>
+    cluster.store
+      .view(tx => tx.list('task'))
+      .filter(task => isDesired(task) && observedState(task) === TaskState.RUNNING)
+      .filter(({ nodeId }) => !cluster.agent(nodeId).silent)
+  const [first = make(v1.Task, {})] = running()
+  t.equal(first.nodeId, 'n2')
+  return {
+    cluster,
+    disk,
+    first,
+    volume: Object.values(first.status?.anonymousVolumes?.names ?? {})[0],
+    nodes: () => running().map(({ nodeId }) => nodeId),
+    volumes: () => running().flatMap(it => Object.values(it.status?.anonymousVolumes?.names ?? {})),
+    setAside: () =>
+      cluster.store
+        .view(tx => tx.list('volume'))
+        .filter(setAsideFrom)
+        .map(it => `${it.id} ${setAsideFrom(it)} on ${it.copies[0]?.nodeId}`),
+    async setPower(isOn: boolean): Promise<void> {
+      cluster.agent('n2').silent = !isOn
+      if (isOn) cluster.connect('n2')
+      else cluster.agent('n2').cut()
+      await cluster.run((isOn ? 20 : 60) * SECOND)
+    },
+  }
+}
+
+for (const [name, db] of Object.entries({ database: POSTGRES, container: undefined }))
+  t.test(`a ${name} waits for the node that has its data`, async t => {
+    const { setPower, nodes, volumes, volume, setAside } = await onWorker(t, db)
+    await setPower(false)
+    t.strictSame(nodes(), [])
+    await setPower(true)
+    t.strictSame([nodes(), volumes(), setAside()], [['n2'], [volume], []])
+  })
+
+t.test('a task waits for a dead engine', async t => {
+  const { cluster, first, nodes } = await onWorker(t, POSTGRES)
+  const problems = [{ part: 'engine', reason: 'connection refused' }]
+  cluster.agent('n2').send({ description: { ...aDescription('n2'), problems } })
+  cluster.agent('n2').report(first, TaskState.FAILED)
+  await cluster.run(150 * SECOND)
+  t.strictSame(nodes(), [])
+})
+
+for (const isRemoved of [false, true])
+  t.test(`status names the way out of the wait; node removed: ${isRemoved}`, async t => {
+    const { cluster, setPower, nodes, volumes, volume, setAside } = await onWorker(t, POSTGRES)
+    await setPower(false)
+    if (isRemoved) t.match(await cluster.skein('node', 'rm', 'n2'), { exit: 0 })
+    await cluster.run(30 * SECOND)
+    t.strictSame(nodes(), [])
+    t.match((await cluster.skein('status')).output, isRemoved ? PGDATA : 'also affects: app_db')
+    t.match((await cluster.skein('why', 'app_db')).output, 'skein service replace app_db.1')
+    t.match(await cluster.skein('service', 'replace', '--yes', 'app_db.1'), { exit: 0 })
+    await cluster.run(10 * SECOND)
+    const replacement = volumes()
+    if (!isRemoved) await setPower(true)
+    t.strictSame(
+      [nodes(), volumes(), setAside()],
+      [['n1'], replacement, [`${volume} app_db.1:${PGDATA} on n2`]],
+    )
+  })
+
+t.test('a preferred volume is given up, and set aside', async t => {
+  const db = { ...CACHE, 'x-skein': { volumes: { '/cache': { locality: 'preferred' } } } }
+  const { setPower, nodes, volume, setAside } = await onWorker(t, db)
+  await setPower(false)
+  t.strictSame([nodes(), setAside()], [['n1'], [`${volume} app_db.1:/cache on n2`]])
+})
+
+for (const [from, db] of Object.entries({ 'app_db.1:/cache': CACHE, 'box:/data': undefined }))
+  for (const isWritten of [false, true])
+    t.test(`${from} is left if it was empty; written while cut off: ${isWritten}`, async t => {
+      const { setPower, disk, nodes, volume, setAside } = await onWorker(t, db, { areEmpty: true })
+      const listed = [`${volume} ${from} on n2`]
+      await setPower(false)
+      t.strictSame([nodes(), setAside()], [['n1'], listed])
+      disk.areEmpty = !isWritten
+      await setPower(true)
+      t.strictSame([nodes(), setAside()], [['n1'], isWritten ? listed : []])
+    })
+
+t.test('the first write makes a task wait', async t => {
+  const { cluster, disk, setPower, nodes } = await onWorker(t, CACHE, { areEmpty: true })
+  disk.areEmpty = false
+  cluster.agent('n2').repeatReports()
+  await cluster.run(SECOND)
+  await setPower(false)
+  t.strictSame(nodes(), [])
+})
