@@ -96,18 +96,20 @@ export function backupHolders(deps: NodeLoopDeps, awaitsStackData: StackWait): L
   }
 
   const updateRecords = async (writer: LoopWriter): Promise<void> => {
-    const outdated = store.view(tx => {
-      const placed = placements(tx).flatMap(each => each.volumes.map(one => [one, each] as const))
-      const others = tx.list('volume').filter(volume => !isHeldByNodes(volume))
-      return [...placed, ...others.map(volume => [volume, undefined] as const)].filter(
-        ([volume, placement]) => !equal(updated(tx, volume, placement), volume.backup),
-      )
-    })
-    for (const [{ id }] of outdated) {
+    // A volume can be in several of placements(), which may rank the nodes differently. The check
+    // must use the same one as the write, or the record would be outdated again immediately.
+    const ownPlacement = (tx: ReadTx, volume: Volume): BackupPlacement | undefined =>
+      isHeldByNodes(volume) ? placementOf(tx, volume) : undefined
+    const outdated = store.view(tx =>
+      tx
+        .list('volume')
+        .filter(volume => !equal(updated(tx, volume, ownPlacement(tx, volume)), volume.backup)),
+    )
+    for (const { id } of outdated) {
       const replaced = await writer.one({ kind: 'volume', id }, tx => {
         const volume = tx.get('volume', id)
         if (!volume) return []
-        const placement = isHeldByNodes(volume) ? placementOf(tx, volume) : undefined
+        const placement = ownPlacement(tx, volume)
         updateBackup(tx, id, backup => updated(tx, volume, placement) ?? backup)
         return placement ? removable(tx, volume, placement) : []
       })
