@@ -60,7 +60,7 @@ async function onWorker(t: Test, db: object | undefined, { areEmpty = false } = 
         .view(tx => tx.list('volume'))
         .filter(setAsideFrom)
         .map(it => `${it.id} ${setAsideFrom(it)} on ${it.copies[0]?.nodeId}`),
-    async setPower(isOn: boolean): Promise<void> {
+    setPower: async (isOn: boolean): Promise<void> => {
       cluster.agent('n2').silent = !isOn
       if (isOn) cluster.connect('n2')
       else cluster.agent('n2').cut()
