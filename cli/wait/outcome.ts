@@ -188,7 +188,10 @@ function ofRollout(
   const stuckJob = unschedulableHookJob(service)
   if (stuckJob && !goal.isAttended && stuckMs >= UNPLACEABLE_END_MS)
     return failed(Exit.UNPLACEABLE, `the task of ${stuckJob} cannot be scheduled`)
-  if (phase === RolloutPhase.ROLLOUT_STOPPED) return failed(Exit.FAILED, `${name}: ${message}`)
+  if (phase === RolloutPhase.ROLLOUT_STOPPED) {
+    const texts = [message, servingText(service, tasks)].filter(Boolean)
+    return failed(Exit.FAILED, `${name}: ${texts.join('; ')}`)
+  }
   // As with a regular update, wait for the nodes to confirm that the new tasks keep running.
   const isUnconfirmed = (task: Task): boolean =>
     isCanarySlot(rollout, task.slot) && isMonitored(task)

@@ -16,7 +16,7 @@ const REASON = message<P.RolloutReason>({
 export const ROLLOUT = message<P.Rollout>({
   ...status('number stage open phase verdict startedAtMs sinceMs specVersion failed logLines'),
   ...status('canarySlot canarySlots runningAtMs hookOf updateStartedAtMs updateCompletedAtMs'),
-  ...status('restart hookIndex borrowed'),
+  ...status('restart hookIndex borrowed preparesOnly runsAlone'),
   ...each('reason pause updateReason', REASON),
   reports: list(REASON),
   message: ROLLOUT_TEXT,

@@ -55,6 +55,9 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.HOOK_QUEUED]: r =>
     `waiting for the "${hookKind(r)}" hook of an earlier revision to finish${cause(r.detail)}`,
   [RolloutCode.HOOK_RUNNING]: r => `running ${hookTitle(r)} as ${r.name}${cause(r.detail)}`,
+  [RolloutCode.STEP_PREPARING]: r => `preparing ${hookTitle(r)} as ${r.name}${cause(r.detail)}`,
+  [RolloutCode.STEPS_AWAITING_STOP]: () =>
+    'waiting for the old task to stop, because the pre_start steps can write to its data',
   [RolloutCode.HOOK_SUCCEEDED]: r => `done in ${time(r)}`,
   [RolloutCode.HOOK_FAILED]: r =>
     `${hookTitle(r)} failed: ${r.exitCode ? `exited with code ${r.exitCode}` : r.detail || 'it was stopped'}`,

@@ -1,5 +1,5 @@
 // Describes which revision serves after an update has failed, judging by the tasks that run.
-import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { RolloutStage, type Service, type Task, TaskState } from '../../proto/index.ts'
 import { pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
 import { isDirty } from './outdated.ts'
@@ -16,12 +16,21 @@ import { rollbackCommand } from './rollback-command.ts'
  * @param undo see rollbackAdvice()
  */
 export function servingText(service: Service, tasks: readonly Task[], undo = ''): string {
+  if (isStoppedOnData(service))
+    return `no task is serving; ${dataObstacle(service, tasks)}; ${rollbackAdvice(service, undo)}`
   if (!hasFailedRevision(service) || isLastResort(service)) return ''
   // Its tasks may run, but the route that they took over has returned to its previous service.
   if (service.watch && !service.workingSpec) return 'it has no working revision to return to'
   const own = tasks.filter(task => task.serviceId === service.id)
   const [serving, obstacle] = [servingRevisions(service, own), rollbackRisk(service, own)]
   return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service, undo)}`
+}
+
+/** Whether a phase has failed after a `pre_start` step has run a new image on the data. */
+export function isStoppedOnData(service: Service): boolean {
+  const { stage, reason } = rolloutOf(service)
+  if (stage !== RolloutStage.STAGE_STOPPED || !service.previousSpec) return false
+  return Boolean(reason?.step || service.watch?.migratedSlots.length)
 }
 
 /** For example, `service revision 3 is serving`. */
@@ -44,6 +53,8 @@ function isReturning(service: Service, task: Task): boolean {
 
 /** Returns why data keeps a slot on the newest revision, or '' if it does not. */
 export function dataObstacle(service: Service, tasks: readonly Task[]): string {
+  if (isStoppedOnData(service))
+    return `there is no automatic rollback to ${workingName(service)}, because a pre_start step may have changed the data`
   if (!service.watch?.workingVersion) return ''
   if (service.watch.migratedSlots.length > 0) return migrationText(service)
   const isStartingOnData = (task: Task): boolean =>

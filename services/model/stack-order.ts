@@ -3,6 +3,7 @@
 import { type Service, type Task, type Wait, WaitReason } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
 import { nameOf } from './object-names.ts'
+import { wasStoppedFirst } from './stop-cause.ts'
 import { isRunnable } from './task.ts'
 import { waitOf } from './wait.ts'
 
@@ -30,6 +31,6 @@ export function startOrderWait(
   const deadlineMs = (service.meta?.updatedAtMs ?? 0) + ORDER_LIMIT_MS
   if (service.stopped || subject === undefined || nowMs >= deadlineMs) return undefined
   const last = tasks.toSorted((a, b) => a.createdOrder - b.createdOrder).at(-1)
-  if (!last?.leaving?.suspended || tasks.some(isRunnable)) return undefined
+  if (!last?.leaving?.suspended || wasStoppedFirst(last) || tasks.some(isRunnable)) return undefined
   return waitOf(WaitReason.WAIT_START_ORDER, { subject, detail: namesText(names), deadlineMs })
 }

@@ -36,7 +36,7 @@ export function withDataRollback(
   const isRisky =
     code === 'update-failing' ||
     (code === 'crash-loop' && hasFailedRevision(service)) ||
-    (code === 'update-paused' && rollbackRisk(service, tasks) !== '')
+    (['update-paused', 'rollout-stopped'].includes(code) && rollbackRisk(service, tasks) !== '')
   const why = `find the cause with: skein why ${shellQuote(displayName(service))}`
   if (isRisky) return { ...finding, remedy: `${why}; ${rollbackAdvice(service, undo)}` }
   return { ...finding, remedy: withUndo(remedy, undo) }

@@ -112,6 +112,17 @@ export function dataFinding(
   }
 }
 
+export function stoppedOnDataFinding(service: Service): Finding {
+  const { logLines, message } = rolloutOf(service)
+  return {
+    code: 'rollout-stopped',
+    severity: 'critical',
+    message: `is stopped, because its update failed; ${dataObstacle(service, [])}`,
+    remedy: dataRemedy(service),
+    output: [...errorExcerpt(logLines, 3), message],
+  }
+}
+
 function dataRemedy(service: Service): string {
   return `find the cause with: skein why ${quotedName(service)}; ${rollbackAdvice(service)}`
 }

@@ -44,6 +44,8 @@ const PHASES: Partial<Readonly<Record<RolloutCode, WaitReason>>> = {
   [RolloutCode.DEPENDENCIES_UNMET]: WaitReason.WAIT_DEPENDENCY,
   [RolloutCode.HOOK_QUEUED]: WaitReason.WAIT_EARLIER_HOOK,
   [RolloutCode.HOOK_RUNNING]: WaitReason.WAIT_HOOK,
+  [RolloutCode.STEP_PREPARING]: WaitReason.WAIT_HOOK,
+  [RolloutCode.STEPS_AWAITING_STOP]: WaitReason.WAIT_HOOK,
   [RolloutCode.CANARY_STARTING]: WaitReason.WAIT_CANARY,
   [RolloutCode.CANARY_BAKING]: WaitReason.WAIT_CANARY,
   [RolloutCode.CANARY_AWAITING_PROMOTION]: WaitReason.WAIT_PROMOTION,

@@ -40,7 +40,14 @@ import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { reservationFinding, stalledReplacement } from './replacement.ts'
 import { outageFinding, slowStartFinding, isSlowToStart } from './starts.ts'
-import { dataFinding, pauseFinding, waitFinding, withPausedUpdate } from './updates.ts'
+import {
+  dataFinding,
+  pauseFinding,
+  waitFinding,
+  withPausedUpdate,
+  stoppedOnDataFinding,
+} from './updates.ts'
+import { isStoppedOnData } from '../model/serving-text.ts'
 import { sparedText } from '../model/group-health.ts'
 import { isDataOnItsWay } from '../model/drain.ts'
 import { lackedData } from '../model/missing-data.ts'
@@ -96,6 +103,7 @@ function specificFinding(
   const tasks = state.tasksOfService(service.id)
   const { running, desired, unknown } = countReplicas(service, tasks, nodes)
   if (spec.mode === 'replicated' && desired === 0) return undefined
+  if (isStoppedOnData(service)) return stoppedOnDataFinding(service)
   if (rollout?.phase === RolloutPhase.ROLLOUT_STOPPED)
     return {
       code: 'rollout-stopped',

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { stringify } from 'yaml'
 import { FROM_BUSYBOX } from '../lab/images.ts'
+import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 
 const LIMIT = { timeout: 300_000 }
@@ -88,15 +89,23 @@ t.test('neither a restart nor an unchanged file runs a step', LIMIT, async t => 
   t.equal((await compose('exec', '-T', 'web', 'sh', '-c', REPORT)).trim(), before.trim())
 })
 
-t.test('a failed step leaves the previous revision running', LIMIT, async t => {
-  const running = (): Promise<string> => h2.docker('ps', '-q', '-f', 'name=app_web.1')
-  const before = await running()
-  write('3', ['sh', '-c', 'echo no such $$WHO; exit 3'], 'two')
-  const { code, stdout, stderr } = await deploy()
-  t.not(code, 0)
-  t.match(stdout + stderr, /pre_start step 3 .* exited with code 3[^]*no such step/)
-  t.equal(await running(), before)
-})
+t.test(
+  'after a failed step with the same images, the previous revision starts again',
+  LIMIT,
+  async t => {
+    const running = (): Promise<string> => h2.docker('ps', '-q', '-f', 'name=app_web.1')
+    const before = await running()
+    write('3', ['sh', '-c', 'echo no such $$WHO; exit 3'], 'two')
+    const { code, stdout, stderr } = await deploy()
+    t.not(code, 0)
+    t.match(stdout + stderr, /pre_start step 3 .* exited with code 3[^]*no such step/)
+    await until(
+      async () => !['', before].includes(await running()),
+      30_000,
+      () => 'no new task runs',
+    )
+  },
+)
 
 t.test('the steps leave no container or volume behind', LIMIT, async t => {
   t.equal((await h2.docker('ps', '-aq', '-f', 'name=.volumes')).trim(), '')

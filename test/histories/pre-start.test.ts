@@ -1,5 +1,5 @@
 // Goal: `pre_start` steps run in order, once per revision, on the service's data, and a failure
-// leaves the previous revision running.
+// with the same images returns to the previous revision.
 // Method: deploy with the real CLI to simulated nodes, and record which containers start.
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -104,21 +104,17 @@ t.test('steps run again only for a new revision', async t => {
   t.strictSame(commands(), ['serve'], 'another replica')
 })
 
-t.test('a failed step leaves the previous revision running', async t => {
-  const { cluster, commands, serving } = await observedCluster(t)
+t.test('a failed step returns to the previous revision', async t => {
+  const { cluster, commands } = await observedCluster(t)
   await cluster.deploy(file())
   commands()
-  const before = serving().map(({ id }) => id)
   const failing = file({ pre_start: [CHOWN, { command: 'fail' }, { command: 'seed' }] })
   const { exit, output } = await cluster.deploy(failing)
   t.not(exit, 0)
   t.match(output, 'pre_start step 2 failed: exited with code 3')
   t.match(output, 'no such column')
-  t.strictSame(commands(), ['chown', 'fail'])
-  t.same(
-    serving().map(({ id }) => id),
-    before,
-  )
+  await cluster.run(5_000)
+  t.strictSame(commands(), ['chown', 'fail', 'serve'])
   t.equal((await cluster.deploy(failing, '--ignore-migration-errors')).exit, 0)
   t.strictSame(commands(), ['chown', 'fail', 'seed', 'serve'])
 })
@@ -139,12 +135,14 @@ t.test("a step uses the first replica's volumes, and the deploy says so", async 
 })
 
 t.test("a running database's files are read-only for a step, unless it is forced", async t => {
-  const { cluster, take, serving } = await observedCluster(t)
+  const { cluster, take, serving } = await observedCluster(t, { nodes: [{}] })
   const root = t.testdir({ app_files: { 'postmaster.opts': '', PG_VERSION: '17' } })
+  // A sole replica would stop for the step.
+  const deploy = { replicas: 2, placement: { constraints: ['node.hostname==n1'] } }
   // Simulated nodes have no engine, so the agent's guard is applied to the task that they get.
   const isReadOnly = async (step: object): Promise<boolean | undefined> => {
     const running = serving()
-    await cluster.deploy(file({ volumes: ['files:/files'], pre_start: [step] }))
+    await cluster.deploy(file({ volumes: ['files:/files'], pre_start: [step], deploy }))
     const { spec, nodeId } = take().find(task => task.serviceName === 'app_web-before')!
     const node = cluster.store.view(tx => tx.resolve('node', nodeId))
     const others = running

@@ -69,6 +69,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/reaper.ts': 'request',
     'workloads/orchestrator/replicated.ts': 'scale',
     'workloads/orchestrator/slot/decide.ts': '',
+    'workloads/orchestrator/step-stop.ts': 'update',
     'workloads/orchestrator/stopped.ts': 'request',
     'workloads/rollout/loop.ts': 'request',
     'workloads/scheduler/priority/evictions.ts': 'eviction',

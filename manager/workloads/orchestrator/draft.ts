@@ -129,6 +129,7 @@ export class PlanDraft {
   /** The state that a task should reach: RUNNING, or COMPLETE for a job. */
   #goalOf(task: Pick<Task, 'slot' | 'nodeId' | 'specVersion'>): TaskState {
     const { predecessors, awaitsFormerMode } = this.situation
+    if (this.service.rollout?.preparesOnly) return TaskState.READY
     if (awaitsFormerMode?.(task.nodeId) || awaitsPredecessor(predecessors, task))
       return TaskState.READY
     return this.isJob ? TaskState.COMPLETE : TaskState.RUNNING

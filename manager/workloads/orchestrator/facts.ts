@@ -21,6 +21,7 @@ import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { failedPeer } from '../rollout/peers.ts'
+import { stoppedForStepsUntilMs } from '../rollout/step-data.ts'
 import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { hasOlderImage } from '../rollout/working.ts'
 import type { ServiceFacts, TaskFacts } from './plan.ts'
@@ -59,6 +60,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
   failedPeer: undefined,
   sourcesTakenOver: NONE,
   jointStopWait: undefined,
+  stoppedForStepsUntilMs: 0,
   lacksWorkingNetwork: false,
   groupedServiceIds: NONE,
   lostJoinIds: NONE,
@@ -115,6 +117,7 @@ export function serviceFacts(
     failedPeer: failedPeer(tx, service),
     sourcesTakenOver: sourcesTakenOver(tx, service),
     jointStopWait: jointStops().get(service.id),
+    stoppedForStepsUntilMs: stoppedForStepsUntilMs(tx, service),
     lacksWorkingNetwork: wasStopped && lacksWorkingNetwork(tx, service),
     groupedServiceIds: new Set(grouped.map(task => task.serviceId)),
   }

@@ -72,7 +72,8 @@ function startSlots(draft: PlanDraft): void {
     if (begun.has(slot)) continue
     const desired = stopping.has(slot) ? TaskState.READY : TaskState.RUNNING
     const task = draft.create({ slot, nodeId, desired, startAfterMs: 0 })
-    if (borrowed)
+    // A task that never starts must not leave the slot new anonymous volumes.
+    if (borrowed && !draft.service.rollout?.preparesOnly)
       draft.setStorage(task, { keepsVolumes: true, inheritedVolumes: borrowed.anonymousVolumes })
     available -= 1
   }

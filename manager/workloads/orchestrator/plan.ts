@@ -56,6 +56,8 @@ export interface ServiceFacts {
   readonly sourcesTakenOver: ReadonlySet<string>
   /** Set while the outdated tasks have to stop together with those of other services. */
   readonly jointStopWait: Wait | undefined
+  /** Until when the service must have no task, because its `pre_start` steps need the data. */
+  readonly stoppedForStepsUntilMs: number
   /** Whether the working revision needs a network that a joint stop has yet to create again. */
   readonly lacksWorkingNetwork: boolean
   /** Which of the service and its sidecars belong to a group. */

@@ -9,6 +9,7 @@ import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { scale } from './replicated.ts'
 import { decideSlots } from './slot/decide.ts'
 import { slotsOf } from './slots.ts'
+import { stopForSteps } from './step-stop.ts'
 import { awaitsStart, stopSlots } from './stopped.ts'
 import { adoptConstraints } from './update/constraints.ts'
 import { withMigrations } from './update/migration.ts'
@@ -48,6 +49,7 @@ function planOf(draft: PlanDraft): ReconcilePlan {
   const { spec } = draft.service
   // A service has no tasks while its first revision is waiting to be rolled out.
   if (!spec) return draft.plan()
+  if (!draft.service.stopped && stopForSteps(draft, isGlobal(spec))) return draft.plan()
   if (!draft.service.stopped && awaitsStart(draft)) return draft.plan()
   if (draft.isHeld && hasYielded(draft.service) && !draft.service.stopped) return draft.plan()
   const { predecessors, awaitsFormerMode } = draft.situation

@@ -7,12 +7,16 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { isRolloutInProgress, WAIT_LIMIT_MS } from '../../../services/model/rollout.ts'
+import {
+  isRolloutInProgress,
+  releasedService,
+  WAIT_LIMIT_MS,
+} from '../../../services/model/rollout.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { hasCompleted, isRunnable, observedState } from '../../../services/model/task.ts'
-import { isRollback, isUpdating } from '../../../services/model/update.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
 import {
@@ -34,7 +38,11 @@ import { revertTarget } from '../../../services/model/revert-target.ts'
 import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 import { migrationJobOf } from '../../../services/model/migrations.ts'
-import { hooksOf, type PhaseHook, phaseJob } from './steps.ts'
+import { type HookMode, hooksOf, type PhaseHook, phaseJob } from './steps.ts'
+import { awaitsStopForSteps, runsNewImage, withChangedData } from './step-data.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { stepsOf } from '../../../services/model/pre-start.ts'
 
 export interface RolloutChanges {
   /** Undefined if the service is unchanged. */
@@ -48,9 +56,18 @@ export interface RolloutChanges {
 }
 
 /** The result of a phase's check, and the other objects to write along with the service. */
-type Checked = RolloutStep & { readonly job?: Service; readonly stop?: readonly Task[] }
+type Checked = RolloutStep & {
+  readonly job?: Service
+  readonly stop?: readonly Task[]
+  /** Set if the job runs a new image on the data of a replica that has stopped for it. */
+  readonly changesData?: boolean
+}
+
+type StartHook = (index: number, mode: HookMode) => Checked
 
 const PASS: RolloutStep = { kind: 'pass' }
+/** No event reports that a node has room, or that a handover has ended. */
+const RECHECK_MS = 2_000
 const RESTART_SKIPS: readonly RolloutStage[] = [
   RolloutStage.STAGE_BEFORE,
   RolloutStage.STAGE_CANARY,
@@ -66,6 +83,7 @@ export function advance(input: RolloutInput): RolloutChanges {
     if (service.stopped) break
     step = checkPhase({ ...input, service }, rollout)
     stop.push(...(step.stop ?? []))
+    if (step.changesData) service = withChangedData(service, input.tasks)
     service = transition(service, step, input.nowMs)
     if (rolloutOf(service).stage === rollout.stage) break
   }
@@ -158,18 +176,29 @@ function runHooks(input: RolloutInput, rollout: Rollout, kind: HookKind): Checke
   const job = find(name)
   if (job && job.service.rollout?.hookOf !== service.id)
     return { kind: 'fail', reason: reasonOf(RolloutCode.HOOK_NAME_IN_USE, { name }) }
-  const start = (hook: PhaseHook, index: number): Checked => {
+  const start: StartHook = (index, mode) => {
+    const hook = hooks[index] ?? first
+    const code = mode === 'prepared' ? RolloutCode.STEP_PREPARING : RolloutCode.HOOK_RUNNING
     const fields = { name, deadlineMs: nowMs + hookLimitMs(hook) }
-    const reason = aboutHook(reasonOf(RolloutCode.HOOK_RUNNING, fields), hook, index)
-    return { kind: 'wait', reason, job: phaseJob(input, name, hook, index, job?.service) }
+    return {
+      kind: 'wait',
+      reason: aboutHook(reasonOf(code, fields), hook, index),
+      job: phaseJob(input, name, hook, { index, mode }, job?.service),
+      changesData:
+        mode === 'alone' && runsNewImage(hook, service.spec, releasedService(service).spec),
+    }
   }
   const detail = job ? downNodeText(job, input.nodes) : ''
   const index = job?.service.rollout?.hookIndex ?? 0
   const [current = first, next] = hooks.slice(index)
   if (job?.service.rollout?.number === rollout.number) {
     const result = hookResult(job, current, nowMs, detail)
-    if (result.kind === 'pass' && next) return start(next, index + 1)
-    return result.reason ? { ...result, reason: aboutHook(result.reason, current, index) } : result
+    const { preparesOnly, runsAlone } = job.service.rollout
+    if (result.kind === 'pass' && next && !preparesOnly)
+      return start(index + 1, runsAlone ? 'alone' : 'beside')
+    const checked: Checked = preparesOnly ? prepareSteps(input, job, result, start) : result
+    if (!checked.reason || checked.job) return checked
+    return { ...checked, reason: aboutHook(checked.reason, current, index) }
   }
   if (job && hasUnfinishedTask(job)) {
     // The hook from an earlier rollout is still running. Enforce its timeout here, because that
@@ -182,7 +211,43 @@ function runHooks(input: RolloutInput, rollout: Rollout, kind: HookKind): Checke
     return { kind: 'wait', reason: reasonOf(RolloutCode.DEPENDENCIES_UNMET, { unmet: [unprobed] }) }
   const dueAtMs = job ? taskExpectedUntilMs(job) : 0
   if (nowMs < dueAtMs) return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED), dueAtMs }
-  return start(first, 0)
+  return start(0, first.step && input.stepData?.stopsForSteps() ? 'prepared' : 'beside')
+}
+
+/**
+ * Prepares each step that has another image, has the old task stopped, and starts the first step.
+ * That gets a new container, because a running database's files are read-only in a prepared one.
+ * @param result the result of the job's run, which is never started
+ */
+function prepareSteps(
+  { service, nodes, nowMs, stepData }: RolloutInput,
+  job: ServiceTasks,
+  result: Checked,
+  start: StartHook,
+): Checked {
+  const name = nameOf(job.service)
+  const task = job.tasks.find(each => each.jobIteration === job.service.jobStatus?.iteration)
+  const isPrepared = task && isRunnable(task) && observedState(task) === TaskState.READY
+  const preparing = (fields: Partial<RolloutReason> = {}): Checked => {
+    const reason = { ...(result.reason ?? reasonOf(RolloutCode.STEP_PREPARING)), ...fields }
+    if (result.kind === 'fail') return { ...result, reason }
+    const dueAtMs = nowMs + RECHECK_MS
+    return { kind: 'wait', reason: { ...reason, code: RolloutCode.STEP_PREPARING }, dueAtMs }
+  }
+  if (!isPrepared) return preparing()
+  const index = job.service.rollout?.hookIndex ?? 0
+  const next = stepsOf(service.spec).findIndex((step, at) => at > index && step.image)
+  if (next >= 0) return start(next, 'prepared')
+  if (!awaitsStopForSteps(service)) {
+    if (isPaused(service))
+      return { kind: 'wait', reason: reasonOf(RolloutCode.STEP_PREPARING, { name }) }
+    if (!isEngineUp(nodes.get(task.nodeId))) return preparing()
+    if (!stepData?.hasRoomAfterStop(task))
+      return preparing({ detail: "the service's new task fits on no node", unschedulable: true })
+  }
+  if (stepData?.haveWritersStopped()) return start(0, 'alone')
+  const reason = reasonOf(RolloutCode.STEPS_AWAITING_STOP, { name })
+  return { kind: 'wait', reason, dueAtMs: nowMs + RECHECK_MS }
 }
 
 function aboutHook(reason: RolloutReason, { step }: PhaseHook, index: number): RolloutReason {

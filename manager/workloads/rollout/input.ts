@@ -13,6 +13,12 @@ export interface ServiceTasks {
   readonly tasks: readonly Task[]
 }
 
+export interface StepDataChecks {
+  stopsForSteps(): boolean
+  hasRoomAfterStop(step: Task): boolean
+  haveWritersStopped(): boolean
+}
+
 export interface RolloutInput extends ServiceTasks {
   readonly nodes: ReadonlyMap<string, Node>
   readonly find: (name: string) => ServiceTasks | undefined
@@ -22,6 +28,8 @@ export interface RolloutInput extends ServiceTasks {
   readonly givesWay?: () => boolean
   /** Returns where the data of the service's first slot is. */
   readonly firstSlot?: (spec: ServiceSpec) => Pick<OneOff, 'slot' | 'nodeId' | 'anonymousVolumes'>
+  /** Unset if no task ever has to stop for the steps. See step-data.ts. */
+  readonly stepData?: StepDataChecks
   readonly newId: () => string
   /** Undefined until the nodes have been queried. */
   readonly connections?: ConnectionComparison | undefined

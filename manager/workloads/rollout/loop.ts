@@ -35,6 +35,7 @@ import { stopTask } from '../../gate/stop.ts'
 import { restoreFilesOf, restoreFilesAfter } from './returning-files.ts'
 import { isExecuting } from '../../../services/model/migrations.ts'
 import { placeOf } from '../../state/slot-place.ts'
+import { hasRoomAfterStop, haveWritersStopped, stopsForSteps } from './step-data.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
@@ -129,6 +130,11 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         holdsUp: other => waitsForMember(tx, other.service, id),
         givesWay: () => lastHeldVersions(tx.list('service')).has(id),
         firstSlot: spec => placeOf(tx, service, spec, ''),
+        stepData: {
+          stopsForSteps: () => stopsForSteps(tx, service),
+          hasRoomAfterStop: step => hasRoomAfterStop(tx, service, step),
+          haveWritersStopped: () => haveWritersStopped(tx, service),
+        },
         newId: () => newId(random),
         connections: connections.get(id),
         responses: samplers.get(id)?.counts,

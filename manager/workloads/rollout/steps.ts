@@ -25,6 +25,12 @@ export interface PhaseHook extends RolloutHook {
   readonly step?: PreStartStep
 }
 
+/**
+ * How a command relates to the service's tasks. It runs `beside` them, or `alone` while they are
+ * stopped. Before they stop, steps are only `prepared`, which shows that they can run.
+ */
+export type HookMode = 'beside' | 'prepared' | 'alone'
+
 /** The commands run in this order. */
 export function hooksOf(spec: ServiceSpec | null, kind: HookKind): readonly PhaseHook[] {
   const steps = (kind === 'before' ? stepsOf(spec) : []).map(step => {
@@ -43,20 +49,26 @@ export function phaseJob(
   input: RolloutInput,
   name: string,
   hook: PhaseHook,
-  index: number,
+  { index, mode }: { readonly index: number; readonly mode: HookMode },
   earlier: Service | undefined,
 ): Service {
   const { service } = input
   const job = hookJob(service, name, hook, earlier, input)
-  const rollout = job.rollout && { ...job.rollout, ...(index > 0 && { hookIndex: index }) }
+  const rollout = job.rollout && {
+    ...job.rollout,
+    ...(index > 0 && { hookIndex: index }),
+    ...(mode === 'prepared' && { preparesOnly: true }),
+    ...(mode === 'alone' && { runsAlone: true }),
+  }
   const task = job.spec?.task
   if (!hook.step || !rollout || !job.spec || !task?.container) return { ...job, rollout }
   // The running task may leave no room for a second reservation on the node that has the data.
+  const isSecond = mode === 'prepared' || (mode === 'beside' && service.previousSpec)
   const resources =
-    service.previousSpec && task.resources
-      ? { ...task.resources, reservations: null }
-      : task.resources
-  const container = stepContainer(task.container, hook.step)
+    isSecond && task.resources ? { ...task.resources, reservations: null } : task.resources
+  const own = stepContainer(task.container, hook.step)
+  // A leader that drops `preparesOnly` starts the task, which must then fail without an effect.
+  const container = mode === 'prepared' ? { ...own, command: ['/never-started'] } : own
   return {
     ...job,
     spec: { ...job.spec, task: { ...task, resources, container } },

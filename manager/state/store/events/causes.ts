@@ -8,6 +8,7 @@ import {
   CauseCode,
   type EventCause,
 } from '../../../../proto/index.ts'
+import { wasStoppedFirst } from '../../../../services/model/stop-cause.ts'
 import { isMoving } from '../../../../services/model/task-shutdown.ts'
 import { nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { isCanarySlot } from '../../../../services/model/rollout.ts'
@@ -60,7 +61,8 @@ export function whyCreated(task: Task, facts: EventContext): Cause {
     const detail = isDue ? schedule.cron : ''
     return because(code, task.serviceId, task.serviceName, { count: wanted ?? 0, detail })
   }
-  if (before.leaving?.suspended) return ofService(CauseCode.CAUSE_STACK_STARTED, task)
+  if (before.leaving?.suspended && !wasStoppedFirst(before))
+    return ofService(CauseCode.CAUSE_STACK_STARTED, task)
   if (before.eviction) return whyEvicted(before, facts)
   const name = before.id.slice(0, SHORT_ID)
   const state = observedState(before)

@@ -44,7 +44,7 @@ export function turnObstacle(draft: PlanDraft, slot: TaskSlot): Wait | undefined
   return cramped && nodeWait(draft, WaitReason.WAIT_DISK, cramped)
 }
 
-function nodeWait(draft: PlanDraft, reason: WaitReason, { nodeId }: Task): Wait {
+export function nodeWait(draft: PlanDraft, reason: WaitReason, { nodeId }: Task): Wait {
   const node = draft.node(nodeId)
   return draft.waitFor(reason, { subject: node ? nodeName(node) : nodeId })
 }

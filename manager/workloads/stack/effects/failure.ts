@@ -16,20 +16,33 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { sourcesTakenOver } from '../../orchestrator/facts.ts'
 import { migratedTasks } from '../../orchestrator/update/migration.ts'
 import { hasOlderImage } from '../../rollout/working.ts'
-import { runningTasks, plannedSuccessor } from './order.ts'
+import { runningTasks } from './order.ts'
+import { plannedSuccessor } from '../../../../services/model/planned-successor.ts'
+import { runsNewImage } from '../../rollout/step-data.ts'
+import { hooksOf } from '../../rollout/steps.ts'
 import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
 import { hasHookBefore } from '../../../../services/model/pre-start.ts'
 
 const { OnFailure } = v1.ServiceEffects
 
-/** @param service has a staged spec that replaces its tasks */
-export function failureOutcome(tx: ReadTx, service: Service): ServiceEffects['onFailure'] {
+/**
+ * @param service has a staged spec that replaces its tasks
+ * @param stopsForSteps whether its task stops before its `pre_start` steps
+ */
+export function failureOutcome(
+  tx: ReadTx,
+  service: Service,
+  stopsForSteps: boolean,
+): ServiceEffects['onFailure'] {
   const { spec, watch } = service
   if (!spec || isJob(spec) || isLastResort(service)) return OnFailure.NO_WORKING_REVISION
   if (!mayFailRevision(service)) return OnFailure.CONTINUES
   if (service.filesChangedAtMs && !service.workingSpec) return OnFailure.FILES_CHANGED
   if (rollsBackOnFailure(service, spec.update)) return OnFailure.ROLLS_BACK
   if (!watch || !service.workingSpec) return OnFailure.NO_WORKING_REVISION
+  const { workingSpec } = service
+  if (stopsForSteps && hooksOf(spec, 'before').some(hook => runsNewImage(hook, spec, workingSpec)))
+    return OnFailure.DATA_MAY_BE_MIGRATED
   // These are the tasks as they will be once the new revision runs in every slot.
   const tasks = runningTasks(tx, service).map(old => {
     const { spec: task, specVersion, storage } = plannedSuccessor(old, service)

@@ -9,7 +9,7 @@ import {
 } from '../../../../proto/index.ts'
 import { make } from '../../../../proto/codec.ts'
 import type { MemberGroup } from '../../../../services/model/group.ts'
-import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
+import { plannedSuccessor } from '../../../../services/model/planned-successor.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { changesMode, desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
@@ -58,23 +58,6 @@ export function losesTasks(tx: ReadTx, old: Service): boolean {
   const stays = staged && !staged.retiring
   const tasks = stays ? outdatedTasks(tx, { ...staged, movingRoutes: [] }) : runningTasks(tx, old)
   return tasks.length > 0
-}
-
-/** Returns the task that would replace `old`, prepared on the same node. */
-export function plannedSuccessor(old: Task, service: Service): Task {
-  const endpoint = service.spec?.endpoint ?? null
-  const task: Task = {
-    ...old,
-    id: `${old.id}/next`,
-    meta: null,
-    spec: service.spec?.task ?? null,
-    specVersion: Infinity,
-    desiredState: TaskState.READY,
-    status: make(v1.TaskStatus, { state: TaskState.READY }),
-    networks: [],
-    endpoint: make(v1.Endpoint, { spec: endpoint, ports: endpoint?.ports ?? [] }),
-  }
-  return withKeptVolumes(task, service)
 }
 
 /** @param service has a staged spec that differs from that of its tasks */

@@ -16,6 +16,9 @@ import { CONFIGURED_ORDER } from '../../../gate/handover.ts'
 import { imageOf } from '../../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { jointStops, oldTasks } from '../../joint-stop/find.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { rolloutOf } from '../../../../services/model/rollout-record.ts'
+import { stopsForSteps } from '../../rollout/step-data.ts'
 import { withWorkingRevision } from '../../rollout/working.ts'
 import { leftAnonymousTexts } from '../data/checks.ts'
 import type { DeclaredStack } from '../model/declared.ts'
@@ -33,6 +36,8 @@ import { addYieldingEffects } from './yielding.ts'
 import { revisionsOf } from '../../revisions/stacks.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
+const STEPS_INTERRUPTION =
+  'requests fail from the stop of the old task until the pre_start steps have finished and its replacement is ready'
 
 export function addServiceEffects(
   tx: ReadTx,
@@ -55,7 +60,10 @@ export function addServiceEffects(
     const isUnbuilt = old !== undefined && declared.pendingBuilds?.has(subject.name) === true
     if (!step || (step.change === StackChange.KEEP && !isUnbuilt)) continue
     const service = isUnbuilt ? withUnbuiltImage(tx, old, staged, declared.nowMs) : staged
-    const own = old ? updateEffects(tx, old, service, groups.get(id)) : creationEffects()
+    const stopsEarly = runsSteps(service, isUnbuilt) && stopsForSteps(tx, service)
+    const own = old
+      ? updateEffects(tx, old, service, groups.get(id), stopsEarly)
+      : creationEffects()
     const imageTargets = declared.images?.get(subject.name)?.pinnedVolumeTargets
     // An earlier part of the deploy may have marked an interruption, with a more specific text.
     const isMarked = step.marks.some(({ kind }) => kind === v1.StepMark.Kind.INTERRUPTION)
@@ -86,7 +94,8 @@ export function addServiceEffects(
     const condition = isUnbuilt ? 'if the build changes the image, ' : ''
     const stopsWhole = changesMode(old?.spec, service.spec) && own.order === Order.STOP_FIRST
     const group = stopsWhole ? (earlierGroups.get(id) ?? groups.get(id)) : undefined
-    const text = condition + interruptionText(own, group)
+    const text =
+      condition + (stopsEarly && !group ? STEPS_INTERRUPTION : interruptionText(own, group))
     const bypassed = old ? imageVolumeWarnings(tx, old, declared.images) : []
     const dropped = old ? droppedVolumeWarnings(tx, old, declared.images) : []
     const warnings = [...bypassed.map(change => change.text), ...dropped]
@@ -105,6 +114,8 @@ export function addServiceEffects(
     ]
     const routes = old ? [] : (staged.spec?.routes ?? [])
     const details = routes.map(route => `serves ${routeId(route)}`)
+    if (stopsEarly)
+      details.push('the old task stops before its pre_start steps, which can write to its data')
     // The running tasks may have the new spec already, as when a failed update is taken back.
     const keepsTasks = effects.order === Order.NO_RESTART && !isUnbuilt
     plan.add({ ...subject, effects, marks, details, ...(keepsTasks && { replacesTasks: false }) })
@@ -132,6 +143,12 @@ function servingGroups(tx: ReadTx, stack: string): ReadonlyMap<string, MemberGro
   )
 }
 
+/** A rollback and a restart skip the phases. A dry run stages no spec for an unbuilt image. */
+function runsSteps(service: Service, isUnbuilt: boolean): boolean {
+  const { open, restart } = rolloutOf(service)
+  return isUnbuilt || (open && !restart && isRolloutHeld(service))
+}
+
 function creationEffects(): ServiceEffects {
   return make(v1.ServiceEffects, { order: Order.START, onFailure: OnFailure.NEW_SERVICE })
 }
@@ -141,6 +158,7 @@ function updateEffects(
   old: Service,
   service: Service,
   group: MemberGroup | undefined,
+  stopsEarly: boolean,
 ): ServiceEffects {
   const { spec } = service
   if (!spec || !old.spec) return make(v1.ServiceEffects, {})
@@ -155,7 +173,7 @@ function updateEffects(
   const update =
     modeChangeOrder(tx, old, service, group) ??
     (isJob(spec) ? { order: Order.START } : updateOrder(tx, service, group))
-  const onFailure = failureOutcome(tx, service)
+  const onFailure = failureOutcome(tx, service, stopsEarly)
   // If the new spec is the one that is serving already, nothing can fail, so no warning is needed.
   const isServing = update.order === Order.NO_RESTART && onFailure === OnFailure.NO_WORKING_REVISION
   return make(v1.ServiceEffects, {

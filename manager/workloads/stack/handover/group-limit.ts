@@ -15,7 +15,8 @@ import { gapLimit } from '../../../gate/handover.ts'
 import { heldTasks } from '../../../gate/predecessors.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
-import { runningTasks, plannedSuccessor } from '../effects/order.ts'
+import { plannedSuccessor } from '../../../../services/model/planned-successor.ts'
+import { runningTasks } from '../effects/order.ts'
 import { needsService } from '../../../gate/dependents.ts'
 
 export interface GroupExcess {

@@ -14,6 +14,7 @@ import { outgoingSpec } from '../../../../services/model/working-revision.ts'
 import { unstoppableWait } from '../../../gate/handover.ts'
 import { takesRequests } from '../../../nodes/routes/in-force.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { awaitsStopForSteps } from '../../rollout/step-data.ts'
 import { hasWorked } from '../../rollout/working.ts'
 import { capacityOutlook } from '../../scheduler/room.ts'
 import { needsService } from '../../../gate/dependents.ts'
@@ -63,6 +64,7 @@ export function unpreparedSuccessors(
   const isPrepared = (next: Service): boolean => {
     if (isBetweenRuns(next) || (next.spec && desiredReplicas(next.spec, next.scaling) === 0))
       return true
+    if (awaitsStopForSteps(next)) return true
     const own = tx.tasksOfService(next.id)
     const earlier = next.predecessors.flatMap(({ serviceId }) => tx.tasksOfService(serviceId))
     // A registry may resolve an image without listing its platforms.
