@@ -85,8 +85,23 @@ export const SERVICE = keys(
   },
 )
 
+const STEP_KEYS = `image entrypoint command user privileged cap_add read_only working_dir environment
+   per_replica x-skein`
+/** The other keys of a container, which Compose lets a step override too. */
+const INHERITED_STEP_KEYS = `annotations blkio_config cap_drop cgroup cgroup_parent configs cpu_count
+   cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpus cpuset credential_spec
+   device_cgroup_rules devices dns dns_opt dns_search domainname env_file extra_hosts gpus group_add
+   hostname init ipc isolation label_file labels logging mac_address mem_limit mem_reservation
+   mem_swappiness memswap_limit models network_mode networks oom_kill_disable oom_score_adj pid pids_limit
+   platform pull_policy pull_refresh_after runtime secrets security_opt shm_size stop_grace_period
+   stop_signal storage_opt sysctls tmpfs ulimits umask use_api_socket userns_mode uts volumes volumes_from`
+const INHERITED =
+  'not supported in a step, which inherits this setting from its service; set it there, or run the step as a service of its own with depends_on and service_completed_successfully'
+
 export const PRE_START = keys(
-  'image command user privileged working_dir environment per_replica x-skein',
+  STEP_KEYS,
+  {},
+  Object.fromEntries(INHERITED_STEP_KEYS.split(/\s+/).map(key => [key, INHERITED])),
 )
 export const PRE_START_EXTRA = keys('timeout force')
 export const DEPENDENCY = keys('condition required restart')

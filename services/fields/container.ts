@@ -91,6 +91,11 @@ const STEP = message<P.PreStartStep>({
   ...plain('user dir timeoutMs force'),
   image: STEP_IMAGE,
   privileged: host(isSet => isSet && 'a privileged pre_start step'),
+  overrides: message<P.StepOverrides>({
+    entrypoint: COMMAND,
+    capAdd: CAPABILITIES,
+    ...plain('noCommand unprivileged readOnly'),
+  }),
   env: ENVIRONMENT,
 })
 

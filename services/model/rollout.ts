@@ -128,7 +128,7 @@ export function phaseTexts(spec: ServiceSpec | null): readonly string[] {
   return [
     ...(needs.length > 0 ? [`waits for ${needs.join(', ')}`] : []),
     ...stepsOf(spec).map(
-      step => `pre_start: ${stepWords(step).join(' ') || "the image's command"}`,
+      step => `pre_start: ${stepWords(step).join(' ') || 'the default command'}`,
     ),
     ...(before ? [`before: ${before.command.join(' ')}`] : []),
     ...(canary ? [`canary: ${canary.tasks} ${bake}`] : []),

@@ -1,4 +1,5 @@
 import { DependencyCondition, type RolloutConfig, type ServiceSpec } from '../../proto/index.ts'
+import { isCapability } from '../container/checks.ts'
 import { joinedService } from '../model/joined.ts'
 import { isJob } from '../model/service.ts'
 import { checkAtLeastZero, type FailValidation } from './check.ts'
@@ -41,11 +42,13 @@ function validateSteps(spec: ServiceSpec, fail: FailValidation): void {
     fail(`${list}.serviceImage`, 'is set by the managers')
   if (steps.length > STEPS_MAX) fail(list, `too many steps: ${steps.length} (maximum ${STEPS_MAX})`)
   if (steps.length > 0) validateSharing(spec, list, 'pre_start step', fail)
-  for (const [i, { image, dir, timeoutMs }] of steps.entries()) {
+  for (const [i, { image, dir, timeoutMs, overrides }] of steps.entries()) {
     const path = `${list}.steps[${i}]`
     checkAtLeastZero(timeoutMs, `${path}.timeoutMs`, fail)
     if (image && !isImageReference(image.name))
       fail(`${path}.image`, `"${image.name}" is not a valid repository/tag`)
+    for (const name of overrides?.capAdd ?? [])
+      if (!isCapability(name)) fail(path, `"${name}" is not a known capability`)
     if (dir !== '' && !dir.startsWith('/'))
       fail(path, `working directory "${dir}" must be an absolute path`)
   }

@@ -42,6 +42,12 @@ export const NOT_COMPARED: Readonly<Record<string, string>> = {
     "This key has no effect, because all ports are reachable on a service's networks.",
   'services.NAME.networks.NAME.use_service_name_alias': 'Compose rejects this key.',
   'services.NAME.volumes[].bind.selinux': 'Skein ignores it with a warning.',
+  'services.NAME.pre_start[].entrypoint':
+    'The version of Compose that the lab uses does not have this key.',
+  'services.NAME.pre_start[].cap_add':
+    'The version of Compose that the lab uses does not have this key.',
+  'services.NAME.pre_start[].read_only':
+    'The version of Compose that the lab uses does not have this key.',
   'services.NAME.pre_start[].per_replica': 'Compose and Skein run only the default.',
   'services.NAME.build.secrets[].uid':
     'BuildKit has no such setting, so neither Compose nor Skein uses it.',

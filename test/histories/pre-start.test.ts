@@ -73,9 +73,9 @@ t.test('steps run in order, with the volumes that the service then gets', async 
   t.match(output, 'pre_start: [tools:1] (hidden)')
   const [db, chown, migrate, web] = take()
   t.equal(db?.serviceName, 'app_db')
-  t.match(chown?.spec?.container, { image: 'tools:1', args: ['chown'], user: /^$/ })
+  t.match(chown?.spec?.container, { image: 'tools:1', args: ['chown'], user: '1000' })
   t.match(migrate?.spec?.container, { image: 'site:1', args: ['migrate'], user: '1000' })
-  t.strictSame(migrate?.spec?.container?.command, [])
+  t.strictSame(migrate?.spec?.container?.command, ['start'])
   t.strictSame(migrate?.spec?.container?.env, ['A=service', 'B=step'])
   const volumes = web?.storage?.inheritedVolumes ?? {}
   t.strictSame(Object.keys(volumes), ['/cache'])

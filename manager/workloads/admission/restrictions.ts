@@ -1,8 +1,9 @@
 // Rejects a service whose restrictions the cluster would drop.
-import type { ServiceSpec } from '../../../proto/index.ts'
+import { NodeRole, type ServiceSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
 import { setsUmask, UMASK_ENGINE } from '../../../services/container/umask.ts'
 import { specName } from '../../../services/model/object-names.ts'
+import { stepsOf } from '../../../services/model/pre-start.ts'
 import { requireUpgraded } from '../../state/peer-release.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -15,6 +16,13 @@ export function checkRestrictions(tx: ReadTx, spec: ServiceSpec, before: Service
   const what = `service ${specName(spec)}`
   if (container?.cgroupnsMode && !stored?.cgroupnsMode)
     requireUpgraded(tx.list('node'), `${what}: cgroup`)
+  const hasOverrides = (each: ServiceSpec | null): boolean =>
+    stepsOf(each).some(({ overrides }) => overrides)
+  if (hasOverrides(spec) && !hasOverrides(before))
+    requireUpgraded(
+      tx.list('node').filter(({ role }) => role === NodeRole.MANAGER),
+      `${what}: overriding an inherited setting in a pre_start step`,
+    )
   if (container?.umask === undefined || stored?.umask !== undefined) return
   const nodes = tx.list('node')
   requireUpgraded(nodes, `${what}: umask`)

@@ -66,7 +66,7 @@ export function phaseJob(
   const isSecond = mode === 'prepared' || (mode === 'beside' && service.previousSpec)
   const resources =
     isSecond && task.resources ? { ...task.resources, reservations: null } : task.resources
-  const own = stepContainer(task.container, hook.step)
+  const own = stepContainer(task.container, hook.step, service.spec)
   // A leader that drops `preparesOnly` starts the task, which must then fail without an effect.
   const container = mode === 'prepared' ? { ...own, command: ['/never-started'] } : own
   return {
@@ -76,8 +76,13 @@ export function phaseJob(
   }
 }
 
-/** As in Compose, a step has its image's entrypoint, a writable root and default capabilities. */
-function stepContainer(own: ContainerSpec, step: PreStartStep): ContainerSpec {
+/** As in Compose, a step inherits whatever it does not set, even if it has its own image. */
+function stepContainer(
+  own: ContainerSpec,
+  step: PreStartStep,
+  spec: ServiceSpec | null,
+): ContainerSpec {
+  const { entrypoint = [], capAdd = [], noCommand, unprivileged, readOnly } = step.overrides ?? {}
   const serviceImage = {
     name: own.image,
     version: { id: own.imageId, content: own.imageContent, digest: own.imageDigest },
@@ -88,14 +93,14 @@ function stepContainer(own: ContainerSpec, step: PreStartStep): ContainerSpec {
     // The first step decides where new volumes are, so its node must suit the service's image.
     imagePlatforms: own.imagePlatforms,
     preStart: { steps: [], serviceImage },
-    command: [],
+    command: entrypoint.length > 0 ? entrypoint : own.command,
+    args: step.command.length > 0 || noCommand ? step.command : (spec?.task?.container?.args ?? []),
     env: overriddenEnv(own.env, step.env),
-    user: step.user || (step.image ? '' : own.user),
-    groups: step.image ? [] : own.groups,
+    user: step.user || own.user,
     dir: step.dir || own.dir,
-    privileged: step.privileged,
-    readOnly: false,
-    capDrop: [],
+    privileged: step.privileged || (own.privileged && !unprivileged),
+    readOnly: readOnly ?? own.readOnly,
+    capAdd: [...new Set([...own.capAdd, ...capAdd])],
     tty: false,
     openStdin: false,
     postStart: [],

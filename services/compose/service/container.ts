@@ -33,7 +33,7 @@ export function readContainer(
     }),
     image: imageOf(name, service, context),
     labels: readLabels(service, context),
-    command: entrypoint(service.get('entrypoint')),
+    command: readEntrypoint(service.get('entrypoint')),
     args: readCommand(service.get('command')),
     env: readEnv(service, context),
     user: userOf(service.get('user')?.text() ?? ''),
@@ -115,7 +115,7 @@ export function readCommand(reader: ComposeReader | undefined): readonly string[
  * Reads the entrypoint. An empty entrypoint becomes `['']`, which makes Docker Engine ignore the
  * image's entrypoint.
  */
-function entrypoint(reader: ComposeReader | undefined): readonly string[] {
+export function readEntrypoint(reader: ComposeReader | undefined): readonly string[] {
   const found = readCommand(reader)
   return reader !== undefined && found.length === 0 ? [''] : found
 }

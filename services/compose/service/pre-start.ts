@@ -7,23 +7,28 @@ import {
   type PreStartStepInit,
   type ServiceSpecInit,
 } from '../../../proto/index.ts'
+import { FIELDS } from '../../container/fields.ts'
 import type { ComposeContext } from '../context.ts'
 import { PRE_START, PRE_START_EXTRA } from '../keys.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { unescaped } from '../reader/templates.ts'
-import { type ComposeMapping, duration } from '../write/values.ts'
-import { readCommand, userOf } from './container.ts'
+import { type ComposeMapping, duration, explicit } from '../write/values.ts'
+import { readCommand, readEntrypoint, userOf } from './container.ts'
 import { readEnv } from './environment.ts'
 
 export function readPreStart(
   service: ComposeReader,
   context: ComposeContext,
 ): Pick<ContainerSpecInit, 'preStart'> {
-  const steps = service.get('pre_start')?.each(step => readStep(step, context)) ?? []
+  const steps = service.get('pre_start')?.each(step => readStep(step, service, context)) ?? []
   return steps.length > 0 ? { preStart: { steps } } : {}
 }
 
-function readStep(step: ComposeReader, context: ComposeContext): PreStartStepInit {
+function readStep(
+  step: ComposeReader,
+  service: ComposeReader,
+  context: ComposeContext,
+): PreStartStepInit {
   step.only(PRE_START)
   const perReplica = step.get('per_replica')
   if (perReplica?.boolean())
@@ -32,16 +37,36 @@ function readStep(step: ComposeReader, context: ComposeContext): PreStartStepIni
     )
   const image = step.given('image')?.text()
   const extra = step.get('x-skein')?.only(PRE_START_EXTRA)
+  const command = readCommand(step.get('command'))
   return {
     ...(image && { image: { name: image } }),
-    command: readCommand(step.get('command')),
+    command,
     user: userOf(step.get('user')?.text() ?? ''),
     privileged: step.get('privileged')?.boolean() ?? false,
     dir: step.get('working_dir')?.text() ?? '',
     env: readEnv(step, context),
     timeoutMs: extra?.get('timeout')?.durationMs() ?? 0,
     force: extra?.get('force')?.boolean() ?? false,
+    ...readOverrides(step, service, command),
   }
+}
+
+function readOverrides(
+  step: ComposeReader,
+  service: ComposeReader,
+  command: readonly string[],
+): Pick<PreStartStepInit, 'overrides'> {
+  const entrypoint = readEntrypoint(step.get('entrypoint'))
+  const added = step.get('cap_add')
+  const capAdd = (added && FIELDS.capAdd.kind.compose?.(added)) ?? []
+  const readOnly = step.get('read_only')?.boolean()
+  const noCommand = step.get('command') !== undefined && command.length === 0
+  const unprivileged =
+    step.get('privileged')?.boolean() === false && service.get('privileged')?.boolean() === true
+  const isSet =
+    entrypoint.length + capAdd.length > 0 || readOnly !== undefined || noCommand || unprivileged
+  const overrides = { entrypoint, capAdd, noCommand, unprivileged }
+  return isSet ? { overrides: { ...overrides, ...(readOnly !== undefined && { readOnly }) } } : {}
 }
 
 /** Points out the volumes that a step prepares for only one of the service's tasks. */
@@ -63,11 +88,15 @@ export function remarkOnOwnVolumes(spec: ServiceSpecInit, service: ComposeReader
 }
 
 export function writtenStep(step: PreStartStep): ComposeMapping {
+  const { entrypoint, noCommand, capAdd, unprivileged, readOnly } = step.overrides ?? {}
   return {
     image: step.image?.name,
-    command: step.command,
+    entrypoint,
+    command: noCommand ? explicit([]) : step.command,
     user: step.user,
-    privileged: step.privileged,
+    privileged: unprivileged ? explicit(false) : step.privileged,
+    cap_add: capAdd,
+    read_only: readOnly === undefined ? undefined : explicit(readOnly),
     working_dir: step.dir,
     environment: step.env.map(unescaped),
     'x-skein': { timeout: duration(step.timeoutMs), force: step.force },

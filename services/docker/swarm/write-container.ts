@@ -49,6 +49,11 @@ function stepObject(step: PreStartStep): Json {
     Env: step.env,
     Timeout: nanoseconds(step.timeoutMs),
     Force: step.force,
+    Entrypoint: step.overrides?.entrypoint,
+    NoCommand: step.overrides?.noCommand,
+    CapabilityAdd: step.overrides?.capAdd,
+    Unprivileged: step.overrides?.unprivileged,
+    ReadOnly: step.overrides?.readOnly,
   })
 }
 

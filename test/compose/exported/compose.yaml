@@ -9,6 +9,10 @@ services:
     umask: 0
     cgroup: ''
     deploy: { update_config: { order: stop-first } }
+  prepared:
+    image: prepared:1
+    privileged: true
+    pre_start: [{ entrypoint: setup, command: [], privileged: false, read_only: false, cap_add: [CHOWN] }]
   web:
     image: shop/web:4.2
     command: [serve, --price, "$$5"]
