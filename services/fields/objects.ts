@@ -169,7 +169,7 @@ export const SERVICE = message<P.Service>({
   ),
   movingRoutes: list(
     message<P.MovingRoute>({
-      ...status('successorId handedOver lastVersion splitFromId'),
+      ...status('successorId handedOver lastVersion splitFromId dataKey'),
       ...each('route declared', ROUTE),
     }),
   ),

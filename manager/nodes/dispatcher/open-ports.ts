@@ -2,12 +2,14 @@
 // @see docs/design/handover.md
 import type { Port, Service } from '../../../proto/index.ts'
 import { PortSet, portKey, portsConflict } from '../../../services/model/port.ts'
-import { isRollback } from '../../../services/model/update.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
 import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { takesRequests } from '../routes/in-force.ts'
 import { trafficHandoversOf } from '../routes/handovers.ts'
+import { dataKey, tasksWithOtherData } from '../routes/served-data.ts'
+import { trafficSpec } from '../../../services/routes/working.ts'
 import { keptPorts, proxyPortAmong } from '../../allocator/ports.ts'
 
 export function openMeshPorts(tx: ReadTx, service: Service): readonly Port[] {
@@ -21,7 +23,25 @@ export function openMeshPorts(tx: ReadTx, service: Service): readonly Port[] {
   // Its successor was rolled back, or the service has declared the port again.
   const unclaimed = keptPorts(service).filter(port => !served.some(it => portsConflict(it, port)))
   const own = ownPorts(tx, service).filter(port => !changing.has(port))
-  return [...own, ...[...served, ...unclaimed].filter(isMeshPort)]
+  const hasItsData = (port: Port): boolean =>
+    service.movingPorts
+      .filter(moving => moving.port && portsConflict(moving.port, port))
+      .every(moving => tasksWithOtherData(tx, service, moving.dataKey).length === 0)
+  const kept = [...served, ...unclaimed].filter(isMeshPort).filter(hasItsData)
+  return [...withoutEarlyPorts(tx, service, own), ...kept]
+}
+
+/** A port that comes together with other data opens once the earlier revision no longer serves. */
+function withoutEarlyPorts(tx: ReadTx, service: Service, ports: readonly Port[]): readonly Port[] {
+  const spec = trafficSpec(service)
+  if (ports.length === 0 || !(service.watch || isUpdating(service) || isPaused(service)))
+    return ports
+  const earlier = tasksWithOtherData(tx, service, dataKey(spec?.task))
+  const declared = new Set(spec?.endpoint?.ports.map(portKey))
+  const isEarly = (key: ReturnType<typeof portKey>): boolean =>
+    declared.has(key) &&
+    earlier.some(({ endpoint }) => !endpoint?.ports.some(each => portKey(each) === key))
+  return ports.filter(port => !isEarly(portKey(port)))
 }
 
 function ownPorts(tx: ReadTx, service: Service): readonly Port[] {

@@ -3,6 +3,7 @@ import { matchesAll } from '../../../services/constraint/match.ts'
 import { type Constraint, parseConstraint } from '../../../services/constraint/parse.ts'
 import { isServing, isStandalone } from '../../../services/model/task.ts'
 import { NO_ROUTES, type RouteTable } from '../../../services/routes/table.ts'
+import { routeMoves } from '../routes/moves.ts'
 import { buildRouteTable } from '../routes/table.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import { claimedRoutes } from '../../../services/routes/claims.ts'
@@ -53,7 +54,8 @@ export class RouteTables {
     if (!this.#isStale) return false
     this.#isStale = false
     const changing = tx.list('service').filter(changesRoutes)
-    this.#changing = new Set(changing.map(({ id }) => id))
+    const moving = routeMoves(tx).flatMap(({ from, to }) => [from, to])
+    this.#changing = new Set([...changing, ...moving].map(({ id }) => id))
     const before = this.#table
     this.#table = buildRouteTable(tx, before)
     this.#authServices = new Set(

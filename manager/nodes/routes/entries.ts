@@ -15,7 +15,11 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { withBackendOf, withRulesOf } from '../../../services/routes/working.ts'
 import { otherProtocolOf } from './in-force.ts'
-import { isWithinStack, pendingMoves, type RouteMove } from './moves.ts'
+import { isWithinStack, pendingMoves, type RouteMove, routeMoves } from './moves.ts'
+import { dataKey, tasksWithOtherData } from './served-data.ts'
+
+const AWAITS_DATA =
+  'it is moving to another service, and a running task has other data; finish or roll back the deploy'
 
 /** A route as one workload declares it. */
 interface Declaration {
@@ -50,6 +54,11 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       .toReversed(),
   )
   const moves = new Map(pendingMoves(tx).map(move => [routeId(move.route), move]))
+  const awaitingData = new Set(
+    routeMoves(tx)
+      .filter(move => lacksData(tx, move))
+      .map(({ route }) => routeId(route)),
+  )
   const resolve = ({ workload, route: given }: Declaration): RouteRules => {
     const { route, authStack } = withMiddlewares(given, workload.owner)
     return withAuthOwner({ ...route, certificate: [] }, workload, authStack)
@@ -87,8 +96,18 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       ...(otherProtocol && { otherProtocol }),
       ...(successor ? combine(resolve(served), resolve(successor)) : resolve(served)),
     }
+    if (entry.route && awaitingData.has(id))
+      entry.route = { ...entry.route, closed: entry.route.closed || AWAITS_DATA }
     return [{ ...served, entry: withFallbacks(entry), peers, ...(move && { move }) }]
   })
+}
+
+/** Whether the service that has a moving route now would serve it with other data. */
+function lacksData(tx: ReadTx, move: RouteMove): boolean {
+  const { from, to, handedOver, isSplit } = move
+  if (isSplit) return false
+  const [service, key] = handedOver ? [to, dataKey(to.spec?.task)] : [from, move.dataKey]
+  return tasksWithOtherData(tx, service, key).length > 0
 }
 
 /** A moving route keeps its access rules, and gets those of a successor in its stack. */

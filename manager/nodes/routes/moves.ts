@@ -22,6 +22,8 @@ export interface RouteMove {
   readonly handedOver: boolean
   /** True if a rollback of `to` alone has removed `declared`, which the stack still has. */
   readonly isUndone: boolean
+  /** The data behind the route. Unset for a split, which `from` still declares. */
+  readonly dataKey?: string | undefined
 }
 
 /** Returns the recorded moves, except those whose route has been removed or claimed since. */
@@ -48,7 +50,7 @@ export function routeMoves(tx: ReadTx, services = tx.list('service')): readonly 
       const kept = { ...old, tls, certificate, allowHttp }
       const isReserved = current && routeId(current) === routeId(old)
       const route = isReserved ? kept : unclaimed(tx, to, kept, claims())
-      const progress = { handedOver, isUndone: !current }
+      const progress = { handedOver, isUndone: !current, dataKey: moving.dataKey }
       return route ? { from, to, route, declared, isSplit, ...progress } : []
     }),
   )

@@ -6,6 +6,8 @@ import { interruption } from '../../../../services/model/step-marks.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../model/comparison.ts'
+import type { ServiceHandover } from '../model/holdings.ts'
+import { dataKey, tasksWithOtherData } from '../../../nodes/routes/served-data.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { losesTasks } from './order.ts'
 
@@ -37,4 +39,26 @@ export function addYieldingEffects(
       : []
     plan.add({ ...subject, effects: { ...own, ...order, onFailure }, marks })
   }
+  for (const handover of handovers) if (before.has(handover.from.id)) markClosed(tx, handover, plan)
+}
+
+/** See nodes/routes/served-data.ts. */
+function markClosed(
+  tx: ReadTx,
+  { from, to, holdings }: ServiceHandover,
+  plan: StackPlanBuilder,
+): void {
+  const subject = { kind: 'service', name: nameOf(from) }
+  const effects = plan.step(subject)?.effects
+  const names = holdings.flatMap(([{ kind, port, name }]) =>
+    kind === 'route' || (port && isMeshPort(port)) ? name : [],
+  )
+  const key = dataKey(tx.get('service', from.id)?.spec?.task)
+  if (!effects || names.length === 0 || tasksWithOtherData(tx, from, key).length === 0) return
+  const marks = names.map(name =>
+    interruption(
+      `its new revision has other data, so ${name} is closed until ${nameOf(to)} serves it`,
+    ),
+  )
+  plan.add({ ...subject, effects: { ...effects, interrupts: true }, marks })
 }

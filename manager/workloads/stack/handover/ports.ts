@@ -12,6 +12,7 @@ import { isDesired } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
+import { servedData, tasksWithOtherData } from '../../../nodes/routes/served-data.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { ServiceHandover } from '../model/holdings.ts'
@@ -54,9 +55,14 @@ export function recordMovingPorts(
       const wanted = claimed.find(port)
       const to = wanted && takers.get(wanted)
       if (!to) return []
-      const isOver = service.movingPorts.some(it => it.port === port && it.handedOver)
+      const begun = service.movingPorts.find(it => it.port === port) ?? {
+        handedOver: false,
+        ...servedData(tx, service),
+      }
       // A task in host mode cannot bind the port while the mesh has it, so it passes immediately.
-      return [{ port, successorId: to.id, handedOver: isOver || !isMeshPort(wanted) }]
+      return [
+        { ...begun, port, successorId: to.id, handedOver: begun.handedOver || !isMeshPort(wanted) },
+      ]
     })
     setMovingPorts(tx, service, movingPorts)
   }
@@ -77,7 +83,9 @@ export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
       servingTasks(tx, service).some(task => new PortSet(task.endpoint?.ports ?? []).has(port))
     // An old holder without a serving task may only be restarting, so the successor must listen.
     const isPreferred = (): boolean =>
-      serves(from) ? canServeInstead(tx, { from, to }, nowMs) : servingTasks(tx, to).some(listens)
+      serves(from) && tasksWithOtherData(tx, from, moving.dataKey).length === 0
+        ? canServeInstead(tx, { from, to }, nowMs)
+        : servingTasks(tx, to).some(listens)
     const handedOver = moving.handedOver || (serves(to) && isPreferred())
     // A held rollout keeps the port allocated to both services, so the record must say who serves.
     return handedOver && !isAllocated ? [] : { ...moving, handedOver }

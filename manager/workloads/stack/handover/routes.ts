@@ -24,6 +24,7 @@ import {
   routeMoves,
   routeMoveText,
 } from '../../../nodes/routes/moves.ts'
+import { servedData, tasksWithOtherData } from '../../../nodes/routes/served-data.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { canServeInstead, servingTasks } from './readiness.ts'
 import { needsService } from '../../../gate/dependents.ts'
@@ -114,7 +115,8 @@ function findMoves(
     const route = narrowed(old.route, address)
     const isSplit = routeId(next.route) === id && keepsWiderRoute(from, old, address)
     const move = { from, to, route, declared: next.route, isSplit, ...NOT_BEGUN }
-    if (!isSplit) return changedIds.has(from.id) ? move : []
+    const { dataKey } = old.move?.from.id === from.id ? old.move : servedData(tx, from)
+    if (!isSplit) return changedIds.has(from.id) ? { ...move, dataKey } : []
     // Another stack's wildcard is not meant to serve this host name.
     return isWithinStack(move) || old.route.host === address.host ? move : []
   })
@@ -137,7 +139,8 @@ function storeMoves(tx: Tx, id: string, moves: readonly RouteMove[], nowMs: numb
     // The route can return from a failing successor only to tasks that still listen on its port.
     const isWatched = isWatchOpen(tx.get('service', to.id) ?? to)
     if (handedOver && (!isWatched || tasksOnOtherPorts(tx, move).length > 0)) return []
-    return [{ ...source, declared, successorId: to.id, lastVersion: 0, handedOver }]
+    const data = move.dataKey !== undefined && { dataKey: move.dataKey }
+    return [{ ...source, ...data, declared, successorId: to.id, lastVersion: 0, handedOver }]
   })
   const service = tx.get('service', id)
   if (service && !equal(movingRoutes, service.movingRoutes))
@@ -154,7 +157,8 @@ function watchSuccessor(tx: Tx, move: RouteMove, nowMs: number): void {
 function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
   const { from, to } = move
   const serves = (service: Service): boolean =>
-    servingTasks(tx, service).some(({ routePorts }) => routePorts.length > 0)
+    servingTasks(tx, service).some(({ routePorts }) => routePorts.length > 0) &&
+    (service !== from || tasksWithOtherData(tx, from, move.dataKey).length === 0)
   if (move.isUndone) return false
   // An old holder without a serving task may only be restarting, so the successor must listen.
   if (!serves(from) && serves(to) && servingTasks(tx, to).some(listens)) return true
