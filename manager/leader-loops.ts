@@ -23,6 +23,7 @@ import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/lifecycle/reconciler.ts'
 import { checkpointLoop } from './workloads/checkpoints/loop.ts'
+import { checkpointTransfers } from './workloads/checkpoints/transfers.ts'
 import { withServiceRestores } from './upgrade/service-restores.ts'
 import { rollbackEndings } from './workloads/stack/undo/finish.ts'
 import { deployOutcomes } from './workloads/stack/outcome/loop.ts'
@@ -35,6 +36,7 @@ import { timekeeper } from './loops/timekeeper.ts'
 import { backupHolders } from './data/volumes/holders/loop.ts'
 import { type BackupQueue, volumeBackups } from './data/volumes/backup/loop.ts'
 import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
+import { oldCopyCleaner } from './data/volumes/move/old-copies.ts'
 import { seedReverts } from './data/volumes/seed/revert-loop.ts'
 import { VolumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
@@ -95,6 +97,7 @@ export function leaderLoops(given: LeaderDeps): {
       deployOutcomes(deps, declaredSettings),
       checkpoints.loop,
       setAsideLoop(nodeDeps),
+      checkpointTransfers(nodeDeps),
       volumeInventory(nodeDeps, checkpoints.onListed),
       pathSurveyor(nodeDeps),
       fileCopyChecker(nodeDeps),
@@ -110,6 +113,7 @@ export function leaderLoops(given: LeaderDeps): {
       slotDataMover(nodeDeps, addresses),
       keptVolumeRecorder(nodeDeps),
       leftoverCleaner(nodeDeps),
+      oldCopyCleaner(nodeDeps),
       seedReverts(nodeDeps),
       ...unlessDrill(backupLoop),
       stackBackupMembers(deps),

@@ -82,6 +82,18 @@ export const RESOURCE_LIMITS = {
   git_statuses: { limit: 8, what: 'commit statuses being sent', per: 'leader', whenFull: 'waits' },
   volume_backups: { limit: 8, what: 'running volume backups', per: 'leader', whenFull: 'waits' },
   volume_copies: { limit: 4, what: 'running volume copies', per: 'leader', whenFull: 'waits' },
+  checkpoint_transfers: {
+    limit: 2,
+    what: "running transfers of checkpoints' copies",
+    per: 'leader',
+    whenFull: 'waits',
+  },
+  old_copy_removals: {
+    limit: 16,
+    what: "running removals of moved volumes' old copies",
+    per: 'leader',
+    whenFull: 'waits',
+  },
   volume_removals: {
     limit: 16,
     what: 'running removals of old volume data',

@@ -27,7 +27,7 @@ export async function cleanUpLeftover(
     [Kind.PARTIAL]: () => workspace.undo(),
     [Kind.WORKSPACE]: () => workspace.finish(),
     [Kind.SOURCE]: () => workspace.removeSource(),
-    [Kind.KEPT_SOURCE]: () => workspace.keepSource(),
+    [Kind.KEPT_SOURCE]: () => replacement.setAside(),
     [Kind.SUPERSEDED]: () => replacement.setAside(),
     [Kind.ROLLBACK]: () => replacement.rollBack(),
     [Kind.REPLACED]: () => replacement.discardReplaced(),

@@ -15,9 +15,11 @@ import { onAbort } from '../../runtime/abort.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
+import { isCopyName } from '../../services/model/checkpoint.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
 import { backupVolumes, listBackups } from './backup.ts'
 import { type Barrier, barrierOn } from './barrier.ts'
+import { receiveCopy } from './checkpoint/receive.ts'
 import { checkpointLanes, checkpointVolumes, runCheckpointStep } from './checkpoint/steps.ts'
 import type { CheckpointDeps } from './checkpoint/take.ts'
 import { withDirectories } from './directories.ts'
@@ -193,6 +195,8 @@ export class VolumeOrders {
         await offered.close()
       })
     }
+    if (order.kind === 'fetch' && isCopyName(volume))
+      return receiveCopy(this.#deps, volume, order.fetch, signal)
     if (order.kind === 'fetch' || order.kind === 'restore') await clearMoved(this.#deps, volume)
     if (order.kind === 'fetch') {
       const fetch = { volume, moveId, fetch: order.fetch }

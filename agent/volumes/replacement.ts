@@ -7,6 +7,7 @@ import { shellCommand } from '../../runtime/shell-script.ts'
 import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
 import { WORKSPACE_PREFIX } from '../../services/model/workspace-volume.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
+import { markPath } from './marks.ts'
 import { recordPath } from './seed/record.ts'
 import { requireLocalVolume } from './transfer.ts'
 import { requireUnused, runTool, type WorkspaceDeps, LONG_MS } from './workspace.ts'
@@ -125,8 +126,8 @@ export class Replacement {
   }
 
   /**
-   * Moves this node's copy of the data to a separate volume, because a restore on another node has
-   * superseded it.
+   * Moves this node's copy of the data to a separate volume, because the volume has been moved to
+   * another node or restored there.
    * @returns whether there was any data to move
    * @throws StatusError FailedPrecondition if a running container is using the volume
    */
@@ -135,6 +136,8 @@ export class Replacement {
     await requireUnused(volumes, this.#name)
     const target = await volumes.inspect(this.#name)
     if (target) {
+      // A cluster that is restored to an earlier time must not take what is left for data.
+      await this.#run('rm', '-f', markPath(target.path))
       await this.#moveAside(target)
       await removeVolume(this.#deps, target)
     }

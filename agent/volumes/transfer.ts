@@ -96,12 +96,8 @@ export async function fetchVolume(
   signal: AbortSignal,
   onProgress: (bytes: number) => void,
 ): Promise<void> {
-  const { offer, fromNodeId, changedSinceMs, last, fromDirectory } = order.fetch
-  if (!offer)
-    throw new StatusError(
-      'InvalidArgument',
-      'the fetch request does not specify a source volume offer',
-    )
+  const { fromNodeId, changedSinceMs, last, fromDirectory } = order.fetch
+  const offer = requireOffer(order.fetch)
   if (!last) await requireRsync(deps)
   const beganMs = deps.clock.now() - CLOCK_MARGIN_MS
   const workspace = new Workspace(deps, order.volume, order.moveId)
@@ -116,11 +112,7 @@ export async function fetchVolume(
       )
     await fetchByRsync(await deps.links.connect(offer, fromNodeId), pass)
   })
-  if (offer.seeded) {
-    const record = { path: recordPath(path), isInUse: false, hasHoles: false, signal }
-    const second = await deps.links.connect(offer, fromNodeId)
-    await fetchByRsync(second, { ...record, module: 'seed', onProgress: () => undefined })
-  }
+  await fetchSeedRecord(deps, order.fetch, path, signal)
   // Flush everything to disk now, while the tasks are still running, so that the final copy only
   // has to flush recent changes.
   if (!last) {
@@ -132,6 +124,27 @@ export async function fetchVolume(
       await runTool(deps.commands, LONG_MS, shellCommand(SYNC_NEW, each, seconds(beganMs)))
     await workspace.putInPlace(offer)
   }
+}
+
+export function requireOffer({ offer }: FetchVolume): VolumeOffer {
+  if (offer) return offer
+  throw new StatusError(
+    'InvalidArgument',
+    'the fetch request does not specify a source volume offer',
+  )
+}
+
+/** Copies the seed record for the data at `path`, if the source has one. */
+export async function fetchSeedRecord(
+  { links }: TransferDeps,
+  { offer, fromNodeId }: FetchVolume,
+  path: string,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!offer?.seeded) return
+  const record = { path: recordPath(path), isInUse: false, hasHoles: false, signal }
+  const connection = await links.connect(offer, fromNodeId)
+  await fetchByRsync(connection, { ...record, module: 'seed', onProgress: () => undefined })
 }
 
 /** A sentinel modification time that does not occur on real files. */

@@ -125,23 +125,6 @@ export class Workspace {
     if (source) await this.#empty(source)
   }
 
-  /**
-   * Renames the source volume after a move, so that only one node has data under the volume's name.
-   */
-  async keepSource(): Promise<void> {
-    const { volumes } = this.#deps
-    const source = await this.#unusedTarget()
-    if (!source || (await this.#isEmpty(source.path))) return
-    const name = `${this.#name}-before-${this.#moveId.slice(0, 8)}`
-    const kept = (await volumes.inspect(name)) ?? (await volumes.create({ ...source, name }))
-    await this.#unmark(source.path)
-    await this.#run(QUICK_MS, 'mv', '-T', source.path, kept.path)
-    await this.#run(QUICK_MS, 'mkdir', source.path)
-    if (await hasRecord(this.#deps, source.path))
-      await this.#run(QUICK_MS, 'mv', '-T', recordPath(source.path), recordPath(kept.path))
-    await volumes.remove(this.#name)
-  }
-
   get #workspace(): string {
     return `${WORKSPACE_PREFIX}${this.#moveId}`
   }

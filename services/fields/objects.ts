@@ -221,7 +221,7 @@ export const VOLUME = message<P.Volume>({
   ...status('lastFailover failoverObstacle policyStack marks dataId directory seed'),
   ...status('failoverProblem awaitsInventory isRecreated outdatedNodeIds restoringStack'),
   failover: FAILOVER,
-  ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
+  ...status('id meta owner copies firstUsedAtMs lastMove leftovers oldCopy'),
   ...status('dataChangedAtMs dataRestored rolledBackAtMs setAside'),
   spec: VOLUME_SPEC,
   backup: BACKUP,

@@ -113,7 +113,8 @@ t.test('a restore waits for its tasks, and counts only their new failures', asyn
     source,
     target: `/${source}`,
   }))
-  const spec = aSpec('db', { task: { container: { image: 'db:1', mounts } } })
+  const healthcheck = { test: ['CMD', 'true'] }
+  const spec = aSpec('db', { task: { container: { image: 'db:1', mounts, healthcheck } } })
   await control.createService({ spec }, caller)
   const [service] = store.view(tx => tx.byName('service', 'db'))
   let createdOrder = 0

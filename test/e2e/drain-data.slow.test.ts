@@ -32,7 +32,7 @@ await t.test('a drain moves the volumes that have data', async t => {
   for (const name of WITH_DATA) await shop.inside(name, `echo ${name} > /data/rows`)
   await skein('node', 'update', '--availability', 'active', 'h3')
   t.comment(await shop.run(...cluster.command('node', 'drain', 'h2')))
-  t.notMatch(await skein('volume', 'ls'), / h2 /, 'the command waits for the data')
+  t.notMatch(await skein('volume', 'ls'), / h2 (?!\(unused)/, 'the command waits for the data')
   for (const name of Object.keys(services)) t.equal((await shop.container(name)).host.name, 'h3')
   for (const name of WITH_DATA) t.equal(await shop.inside(name, 'cat /data/rows'), name)
 })

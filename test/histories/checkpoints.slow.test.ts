@@ -248,25 +248,6 @@ t.test('if the code can no longer be deployed, the data is not restored either',
   t.same([shop.read(), shop.images()], [all('written by 2'), ['other:1', 'site:2', 'store:1']])
 })
 
-t.test('a checkpoint of a volume that has moved says how to restore it', async t => {
-  const cluster = await aCluster(t)
-  await cluster.deploy({
-    'compose.yml':
-      'services: { db: { image: "store:1", volumes: ["db:/db"] } }\nvolumes: { db: {} }',
-  })
-  const { control } = cluster.api
-  const { checkpoint } = await cluster.during(control.checkpointStack({ name: STACK }))
-  await cluster.run(5_000)
-  const from = checkpoint?.data[0]?.nodeId ?? ''
-  await cluster.skein('volume', 'move', 'app_db', '--to', from === 'n3' ? 'n2' : 'n3')
-  await cluster.run(WATCHED_MS)
-  const rollBack = () => cluster.during(control.rollBackStack({ name: STACK, withData: true }))
-  await t.rejects(rollBack(), new RegExp(`run: skein volume move app_db --to ${from}`))
-  await cluster.skein('volume', 'move', 'app_db', '--to', from)
-  await cluster.run(WATCHED_MS)
-  await t.resolves(rollBack())
-})
-
 t.test('what a checkpoint leaves out is listed with the reason', async t => {
   const cluster = await aCluster(t)
   const { exit, output } = await cluster.deploy({

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import type { InitOf } from '../../proto/codec.ts'
 import { type SeedEntry, type StreamRequest, v1, type VolumeOrder } from '../../proto/index.ts'
 import { grpcCode } from '../../runtime/errors.ts'
+import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
 import type { Disk } from './disk.ts'
 
 type Frame = InitOf<typeof v1.StreamFrame>
@@ -88,16 +89,34 @@ function volumeReport({ id, disk }: AskedNode, order: VolumeOrder): object | und
   }
   if (order.kind === 'sizeOf') return { sizeBytes: 1e6 }
   if (order.kind === 'probe') return { empty: !disk.hasData(order.probe.volume) }
-  if (order.kind === 'offer') return { offer: { address: `${id}:1`, token: 't', atMs: 1 } }
+  if (order.kind === 'offer') {
+    // The token carries the data to the node that fetches it.
+    const token = JSON.stringify(disk.contents.get(order.offer.directory || order.volume) ?? null)
+    return { offer: { address: `${id}:1`, token, atMs: 1 } }
+  }
   if (order.kind === 'fetch') {
+    const content = JSON.parse(order.fetch.offer?.token ?? 'null') as string | null
     if (order.fetch.last) disk.volume(order.volume).isWritten = true
+    if (order.fetch.last && content !== null) disk.contents.set(order.volume, content)
     return { reserved: !order.fetch.last }
   }
-  if (order.kind === 'remove') {
-    if (order.remove.kind === v1.VolumeLeftover.Kind.SOURCE) disk.volumes.delete(order.volume)
-    return {}
-  }
+  if (order.kind === 'remove') return { setAside: cleanUp(disk, order, order.remove.kind) }
   return order.kind === 'seed' ? { seed: seedReport(disk, order.volume, order.seed) } : undefined
+}
+
+/** @returns whether the node has set data aside */
+function cleanUp(disk: Disk, { volume, moveId }: VolumeOrder, kind: number): boolean {
+  const { SOURCE, KEPT_SOURCE, REPLACED } = v1.VolumeLeftover.Kind
+  const [aside, content] = [setAsideName(volume, moveId), disk.contents.get(volume)]
+  if (kind === KEPT_SOURCE && disk.hasData(volume)) {
+    disk.volume(aside, { [SET_ASIDE_LABEL]: volume }).isWritten = true
+    if (content !== undefined) disk.contents.set(aside, content)
+  }
+  if (kind === SOURCE || kind === KEPT_SOURCE || kind === REPLACED) {
+    disk.volumes.delete(kind === REPLACED ? aside : volume)
+    disk.contents.delete(kind === REPLACED ? aside : volume)
+  }
+  return kind === KEPT_SOURCE && disk.volumes.has(aside)
 }
 
 function seedReport(disk: Disk, name: string, order: SeedOrder): InitOf<typeof v1.SeedReport> {

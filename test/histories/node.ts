@@ -10,8 +10,10 @@ import {
   type Task,
   TaskState,
   v1,
+  type VolumeOrder,
 } from '../../proto/index.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
+import { errorFrame } from '../../proto/status.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
 import { withUnboundMounts } from '../../services/model/bound-volume.ts'
 import { taskName } from '../../services/model/task.ts'
@@ -46,6 +48,8 @@ export class SimulatedNode extends FakeAgent {
   /** How long a container takes to stop. */
   stopMs: (task: Task) => number = () => 0
   onReport: (task: Task, state: TaskState) => void = () => undefined
+  /** Called before a step of a move, or its clean-up. An error fails the request. */
+  onVolumeOrder: (order: VolumeOrder) => Error | undefined = () => undefined
   onAssignments: () => void = () => undefined
   /** Changing this gives every tag another digest. */
   registryVersion = ''
@@ -146,6 +150,8 @@ export class SimulatedNode extends FakeAgent {
     this.world.dispatcher.attachStream({ nodeId: this.id }, first, theirs)
     if (request.volume?.kind === 'checkpoint') return this.checkpoints.serve(request, ours)
     if (this.backups.serve(request, ours)) return
+    const rejection = request.volume && this.onVolumeOrder(request.volume)
+    if (rejection) return ours.send(make(v1.StreamFrame, errorFrame(rejection)))
     ours.send(make(v1.StreamFrame, { ...answer(this, request), streamId: request.id }))
   }
 }

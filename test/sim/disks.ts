@@ -136,6 +136,8 @@ export class Disks {
     const kind = order.kind === 'remove' ? order.remove.kind : undefined
     if (kind === Kind.SOURCE || kind === Kind.PARTIAL) this.remove(hostId, order.volume)
     if (kind === Kind.SUPERSEDED && !directories.has(aside)) rename(named, aside)
+    if (kind === Kind.KEPT_SOURCE) rename(named, aside)
+    if (kind === Kind.REPLACED) directories.delete(aside)
     if (kind === Kind.ROLLBACK && directories.delete(swapped)) {
       directories.delete(named)
       rename(aside, named)

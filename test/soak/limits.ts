@@ -45,6 +45,8 @@ export const COUNTS: Readonly<Record<ResourceName, 'calls' | 'no request' | 'wor
   git_deploys: 'no request',
   git_statuses: 'no request',
   certificate_orders: 'no request',
+  checkpoint_transfers: 'no request',
+  old_copy_removals: 'no request',
   data_checks: 'no request',
   set_aside_checks: 'no request',
   status_reports: 'no request',

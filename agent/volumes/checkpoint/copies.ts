@@ -6,6 +6,7 @@ import { shellCommand } from '../../../runtime/shell-script.ts'
 import { isCopyName } from '../../../services/model/checkpoint.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
+import { type CopyPass, runScript } from '../local-copy/tools.ts'
 import { COMPLETE, moveData, removeVolume } from '../replacement.ts'
 import { LONG_MS, runTool, type WorkspaceDeps } from '../workspace.ts'
 
@@ -13,9 +14,19 @@ export { COMPLETE }
 /** A file that an exchange deletes first, so that it can create a volume on a full disk. */
 export const SPARE = 'spare'
 export const SPARE_BYTES: number = 4 * 2 ** 20
+/** The bytes are random, because some file systems compress zeros. */
+const MAKE_SPARE = `[ -s "$1" ] || head -c ${SPARE_BYTES} /dev/urandom > "$1"`
 
 export function besideData({ path }: LocalEngineVolume, name: string): string {
   return `${dirname(path)}/.skein-${name}`
+}
+
+export async function addSpare(
+  deps: WorkspaceDeps,
+  copy: LocalEngineVolume,
+  pass: CopyPass,
+): Promise<void> {
+  await runScript(deps, pass, [MAKE_SPARE, besideData(copy, SPARE)])
 }
 
 export async function hasMarker(
@@ -53,7 +64,7 @@ export function nameOf({ volume, directory }: CheckpointSource): string {
 }
 
 /** @throws StatusError InvalidArgument if a request would overwrite or delete a user's volume */
-export function requireCopyNames(sources: readonly CheckpointSource[]): void {
+export function requireCopyNames(sources: readonly Pick<CheckpointSource, 'copy'>[]): void {
   const other = sources.find(({ copy }) => !isCopyName(copy))
   if (other)
     throw new StatusError('InvalidArgument', `volume ${other.copy} is not a checkpoint's copy`)
@@ -62,7 +73,7 @@ export function requireCopyNames(sources: readonly CheckpointSource[]): void {
 /** @throws StatusError FailedPrecondition if a container refers to one of the copies */
 export async function removeCopies(
   deps: WorkspaceDeps,
-  sources: readonly CheckpointSource[],
+  sources: readonly Pick<CheckpointSource, 'copy'>[],
 ): Promise<void> {
   requireCopyNames(sources)
   const kept: string[] = []

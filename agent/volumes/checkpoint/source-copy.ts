@@ -7,7 +7,7 @@ import type { LocalEngineVolume } from '../engine-volumes.ts'
 import { LocalCopy, supportsReflinks } from '../local-copy.ts'
 import { type CopyPass, runScript } from '../local-copy/tools.ts'
 import { recordPath } from '../seed/record.ts'
-import { besideData, COMPLETE, setMarker, SPARE, SPARE_BYTES } from './copies.ts'
+import { addSpare, besideData, COMPLETE, setMarker, SPARE_BYTES } from './copies.ts'
 import { type SpaceDeps, usedBytes } from '../space.ts'
 import { bytesInScope } from './scope.ts'
 
@@ -15,8 +15,6 @@ import { bytesInScope } from './scope.ts'
 const PROGRESS = 'progress'
 const COPY_FILE = 'cp -aT --reflink=auto --remove-destination "$1" "$2"'
 const COPY_RECORD = 'rm -rf "$2" && if [ -d "$1" ]; then cp -aT --reflink=auto "$1" "$2"; fi'
-/** The bytes are random, because some file systems compress zeros. */
-const MAKE_SPARE = `[ -s "$1" ] || head -c ${SPARE_BYTES} /dev/urandom > "$1"`
 
 export class SourceCopy {
   readonly copy: LocalEngineVolume
@@ -66,7 +64,7 @@ export class SourceCopy {
     await setMarker(deps, this.copy, COMPLETE, false)
     const progress = await deps.fs.read(besideData(this.copy, PROGRESS))
     if (progress) this.#local.load(new TextDecoder().decode(progress))
-    await runScript(deps, pass, [MAKE_SPARE, besideData(this.copy, SPARE)])
+    await addSpare(deps, this.copy, pass)
     if (this.#data.isHostPath) return
     // The record cannot change, because the agent rejects seeding during the request.
     const records = [recordPath(this.#data.path), recordPath(this.copy.path)]

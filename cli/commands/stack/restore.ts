@@ -14,7 +14,7 @@ import { setAsideText, summaryText } from '../../stack/data-rollback.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
 import { discardOption } from '../../volume/discard-option.ts'
 import { volumeReplacement } from '../../volume/operations.ts'
-import { restoredTasks } from '../../volume/restored-tasks.ts'
+import { startedTasks } from '../../volume/started-tasks.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
@@ -118,8 +118,7 @@ async function followRestore(
   const report = (lines: readonly string[]): void => {
     for (const line of lines) context.stderr.write(`${line}\n`)
   }
-  const [first] = volumes
-  if (!first) return
+  if (volumes.length === 0) return
   const left = countdown(context, flags)
   const continues = `stack ${name} is still being restored`
   const next = [`skein stack restore --cancel ${name}`]
@@ -131,7 +130,8 @@ async function followRestore(
   const setAside = checkpoints.find(({ id }) => id === plan?.setAsideId)
   try {
     const timeoutMs = waitLimitMs(context, timeoutOf(left()))
-    report(await waitForOperation(context, restoredTasks(api, first), { timeoutMs }))
+    const ids = volumes.map(({ id }) => id)
+    report(await waitForOperation(context, startedTasks(context, api, name, ids), { timeoutMs }))
   } finally {
     if (setAside) context.stdout.write(setAsideText(name, setAside.id, 'restore'))
   }

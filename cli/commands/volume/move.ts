@@ -4,9 +4,10 @@ import { usage } from '../../failure.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { addWaitOptions } from '../../spec/options.ts'
+import { waitAfterMove } from '../../volume/after-move.ts'
 import { volumeMove } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
-import { timeoutOf, type WaitFlags } from '../wait.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 
 interface MoveFlags extends WaitFlags {
   readonly to?: string
@@ -20,14 +21,17 @@ interface MoveFlags extends WaitFlags {
  * `volume move db-data --to h3` moves a volume's data, and the tasks that use it, to another node.
  */
 export function command(context: CommandContext): Command {
-  return addWaitOptions(new Command('move'), 'no limit')
+  return addWaitOptions(
+    new Command('move'),
+    'no limit for the data, then 10m when not run in a terminal',
+  )
     .description('Move a volume and the tasks that use it to another node')
     .argument('<volume>', 'name or ID')
     .option('--to <node>', 'name or ID of the destination node')
     .option('--from <node>', 'source node, if several nodes have a copy of the volume')
     .option(
       '--keep',
-      'keep the original data on the source node as a volume named <volume>-before-…',
+      'keep the original data on the source node even if the tasks work, as a volume named <volume>-before-…',
     )
     .option(
       '--force',
@@ -59,10 +63,14 @@ export function command(context: CommandContext): Command {
         return
       }
       const names = new NodeNameLookup((await api.control.listNodes({})).nodes)
-      const timeoutMs = timeoutOf(flags)
-      const text = await withDisplay(context, flags, display =>
-        waitForOperation(context, volumeMove(api, volume, names), { display, timeoutMs }),
-      )
+      const [timeoutMs, left] = [timeoutOf(flags), countdown(context, flags)]
+      const ids = [volume.id, ...(volume.move?.together ?? [])]
+      const text = await withDisplay(context, flags, async display => {
+        const move = volumeMove(api, volume, names)
+        const summary = await waitForOperation(context, move, { display, timeoutMs })
+        await waitAfterMove(context, api, display, { name: move.name, ids }, left)
+        return summary
+      })
       context.stdout.write(`${text}\n`)
     })
 }

@@ -5,7 +5,7 @@ import { Failure, usage } from '../../failure.ts'
 import { volumeReplacement, volumeRestore } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
-import { restoredTasks } from '../../volume/restored-tasks.ts'
+import { startedTasks } from '../../volume/started-tasks.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
 import { timestamp } from '../../../services/docker/json.ts'
 import { hasMixedData } from '../../../services/model/backup-data.ts'
@@ -120,7 +120,9 @@ export function command(context: CommandContext): Command {
             await waitForOperation(context, volumeReplacement(api, volume), options).catch(explain),
           )
         const timeoutMs = waitLimitMs(context, timeoutOf(left()))
-        report(await waitForOperation(context, restoredTasks(api, volume), { timeoutMs }))
+        const ids = [volume.id, ...(volume.move?.together ?? [])]
+        const tasks = startedTasks(context, api, nameOf(volume), ids)
+        report(await waitForOperation(context, tasks, { timeoutMs }))
       }
       context.stdout.write(`${nameOf(volume)}\n`)
     })

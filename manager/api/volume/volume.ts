@@ -16,6 +16,7 @@ import { requireNotCopied } from '../../data/volumes/set-aside/guards.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireNotRestoring } from '../../workloads/checkpoints/records.ts'
+import { pendingTransfers } from '../../workloads/checkpoints/transfers.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { findMark, marksExcept } from '../../data/volumes/marks.ts'
@@ -84,7 +85,7 @@ export async function listVolumes(
   if (askEngines) await discoverAllVolumes(deps)
   return deps.store.view(tx => {
     const volumes = tx.list('volume')
-    const uses = volumeUses(tx)
+    const [uses, transfers] = [volumeUses(tx), pendingTransfers(tx)]
     const users = volumes.flatMap(volume => {
       const use = uses.get(specName(volume.spec))
       if (!use) return []
@@ -95,7 +96,10 @@ export async function listVolumes(
         backupGaps: backupGapWarnings(tx, volume),
         ...(wait && { backupWait: wait }),
       }
-      return [{ volumeId: volume.id, services, containers, nodeIds, ...ofBackups }]
+      const checkpointTransfers = transfers.get(specName(volume.spec)) ?? []
+      return [
+        { volumeId: volume.id, services, containers, nodeIds, checkpointTransfers, ...ofBackups },
+      ]
     })
     return { volumes, users }
   })

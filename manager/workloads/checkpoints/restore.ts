@@ -16,6 +16,7 @@ import { holdsResources, isRunnable, taskName } from '../../../services/model/ta
 import { dataIdOf } from '../../data/volumes/identity.ts'
 import { recordSetAside, removeSetAsideRecord } from '../../data/volumes/restore/set-aside.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { usedCopy } from './location.ts'
 import { type DataCopies, nodesObstacle } from './orders.ts'
 import { changeCheckpoints, updateCheckpoint } from './records.ts'
 import { areHeld, dataObstacle, isOfStack, releaseVolumes } from './targets.ts'
@@ -94,8 +95,9 @@ export function withSourcesOf(
   checkpoint: Checkpoint,
   targets: readonly CheckpointData[],
 ): readonly DataCopies[] {
+  const sources = checkpoint.data.map(usedCopy)
   return targets.map((target, index) => {
-    const { copy = '', leftAt } = checkpoint.data[index] ?? {}
+    const { copy = '', leftAt } = sources[index] ?? {}
     return { ...target, copy, aside: target.copy, ...(leftAt && { leftAt }) }
   })
 }
@@ -139,7 +141,7 @@ export function recordExchanged(
       const own = { id: newId(), dataId: dataIdOf(stored), partial: Boolean(scope) }
       recordSetAside(tx, stored, { nodeId, moveId: setAsideId }, { ...details, ...own })
     }
-  for (const { copy } of isSetAside(checkpoint) ? checkpoint.data : [])
+  for (const { copy } of isSetAside(checkpoint) ? checkpoint.data.map(usedCopy) : [])
     for (const { id } of tx.byName('volume', copy)) tx.delete('volume', id)
   const setAside = make(v1.Checkpoint, {
     id: setAsideId,

@@ -72,6 +72,8 @@ export class CopySweeper {
   }
 }
 
-function copiesOf(stack: Stack | undefined): readonly CheckpointData[] {
-  return stack?.checkpoints.flatMap(({ data }) => data) ?? []
+function copiesOf(stack: Stack | undefined): readonly Pick<CheckpointData, 'nodeId' | 'copy'>[] {
+  const all = stack?.checkpoints.flatMap(({ data }) => data) ?? []
+  const moved = all.flatMap(({ transfer, replica }) => [transfer ?? [], replica ?? []].flat())
+  return [...all, ...moved.map(({ nodeId, name }) => ({ nodeId, copy: name }))]
 }

@@ -17,6 +17,7 @@ import type { LeaderOperation } from '../../loops/operations.ts'
 import { earlierManager } from '../../state/earlier-manager.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { servicesOf } from '../revisions/stacks.ts'
+import { movedReason } from './location.ts'
 import { checkpointOrders, nodeObstacle, onNodeError } from './orders.ts'
 import { requireScopeSupport } from './overlap.ts'
 import {
@@ -26,7 +27,6 @@ import {
   type StoredCheckpoint,
   updateCheckpoint,
 } from './records.ts'
-import { movedReason } from './targets.ts'
 
 const { State } = v1.Checkpoint
 

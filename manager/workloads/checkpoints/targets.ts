@@ -3,31 +3,30 @@ import { make } from '../../../proto/codec.ts'
 import {
   type Checkpoint,
   type CheckpointData,
-  type SlotVolumes,
   type Stack,
   type Task,
   v1,
   type Volume,
 } from '../../../proto/index.ts'
-import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { isSetAside } from '../../../services/model/checkpoint.ts'
-import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { WHOLE_SCOPE } from '../../../services/model/path-scope.ts'
 import { isStepTask } from '../../../services/model/pre-start.ts'
 import { setAsideName } from '../../../services/model/set-aside.ts'
-import { isSameSlot, taskName } from '../../../services/model/task.ts'
+import { taskName } from '../../../services/model/task.ts'
 import { cancelBackups } from '../../data/volumes/backup/requests.ts'
 import { withRolledBackData } from '../../data/volumes/identity.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
 import { busyReason } from '../../data/volumes/move/request.ts'
-import { hasPendingCleanup, homeNodeIds } from '../../data/volumes/restore/state.ts'
+import { hasPendingCleanup } from '../../data/volumes/restore/state.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import { volumesOfSlot } from '../../state/kept-volume-objects.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { servicesOf } from '../revisions/stacks.ts'
+import { movedReason, slotOf, usedCopy } from './location.ts'
 import { nodesObstacle } from './orders.ts'
 import { type Overlap, overlapOf } from './overlap.ts'
 
@@ -39,7 +38,7 @@ export function restoreTargets(
   setAsideId: string,
 ): readonly CheckpointData[] {
   return checkpoint.data.map(source => {
-    const { leftAt: _, ...each } = source
+    const { leftAt: _path, transfer: _transfer, ...each } = usedCopy(source)
     const volume = slotOf(tx, each)?.volumes[each.target] ?? each.volume
     // An undo returns exactly what was set aside, and would otherwise delete the rest of it.
     const part = isSetAside(checkpoint)
@@ -78,7 +77,7 @@ function overlapNow(
 
 /** Returns why the checkpoint cannot be restored now, or ''. */
 export function restoreObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
-  return dataObstacle(tx, stack, checkpoint) || nodesObstacle(tx, checkpoint.data)
+  return dataObstacle(tx, stack, checkpoint) || nodesObstacle(tx, checkpoint.data.map(usedCopy))
 }
 
 /** Like restoreObstacle(), but ignores the state of the nodes. */
@@ -86,7 +85,7 @@ export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): 
   const targets = restoreTargets(tx, stack, checkpoint, '')
   const obstacleOf = (target: CheckpointData, index: number): string => {
     const [volume] = tx.byName('volume', target.volume)
-    const { copy = '', leftAt } = checkpoint.data[index] ?? {}
+    const { copy = '', leftAt, transfer } = checkpoint.data[index] ?? {}
     if (isSetAside(checkpoint) && !leftAt && !tx.byName('volume', copy)[0])
       return `volume ${copy} has been removed`
     if (volume?.move) return busyReason(volume)
@@ -99,23 +98,9 @@ export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): 
     const writer = overlapNow(tx, stack, checkpoint, target.volume)?.outsideWriter
     if (writer && target.scope?.only.length !== 0)
       return `${writer} can write to ${target.name}; remove that mount, or make it read-only`
-    return movedReason(tx, target)
+    return movedReason(tx, { ...target, ...(transfer && { transfer }) })
   }
   return targets.map(obstacleOf).find(Boolean) ?? ''
-}
-
-/** Returns '' unless the data has left the node on which it was copied. */
-export function movedReason(tx: ReadTx, data: CheckpointData): string {
-  const [volume] = tx.byName('volume', data.volume)
-  const slot = slotOf(tx, data)
-  const isClaimed = volume?.copies.some(({ unclaimed }) => !unclaimed)
-  const [home, ...others] = slot ? [slot.nodeId] : volume && isClaimed ? homeNodeIds(volume) : []
-  if (home === undefined || [home, ...others].includes(data.nodeId)) return ''
-  const [from, to] = [nodeNameOf(tx, data.nodeId), nodeNameOf(tx, home)]
-  const advice = tx.get('node', data.nodeId)
-    ? `; to move it back, run: skein volume move ${shellQuote(data.volume)} --to ${shellQuote(from)}`
-    : ''
-  return `${data.name} has moved to node ${to}, but its copy is on ${from}${advice}`
 }
 
 export function isOfStack({ serviceLabels }: Task, stack: string): boolean {
@@ -170,9 +155,4 @@ function recordFor(tx: ReadTx, stack: string, data: CheckpointData, id: string):
   const spec = { annotations: { name, labels: { [STACK_LABEL]: stack } } }
   const copies = [{ nodeId, unclaimed: true }]
   return anonymous ?? make(v1.Volume, { id, owner: stack, spec, copies })
-}
-
-function slotOf(tx: ReadTx, data: CheckpointData): SlotVolumes | undefined {
-  const slots = tx.byName('service', data.service)[0]?.keptVolumes?.slots
-  return slots?.find(each => isSameSlot(each, data) && data.target in each.volumes)
 }

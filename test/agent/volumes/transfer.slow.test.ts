@@ -5,10 +5,12 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
+import { cleanUpLeftover } from '../../../agent/volumes/leftover.ts'
 import { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { fetchVolume, offerVolume } from '../../../agent/volumes/transfer.ts'
 import { markPath } from '../../../agent/volumes/marks.ts'
 import { Workspace } from '../../../agent/volumes/workspace.ts'
+import { v1 } from '../../../proto/index.ts'
 import { ensurePackages } from '../../lab/install.ts'
 import { wrapTools } from '../../support/wrapped-tools.ts'
 import { type Side, twoNodes } from './two-nodes.ts'
@@ -116,14 +118,14 @@ t.test('reserves the volume name until the data arrives or the move fails', { sk
   t.same(readdirSync(to.path('db')), ['f'])
 })
 
-for (const action of ['removeSource', 'keepSource'] as const)
+for (const action of ['SOURCE', 'KEPT_SOURCE'] as const)
   t.test(`${action} does not leave an empty volume that passes for the data`, { skip }, async t => {
     const [from] = await twoNodes(t)
     const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
     for (const file of [`${path}/row`, markPath(path)]) writeFileSync(file, 'x')
     // A stopped container prevents the removal.
     t.capture(from.volumes, 'remove', async () => false)
-    await new Workspace(from, 'db', 'm1')[action]()
+    await cleanUpLeftover(from, 'db', { moveId: 'm1', kind: v1.VolumeLeftover.Kind[action] })
     t.same(readdirSync(path), [])
     t.notOk(readdirSync(`${path}/..`).includes('.skein-mark'))
   })

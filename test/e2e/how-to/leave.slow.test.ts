@@ -5,7 +5,6 @@ import { join, resolve } from 'node:path'
 import t from 'tap'
 import { condaPackage } from '../../lab/conda.ts'
 import type { Host } from '../../lab/lab.ts'
-import { until } from '../../support/cluster.ts'
 import { clusterFor, subnetOf } from '../../support/e2e.ts'
 import { followPage } from '../../support/walkthrough/follow.ts'
 import { Terminal } from '../../support/walkthrough/terminal.ts'
@@ -109,10 +108,7 @@ t.test('a stack leaves Skein as the manual describes', { timeout: LIMIT_MS }, as
     await sh(`skein exec -u 0 shop_${task} sh -c 'echo ${text} > ${path}'`)
   await sh(`skein volume ls | grep '^shop_data .* h2' || skein volume move shop_data --to h2`)
   await sh('skein volume move shop_path-moved --to h2')
-  // A move returns when the data has arrived, which is before the task has started again.
-  const write = `skein exec shop_files sh -c 'echo after the move > /moved/note'`
-  const isWritten = async (): Promise<boolean> => (await terminalOn(h1).type(write)).code === 0
-  await until(isWritten, 30_000, () => sh('skein why shop_files'))
+  await sh(`skein exec shop_files sh -c 'echo after the move > /moved/note'`)
   await sh(`mkdir -p docker/cli-plugins && ln -s ${compose} docker/cli-plugins/docker-compose`)
   t.equal(await sh('docker compose version'), await sh(`${compose} version`))
 

@@ -10,8 +10,9 @@ const { Kind } = v1.VolumeLeftover
 /**
  * Commits a move once the destination has all the data. The copy is assigned to the new node, and
  * the files left behind are recorded for later removal.
+ * @param hasTasks whether tasks are to run with the data, which is then kept until they work
  */
-export function withMoveCommitted(volume: Volume, nowMs: number): Volume {
+export function withMoveCommitted(volume: Volume, nowMs: number, hasTasks = false): Volume {
   const { move } = volume
   if (!move) return volume
   const { fromNodeId, toNodeId, keepSource, restore } = move
@@ -19,12 +20,17 @@ export function withMoveCommitted(volume: Volume, nowMs: number): Volume {
     return withMoveEnded(withRestoredData(volume, nowMs), '', nowMs, [
       { nodeId: toNodeId, kind: Kind.WORKSPACE },
     ])
-  const source = keepSource ? Kind.KEPT_SOURCE : Kind.SOURCE
+  const oldCopy = { volumeId: volume.id, moveId: move.id, nodeId: toNodeId, sinceMs: nowMs }
+  const source = {
+    nodeId: fromNodeId,
+    kind: keepSource || hasTasks ? Kind.KEPT_SOURCE : Kind.SOURCE,
+    ...(hasTasks && !keepSource && { oldCopy }),
+  }
   return {
     ...withMoveEnded(volume, '', nowMs, [
       { nodeId: toNodeId, kind: Kind.WORKSPACE },
       // The user's directory is never removed.
-      ...(boundDirectory(volume) ? [] : [{ nodeId: fromNodeId, kind: source }]),
+      ...(boundDirectory(volume) ? [] : [source]),
     ]),
     copies: movedCopies(volume, move, nowMs),
     marks: marksExcept(volume, fromNodeId, toNodeId),
@@ -66,7 +72,7 @@ export function withMoveEnded(
   volume: Volume,
   error: string,
   nowMs: number,
-  left: readonly Pick<VolumeLeftover, 'nodeId' | 'kind' | 'kept'>[],
+  left: readonly Pick<VolumeLeftover, 'nodeId' | 'kind' | 'kept' | 'oldCopy'>[],
 ): Volume {
   const { move } = volume
   if (!move) return volume

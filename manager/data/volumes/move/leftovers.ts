@@ -8,6 +8,7 @@ import {
 } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { setAsideName } from '../../../../services/model/set-aside.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
 import {
@@ -17,6 +18,7 @@ import {
 } from '../../../loops/operations.ts'
 import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
+import { nodeOfMovedData } from './old-copies.ts'
 import { HEALTHY_FOR_MS, HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
 import { blocksTasks, homeNodeIds } from '../restore/state.ts'
 import { removeSetAsideRecord, recordSetAside } from '../restore/set-aside.ts'
@@ -26,8 +28,8 @@ import { isEngineUp } from '../../../../services/model/node.ts'
 
 const { Kind } = v1.VolumeLeftover
 /**
- * Maximum time that moved data is kept on the source node. The data is removed earlier if a task
- * runs with the new copy.
+ * Maximum time that moved data keeps its name on the source node. It is set aside or removed
+ * earlier if a task runs with the new copy.
  */
 const UNUSED_MS = 60_000
 const RETRY_MS = 5_000
@@ -60,6 +62,15 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
       tx.list('volume').flatMap(volume =>
         volume.leftovers.flatMap(leftover => {
           if (awaitsRejoin(tx, volume, leftover)) return []
+          if (leftover.oldCopy) {
+            const [key, nodeId] = [
+              keyOf(volume, leftover),
+              nodeOfMovedData(tx, volume, leftover.oldCopy, nowMs),
+            ]
+            const isProven =
+              !!nodeId && probation.passedAtMs(tx, volume, key, nowMs, nodeId) <= nowMs
+            return { ...dueOf(tx, volume, leftover), isProven }
+          }
           if (leftover.kind !== Kind.REPLACED) return dueOf(tx, volume, leftover)
           const passedAtMs = probation.passedAtMs(tx, volume, keyOf(volume, leftover), nowMs)
           const idleAtMs = isIdle(tx, volume, leftover)
@@ -86,7 +97,12 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
    * Builds the operation that removes leftover data. Its result indicates whether the node still
    * has old data that was set aside.
    */
-  const removal = ({ volume, leftover, isSkipped }: ScheduledRemoval): LeaderOperation<boolean> => {
+  const removal = ({
+    volume,
+    leftover,
+    isSkipped,
+    isProven,
+  }: ScheduledRemoval): LeaderOperation<boolean> => {
     const { nodeId, moveId } = leftover
     const name = nameOf(volume)
     return {
@@ -98,7 +114,7 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
           moveId,
           volume: name,
           kind: 'remove',
-          remove: leftover,
+          remove: isProven ? { ...leftover, kind: Kind.SOURCE } : leftover,
           ...(moved && { moved }),
         } as const
         let hasSetAside = false
@@ -129,6 +145,9 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
         if (hasSetAside) recordSetAside(tx, now, leftover, details)
         else if (!isSkipped && [Kind.REPLACED, Kind.ROLLBACK].some(kind => kind === leftover.kind))
           removeSetAsideRecord(tx, now, leftover)
+        const [aside] = tx.byName('volume', setAsideName(name, moveId))
+        const { oldCopy } = leftover
+        if (hasSetAside && aside && oldCopy) tx.update('volume', { ...aside, oldCopy })
         return true
       },
     }
@@ -181,6 +200,11 @@ interface ScheduledRemoval {
    * the data is being kept.
    */
   readonly isSkipped: boolean
+  /**
+   * Whether tasks already work with the moved data, so that its old copy is deleted instead of
+   * being set aside first. A node cannot set data aside while its disk is full.
+   */
+  readonly isProven?: boolean
 }
 
 function dueOf(tx: ReadTx, volume: Volume, leftover: VolumeLeftover): ScheduledRemoval {

@@ -7,6 +7,7 @@ import type { MoveStep } from './step.ts'
 import { releaseDirectory } from '../directories/release.ts'
 import { needsFinalCheck } from './containers.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
+import { expectsTasks } from '../restore/healthy-timer.ts'
 import type { RecreateContainer } from '../restore/restorer.ts'
 import {
   endSuccessors,
@@ -64,20 +65,20 @@ export function writeMoveStep(
     requestSuccessors(tx, volume.move, step.tasks, { reason, nowMs })
   }
   if (step.do !== 'commit' && step.do !== 'give up') return undefined
+  const committed = (each: Volume): Volume =>
+    withMoveCommitted(each, nowMs, expectsTasks(tx, each, move.toNodeId))
   if (step.do === 'commit') {
     startSuccessors(tx, volume.move)
     rehomeKeptSlot(tx, volume)
     for (const other of movingWith(tx, volume.move)) {
       if (other.move) startSuccessors(tx, other.move)
       rehomeKeptSlot(tx, other)
-      tx.update('volume', withMoveCommitted(other, nowMs))
+      tx.update('volume', committed(other))
       releaseDirectory(tx, other.id, nowMs)
     }
   } else endSuccessors(tx, volume, step.error, nowMs)
   const after =
-    step.do === 'commit'
-      ? withMoveCommitted(volume, nowMs)
-      : withMoveAborted(volume, step.error, nowMs)
+    step.do === 'commit' ? committed(volume) : withMoveAborted(volume, step.error, nowMs)
   tx.update('volume', after)
   if (step.do === 'commit') releaseDirectory(tx, id, nowMs)
   return after.move ? undefined : after.lastMove

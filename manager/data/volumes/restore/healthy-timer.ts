@@ -1,8 +1,13 @@
-// Determines when the data replaced by a restore can be removed: once tasks have been healthy with
-// the restored data for long enough.
-import { type Task, TaskState, type Volume } from '../../../../proto/index.ts'
+// Determines when tasks have been healthy for long enough to prove that the data of a restore or
+// move works.
+import { type Service, type Task, TaskState, type Volume } from '../../../../proto/index.ts'
 import { isJob, desiredReplicas } from '../../../../services/model/service.ts'
-import { isStandalone, isDesired, observedState } from '../../../../services/model/task.ts'
+import {
+  hasCompleted,
+  isStandalone,
+  isDesired,
+  observedState,
+} from '../../../../services/model/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { serviceVolumes } from '../mounted.ts'
@@ -32,8 +37,14 @@ export class HealthyTimer {
    * Returns the time, in Unix milliseconds, at which the volume's tasks will have been healthy for
    * long enough, or Infinity if they are not healthy.
    */
-  passedAtMs(tx: ReadTx, volume: Volume, key: string, nowMs: number): number {
-    const processes = healthyProcesses(tx, volume)
+  passedAtMs(
+    tx: ReadTx,
+    volume: Volume,
+    key: string,
+    nowMs: number,
+    nodeId: string = homeNodeIds(volume)[0] ?? '',
+  ): number {
+    const processes = healthyProcesses(tx, volume, nodeId)
     const before = this.#seen.get(key)
     const sinceMs = before?.processes === processes ? before.sinceMs : nowMs
     this.#seen.set(key, { processes, sinceMs })
@@ -45,25 +56,41 @@ export class HealthyTimer {
   }
 }
 
+/** Whether a service or container is to run with the volume's data on the node. */
+export function expectsTasks(tx: ReadTx, volume: Volume, nodeId: string): boolean {
+  const name = nameOf('volume', volume)
+  const tasks = [nodeId, ''].flatMap(id => tasksUsing(tx, name, id))
+  const starts = (task: Task): boolean => shouldRun(task) && task.engine?.start !== false
+  return tasks.some(starts) || expectedServices(tx, name).length > 0
+}
+
 /**
  * Returns a key that identifies the processes that are using the volume. Returns an empty string if
  * any expected task is missing or not healthy.
  */
-function healthyProcesses(tx: ReadTx, volume: Volume): string {
+function healthyProcesses(tx: ReadTx, volume: Volume, nodeId: string): string {
   const name = nameOf('volume', volume)
-  const [nodeId = ''] = homeNodeIds(volume)
   if (isLostNode(tx.get('node', nodeId))) return ''
   const tasks = tasksUsing(tx, name, nodeId).filter(shouldRun)
-  const isMissing = tx.list('service').some(({ id, spec }) => {
-    if (!spec || isJob(spec) || desiredReplicas(spec) === 0) return false
-    const mounts = serviceVolumes(spec).includes(name)
-    return mounts && !tasks.some(({ serviceId }) => serviceId === id)
-  })
+  const isMissing = expectedServices(tx, name).some(
+    ({ id }) => !tasks.some(({ serviceId }) => serviceId === id),
+  )
   if (isMissing || !tasks.every(isHealthy)) return ''
   return tasks
     .map(({ id, status }) => `${id}/${status?.container?.pid ?? 0}`)
     .toSorted()
     .join()
+}
+
+/** Returns the services that mount the volume, and are neither stopped nor scripts that are done. */
+function expectedServices(tx: ReadTx, name: string): readonly Service[] {
+  return tx.list('service').filter(({ id, spec, stopped, keptVolumes }) => {
+    if (!spec || stopped || isJob(spec) || desiredReplicas(spec) === 0) return false
+    const isKept = keptVolumes?.slots.some(({ volumes }) => Object.values(volumes).includes(name))
+    if (!isKept && !serviceVolumes(spec).includes(name)) return false
+    const newest = tx.tasksOfService(id).toSorted((a, b) => b.createdOrder - a.createdOrder)[0]
+    return !newest || !hasCompleted(newest)
+  })
 }
 
 /**

@@ -217,7 +217,7 @@ export class DataWorld {
     const workspace = this.workspaces.get(at)
     const aside = `${order.moveId} on ${nodeId}`
     const isInPlace = workspace !== undefined && workspace.data === undefined
-    if (kind === Kind.SUPERSEDED) {
+    if (kind === Kind.SUPERSEDED || kind === Kind.KEPT_SOURCE) {
       this.#moveAside(nodeId, order)
       return this.setAside.has(aside)
     }

@@ -82,8 +82,10 @@ t.test('moves the data and its task to the destination node and leaves nothing b
   t.same([...disks.data.keys()], [other(from)])
   t.equal(disks.lost, 0)
   t.match(volumeOf(w).lastMove, { error: '', toNodeId: other(from) })
+  await w.run(31 * SECOND)
+  t.equal(disks.setAside.size, 0)
   const told = w.store.events.filter(({ kind }) => kind === 'volume').map(({ action }) => action)
-  t.same(told, ['create', 'move', 'moved'])
+  t.same(told, ['create', 'move', 'moved', 'create', 'set-aside', 'remove'])
 })
 
 /** Starts a standalone container that mounts the volume db-data. */
@@ -216,7 +218,8 @@ for (const volumeExclusive of [false, true])
 t.test('the volumes of a task move together', async t => {
   const mounts = [MOUNT, { ...MOUNT, source: 'db-log', target: '/log' }]
   const { w, disks, serviceId } = await running(t, { container: { image: 'db:1', mounts } })
-  const all = (): readonly Volume[] => w.store.view(tx => tx.list('volume'))
+  const all = (): readonly Volume[] =>
+    w.store.view(tx => tx.list('volume')).filter(({ setAside }) => !setAside)
   const deps = { ...w.deps, nodeId: () => 'n1' }
   const order = { toNode: '', fromNode: '', keepSource: false }
   const move = async (): Promise<string> => {

@@ -1,0 +1,43 @@
+// Fetches a checkpoint's copy from another node, after its volume has moved to this one.
+// @see docs/design/checkpoints.md#after-a-move
+import type { FetchVolume } from '../../../proto/index.ts'
+import { hasCode } from '../../../runtime/errors.ts'
+import { runScript } from '../local-copy/tools.ts'
+import { fetchByRsync } from '../rsync.ts'
+import { fillWithinReserve } from '../space.ts'
+import { fetchSeedRecord, requireOffer, requireRsync } from '../transfer.ts'
+import { addSpare, COMPLETE, removeCopies, setMarker, SPARE_BYTES } from './copies.ts'
+import type { CheckpointDeps } from './take.ts'
+
+/**
+ * A repeated request continues with the files that have arrived.
+ * @throws StatusError ResourceExhausted if the copy does not fit, in which case it is removed
+ */
+export async function receiveCopy(
+  deps: CheckpointDeps,
+  name: string,
+  fetch: FetchVolume,
+  signal: AbortSignal,
+): Promise<void> {
+  const { volumes, links } = deps
+  const offer = requireOffer(fetch)
+  await requireRsync(deps)
+  const copy =
+    (await volumes.inspect(name)) ?? (await volumes.create({ name, labels: {}, options: {} }))
+  const { path } = copy
+  await setMarker(deps, copy, COMPLETE, false)
+  try {
+    const totalBytes = offer.totalBytes + SPARE_BYTES
+    await fillWithinReserve(deps, { path, totalBytes }, signal, async signal => {
+      const pass = { path, isInUse: false, hasHoles: !offer.solid, signal, onProgress() {} }
+      await fetchByRsync(await links.connect(offer, fetch.fromNodeId), pass)
+      await fetchSeedRecord(deps, fetch, path, signal)
+      await addSpare(deps, copy, pass)
+    })
+  } catch (error) {
+    if (hasCode(error, 'ResourceExhausted')) await removeCopies(deps, [{ copy: name }])
+    throw error
+  }
+  await runScript(deps, { isInUse: false, signal }, ['sync -f "$1"', path])
+  await setMarker(deps, copy, COMPLETE, true)
+}

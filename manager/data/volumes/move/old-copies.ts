@@ -1,0 +1,134 @@
+// A move sets the data on the source node aside. This loop deletes that copy once the volume's
+// tasks work on the new node. In any other case, the copy stays until a user removes it.
+import { type OldCopy, v1, type Volume } from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import { hasCrashed } from '../../../../services/model/crash.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
+import { type LeaderOperation, OperationRunner } from '../../../loops/operations.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { predatesData } from '../identity.ts'
+import { type NodeLoopDeps, orderNode } from '../node-orders.ts'
+import { HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
+import { homeNodeIds } from '../restore/state.ts'
+import { tasksThatUsed } from '../users.ts'
+
+const RETRY_MS = 5_000
+
+/** When to delete the copy, or to decide again. */
+type Verdict = 'keep' | { readonly deleteAtMs: number; readonly volume: Volume }
+
+export function oldCopyCleaner(deps: NodeLoopDeps): LeaderLoop {
+  const { store, clock } = deps
+  const timer = new HealthyTimer()
+  let hasOldCopies = true
+
+  const judge = (tx: ReadTx, { id }: Volume, old: OldCopy, nowMs: number): Verdict => {
+    const volume = tx.get('volume', old.volumeId)
+    const nodeId = volume && nodeOfMovedData(tx, volume, old, nowMs)
+    if (!volume || !nodeId) return 'keep'
+    const deleteAtMs = timer.passedAtMs(tx, volume, id, nowMs, nodeId)
+    const isOver = deleteAtMs === Infinity && nowMs >= old.sinceMs + PROBATION_MS
+    return isOver ? 'keep' : { deleteAtMs, volume }
+  }
+
+  const runner: OperationRunner<boolean> = new OperationRunner(deps, {
+    name: 'old-copies',
+    resource: 'old_copy_removals',
+    notice: ({ kind, after }) =>
+      (kind === 'volume' && Boolean(after?.oldCopy)) ||
+      (hasOldCopies && (kind === 'volume' || kind === 'task' || kind === 'node')),
+    async plan(writer) {
+      const copies = store.view(tx => tx.list('volume')).filter(({ oldCopy }) => oldCopy)
+      hasOldCopies = copies.length > 0
+      timer.keepOnly(new Set(copies.map(({ id }) => id)))
+      const operations: LeaderOperation<boolean>[] = []
+      const [nowMs, times] = [clock.now(), [] as number[]]
+      for (const copy of copies) {
+        const { id, oldCopy: old } = copy
+        const running = runner.active(id)
+        if (running) operations.push(running)
+        if (running || !old) continue
+        const verdict = store.view(tx => judge(tx, copy, old, nowMs))
+        if (verdict === 'keep') await writer.one({ kind: 'volume', id }, tx => keep(tx, id))
+        else if (verdict.deleteAtMs > nowMs)
+          times.push(verdict.deleteAtMs, old.sinceMs + PROBATION_MS)
+        else if (store.view(tx => isRemovable(tx, copy)))
+          operations.push(removal(deps, copy, old, nameOf(verdict.volume)))
+      }
+      return { operations, dueMs: Math.min(...times.filter(atMs => atMs > nowMs)) }
+    },
+    stopped: () => timer.keepOnly(new Set()),
+  })
+  return runner
+}
+
+/**
+ * Returns the node on which working tasks prove that the moved data is good. There is none if other
+ * data has taken its place, or if the data has moved on after a task crashed on it.
+ */
+export function nodeOfMovedData(
+  tx: ReadTx,
+  volume: Volume,
+  { nodeId, sinceMs }: OldCopy,
+  nowMs: number,
+): string | undefined {
+  const { move, lastMove, restoringStack } = volume
+  if (move?.restore || lastMove?.restored || restoringStack) return undefined
+  if (predatesData(volume, sinceMs, nowMs)) return undefined
+  const homes = homeNodeIds(volume)
+  if (homes.includes(nodeId)) return nodeId
+  if (tasksThatUsed(tx, [nameOf(volume)], nodeId).some(hasCrashed)) return undefined
+  return homes.find(id => id === lastMove?.toNodeId && lastMove.error === '')
+}
+
+function isRemovable(tx: ReadTx, { copies, move, leftovers }: Volume): boolean {
+  const nodes = copies.flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])
+  return !move && leftovers.length === 0 && nodes.every(isEngineUp)
+}
+
+/** The result is true if a container refers to the copy, so that the node has kept it. */
+function removal(
+  deps: NodeLoopDeps,
+  { id, copies }: Volume,
+  { moveId }: OldCopy,
+  volume: string,
+): LeaderOperation<boolean> {
+  const remove = make(v1.VolumeLeftover, { moveId, kind: v1.VolumeLeftover.Kind.REPLACED })
+  return {
+    key: id,
+    subject: { kind: 'volume', id },
+    async run({ signal }) {
+      const nodes = deps.store.view(tx => copies.filter(({ nodeId }) => tx.get('node', nodeId)))
+      let isKept = false
+      for (const { nodeId } of nodes)
+        await orderNode(
+          deps,
+          nodeId,
+          { moveId, volume, kind: 'remove', remove },
+          signal,
+          report => {
+            isKept ||= report.setAside
+          },
+        )
+      return isKept
+    },
+    retryInMs({ message: error }) {
+      deps.log.warn("failed to delete a moved volume's old copy; will retry", { volume, error })
+      return RETRY_MS
+    },
+    store(tx, outcome) {
+      if ('error' in outcome || outcome.result) keep(tx, id)
+      else if (tx.get('volume', id)) tx.delete('volume', id)
+      return true
+    },
+  }
+}
+
+function keep(tx: Tx, id: string): void {
+  const copy = tx.get('volume', id)
+  if (!copy?.oldCopy) return
+  const { oldCopy: _, ...kept } = copy
+  tx.update('volume', kept)
+}
