@@ -13,7 +13,13 @@ import { requireCurrentData } from './moved.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, SET_TAG, withDataIds } from './restic/history.ts'
 import { Restic } from './restic/restic.ts'
-import { isOfOtherCluster, ROOT_IDS_TAG, tagValue, TORN_TAG } from './restic/snapshots.ts'
+import {
+  isOfOtherCluster,
+  REVISION_TAG,
+  ROOT_IDS_TAG,
+  tagValue,
+  TORN_TAG,
+} from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
 import type { SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
@@ -140,6 +146,7 @@ async function sourceOf(
   const isSeeded = !data.isHostPath && (await isRecordIncluded(deps, data.path))
   if (isSeeded) tags.push(SEEDED_TAG)
   if (order.rootIds) tags.push(`${ROOT_IDS_TAG}${order.rootIds}`)
+  if (order.revision) tags.push(`${REVISION_TAG}${order.revision}`)
   const siblings = isSeeded ? [RECORD_DIRECTORY] : []
   return { ...opened, options: { tags, siblings, readAll: order.readAll === true } }
 }
@@ -155,7 +162,7 @@ export async function listBackups(
   const restic = new Restic(deps, { repository: backup.repository, environment }, signal)
   const { snapshots: listed, restoreIds } = await restic.listWithMarkers()
   const snapshots = withDataIds(listed).map(({ id, time, tags, dataId }) => {
-    const rootIds = tagValue(tags, ROOT_IDS_TAG)
+    const [rootIds, revision] = [tagValue(tags, ROOT_IDS_TAG), tagValue(tags, REVISION_TAG)]
     return {
       id,
       atMs: Date.parse(time),
@@ -164,6 +171,7 @@ export async function listBackups(
       ...(isOfOtherCluster(tags, deps.clusterId) && { ofOtherCluster: true }),
       ...(tags.includes(TORN_TAG) && { torn: true }),
       ...(rootIds && { rootIds }),
+      ...(revision && { revision }),
     }
   })
   return { snapshots, ...(restoreIds.length > 0 && { restoreIds }) }

@@ -88,7 +88,8 @@ export class SimulatedBackups {
     return members.map(({ volume: name, order }) => {
       const content = this.#disk.contents.get(order?.directory || name) ?? ''
       const [id, key] = [sha256(setId + name), keyOf(order)]
-      const snapshot = { id, setId, atMs: this.#clock.now(), dataId: order?.dataId ?? '', content }
+      const { dataId = '', revision = '' } = order ?? {}
+      const snapshot = { id, setId, atMs: this.#clock.now(), dataId, revision, content }
       this.repositories?.set(key, [snapshot, ...(this.repositories.get(key) ?? [])])
       return { volume: name, snapshot: id }
     })

@@ -14,6 +14,8 @@ export const EMPTY_TAG = 'empty'
 export const TORN_TAG = 'torn'
 /** Tag that stores BackupOrder.root_ids. */
 export const ROOT_IDS_TAG = 'root-ids='
+/** Prefix of the tag that stores BackupOrder.revision. */
+export const REVISION_TAG = 'revision='
 /** Tag for a snapshot that contains no sparse files. */
 export const SOLID_TAG = 'solid'
 /** Tag that stores the owner and mode of the top-level directory. */

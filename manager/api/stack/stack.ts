@@ -58,6 +58,8 @@ import { requireBundles } from '../service/bundles.ts'
 import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
 import { inDryRun } from './dry-run.ts'
 import { storedOwner } from '../../state/owner.ts'
+import { stackData } from '../../workloads/checkpoints/coverage.ts'
+import { rollbackSettingsWarnings } from '../../data/volumes/used-with.ts'
 import type { ControlDeps } from '../deps.ts'
 import { writableCopyWarnings } from '../../workloads/stack/data/checks.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
@@ -144,12 +146,20 @@ export async function rollBackStack(
   await discoverMountedData(deps, specs)
   await requireOriginalDirectories(deps, name, specs)
   const reverted = deps.store.view(tx => revertWarnings(tx, name, number))
+  const changes = deps.store.view(tx => {
+    const { covered, uncovered } = stackData(tx, name, {})
+    const restored = tx
+      .byName('stack', name)[0]
+      ?.checkpoints.find(({ id }) => id === restoredCheckpointId)
+    const hasData = restored || covered.length + uncovered.length > 0
+    return hasData ? rollbackSettingsWarnings(tx, name, specs, restored?.revision) : []
+  })
   const response = await applyStack(deps, request, caller, specs, tx => ({
     ...declaredAt(tx, name, number, () => newId(deps.random), about),
     force: request.force === true,
     restoredCheckpointId,
   }))
-  return { ...response, warnings: [...reverted, ...response.warnings] }
+  return { ...response, warnings: [...reverted, ...changes, ...response.warnings] }
 }
 
 async function applyStack(

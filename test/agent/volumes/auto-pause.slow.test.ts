@@ -49,6 +49,7 @@ for (const each of CASES)
     const order = make(v1.BackupOrder, {
       backup: { repository, autoPause: true, ...each.settings },
       rootIds: '7:7',
+      revision: 'stack.3',
     })
     const set = { id: 's', members: [{ volume: 'db', order }] }
     const [report] = await withDirectories(
@@ -59,6 +60,7 @@ for (const each of CASES)
     t.same([pausedInPass, report?.totalBytes], each.pauses ? [[false, true], 1] : [[false], 0])
     const [listed] = (await listBackups(side, order, new AbortController().signal)).snapshots ?? []
     t.same([report?.torn, listed?.torn, listed?.rootIds], [each.torn, each.torn, '7:7'])
+    t.equal(listed?.revision, 'stack.3')
   })
 
 t.test('if a pause is too short, the live backup and the last consistent one are kept', async t => {

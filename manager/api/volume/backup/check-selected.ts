@@ -11,6 +11,7 @@ import { needsForce } from '../../../data/risks.ts'
 import { rootIdsOf } from '../../../data/volumes/id-ranges.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { restoreSettingsWarnings } from '../../../data/volumes/used-with.ts'
 import { failedPrecondition } from '../../sequence.ts'
 import { isLatest, type ListedBackup } from './choose-data.ts'
 
@@ -20,6 +21,7 @@ interface RestoreSelection {
   readonly source: Volume | undefined
   /** Newest first. Empty if the repository was not read. */
   readonly backups: readonly ListedBackup[]
+  readonly mayView: (stack: string) => boolean
 }
 
 interface BackupFlaw {
@@ -46,7 +48,8 @@ export function checkSelected(
   const fatal = flaws.map(({ text, remedy }) => `${text}; ${remedy}`)
   if (fatal.length > 0 && !selection.request.force)
     throw needsForce(fatal.join('\n'), 'skein volume restore --force VOLUME')
-  return [...flaws.map(({ text }) => text), ...warnings]
+  const changes = restoreSettingsWarnings(tx, volume, backup?.revision, selection.mayView)
+  return [...flaws.map(({ text }) => text), ...warnings, ...changes]
 }
 
 export function wrongOwners(

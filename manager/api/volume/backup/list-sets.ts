@@ -2,6 +2,7 @@ import type { Caller } from '../../../../proto/service.ts'
 import { messageOf } from '../../../../runtime/errors.ts'
 import { backupSources } from '../../../data/volumes/backup/sources.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { hasHadOtherSettings } from '../../../data/volumes/used-with.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { listVolumeBackups } from './list.ts'
 import { isLatest, type ListedBackup, withOwnData } from './choose-data.ts'
@@ -36,7 +37,9 @@ export async function listSets(
     // its backup from the listing.
     const isRecorded = volume.backup?.repository === CLUSTER_REPOSITORY && isLatest(request)
     const isDoubtful = (each: Volume): boolean =>
-      Boolean(each.dataChangedAtMs) || backupSources(tx, each).some(({ torn }) => torn)
+      Boolean(each.dataChangedAtMs) ||
+      backupSources(tx, each).some(({ torn }) => torn) ||
+      hasHadOtherSettings(tx, each)
     if (isRecorded && !request.replace && !together.some(isDoubtful)) return []
     return together
       .filter(({ backup }) => backup !== null)

@@ -76,7 +76,8 @@ export async function restoreVolume(
     )
     const replaced = request.name === '' ? (source ?? existing) : target
     const select = () => withSnapshot(tx, restore, listed.get(restore.volume), source, id)
-    const selection = { request, source, backups: listed.get(restore.volume) ?? [] }
+    const mayView = (stack: string): boolean => deps.permits?.('view', stack) ?? true
+    const selection = { request, source, backups: listed.get(restore.volume) ?? [], mayView }
     if (!replaced) {
       const volume = newVolume(tx, { ...request, name: name ?? '' }, select(), source, {
         id,

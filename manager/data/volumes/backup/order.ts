@@ -17,6 +17,7 @@ import { markOn } from '../marks.ts'
 import { dataIdOf, dataSinceMs } from '../identity.ts'
 import { orderedRetention } from './retention.ts'
 import { rootIdsOf } from '../id-ranges.ts'
+import { revisionForBackup } from '../used-with.ts'
 import { isStackRun } from '../../../../services/model/stack-backup.ts'
 
 /**
@@ -42,7 +43,9 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   requireDirectoryBackup(tx, volume, backup)
   const directory = directoryOn(volume, nodeId)
   const rootIds = rootIdsOf(tx, volume, tx.get('node', nodeId))
+  const revision = revisionForBackup(tx, volume)
   const source = {
+    ...(revision && { revision }),
     ...(rootIds && { rootIds }),
     ...(directory && { directory }),
     dataMark: markOn(volume, nodeId),

@@ -15,6 +15,7 @@ import { needsForce } from '../../../../data/risks.ts'
 import { beginRestore, type RestorePlan } from '../../../../data/volumes/restore/begin.ts'
 import { homeNodeId } from '../../../../data/volumes/restore/state.ts'
 import type { ReadTx, Tx } from '../../../../state/store/types.ts'
+import { restoreSettingsWarnings } from '../../../../data/volumes/used-with.ts'
 import { backedUpData } from '../../../../workloads/stack/backup/data.ts'
 import { setAsideObstacle } from '../../../../workloads/stack/undo/begin.ts'
 import type { ControlDeps } from '../../../deps.ts'
@@ -74,6 +75,10 @@ export async function restoreStack(
         all.join('\n'),
         `skein stack restore --force --snapshot ${set.id.slice(0, 8)} ${name}`,
       )
+    const mayView = (other: string): boolean => deps.permits?.('view', other) ?? true
+    const changes = begun.flatMap(each =>
+      restoreSettingsWarnings(tx, each, backups.get(each.id)?.revision, mayView),
+    )
     return {
       ...describeRestore(tx, stack, members, {
         takenAtMs: set.atMs,
@@ -81,7 +86,7 @@ export async function restoreStack(
       }),
       volumes: begun,
       backup: set,
-      warnings: [...new Set([...notes, ...all])],
+      warnings: [...new Set([...notes, ...all, ...changes])],
     }
   }
   const response = await (request.dryRun ? inDryRun(deps.store, begin) : deps.store.update(begin))
