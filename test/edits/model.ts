@@ -139,8 +139,20 @@ function serviceKeys(service: ServiceModel, file: FileModel, tag: string): objec
     'x-skein': unlessEmpty({
       routes: unlessEmpty(service.routes.map(host => `${host}:${target},tls=off`)),
       group: service.isMember ? 'peers' : undefined,
+      volumes: unlessEmpty(sharingOf(service, file)),
     }),
   }
+}
+
+/** Replicas have to say whether they share a local volume that only they mount. */
+function sharingOf(service: ServiceModel, file: FileModel): Record<string, object> {
+  const { replicas, ports, volumes, isMember } = service
+  if (replicas === 'global' || replicas < 2 || Object.values(ports).includes('host')) return {}
+  const others = Object.values(file.services).filter(other => other !== service)
+  const own = Object.keys(volumes).filter(
+    name => volumes[name] === 'rw' && !file.volumes[name] && !others.some(it => it.volumes[name]),
+  )
+  return Object.fromEntries(own.map(name => [name, { shared: !isMember }]))
 }
 
 function mapValues<T>(

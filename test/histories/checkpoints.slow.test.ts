@@ -259,7 +259,7 @@ t.test('what a checkpoint leaves out is listed with the reason', async t => {
     image: "store:1"
     volumes: ["member:/data", "own:/own"]
     deploy: { replicas: 2 }
-    x-skein: { volumes: { member: { per_slot: true } } }
+    x-skein: { volumes: { member: { per_slot: true }, own: { shared: false } } }
   shipper:
     image: "shipper:1"
     volumes: ["positions:/positions"]

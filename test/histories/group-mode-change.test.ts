@@ -11,6 +11,7 @@ const member = (name: string, tag: number, keys: string): string => `
     volumes: ["${name}:/data"]
     ${keys}`
 
+const APART = 'placement: { preferences: [{ spread: node.labels.zone }] }'
 const IN_GROUP = 'x-skein: { group: store }'
 
 const file = (first: string, tag: number) => ({
@@ -27,7 +28,9 @@ for (const [title, tag] of Object.entries({ 'stay as they are': 1, 'are updated 
         .view(tx => tx.list('task'))
         .filter(it => it.status?.state === TaskState.RUNNING)
         .filter(it => it.desiredState <= TaskState.RUNNING)
-    await cluster.deploy(file(member('a', 1, `deploy: { replicas: 3 }\n    ${IN_GROUP}`), 1))
+    await cluster.deploy(
+      file(member('a', 1, `deploy: { replicas: 3, ${APART} }\n    ${IN_GROUP}`), 1),
+    )
     t.equal(serving().length, 5)
 
     let fewest = Infinity

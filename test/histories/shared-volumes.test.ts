@@ -5,6 +5,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { isDesired } from '../../services/model/task.ts'
 import { aCluster } from './cluster.ts'
 
+const SPREAD = 'placement: { preferences: [{ spread: node.labels.zone }] }'
 const file = (deploy: string, mount: string, writer = '') => ({
   'compose.yml': `services:
   site:
@@ -59,7 +60,7 @@ t.test('a plan does not list the copies that settling a volume has set aside', a
   const cluster = await aCluster(t)
   const copies = (replicas: number, version: number) => ({
     'compose.yml': `services:
-  site: { image: "site:${version}", volumes: ["html:/html"], deploy: { replicas: ${replicas} } }
+  site: { image: "site:${version}", volumes: ["html:/html"], deploy: { replicas: ${replicas}, ${SPREAD} } }
 volumes: { html: {} }`,
   })
   await cluster.deploy(copies(3, 1))
@@ -70,9 +71,9 @@ volumes: { html: {} }`,
 })
 
 t.test('the plan says that replicas on one volume cannot all bind a host port', async t => {
-  const web = (replicas: number, ports = '') => ({
+  const web = (replicas: number, ports = '', placement = '') => ({
     'compose.yml': `services:
-  web: { image: "web:1", volumes: ["html:/html"], ports: [${ports}], deploy: { replicas: ${replicas} } }
+  web: { image: "web:1", volumes: ["html:/html"], ports: [${ports}], deploy: { replicas: ${replicas}, ${placement} } }
 volumes: { html: {} }`,
   })
   const withPort = web(2, '{ target: 80, published: 8080, mode: host }')
@@ -82,7 +83,8 @@ volumes: { html: {} }`,
     [[2], false],
   ] as const) {
     const cluster = await aCluster(t)
-    for (const replicas of history) await cluster.deploy(web(replicas))
+    const placement = history[0] > 1 ? SPREAD : ''
+    for (const replicas of history) await cluster.deploy(web(replicas, '', placement))
     const { exit, output } = await cluster.deploy(withPort)
     const isAnnounced = /only one of them can bind host port 8080/.test(output)
     t.same([exit !== 0, isAnnounced], [isBlocked, isBlocked], `after ${history.join(' and ')}`)

@@ -244,7 +244,8 @@ t.test('later data joins, and the settings are part of the history', async t => 
 })
 
 t.test('replicas with separate copies are left out, not rejected', async t => {
-  const more = { cache: { image: 'cache:1', volumes: ['cache:/cache'], deploy: { replicas: 3 } } }
+  const cache = { image: 'cache:1', volumes: ['cache:/cache'], deploy: { replicas: 3 } }
+  const more = { cache: { ...cache, 'x-skein': { volumes: { cache: { shared: false } } } } }
   const shop = await aShop(t, { backup: NAS, more })
   t.match(shop.plan, 'leave out app_cache (it can have a different copy on each node)')
   t.match(await shop.stack('backup'), { exit: 0, output: 'leave out app_cache' })

@@ -150,11 +150,15 @@ function separate(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): void {
   if (!equal(copies, volume.copies)) tx.update('volume', { ...volume, copies })
 }
 
-/** Names the setting for users. A volume's key in the file is its name without the stack's prefix. */
-export function sharedSetting({ annotations }: ServiceSpec, volume: string): string {
+/** Names the setting for users. */
+export function sharedSetting(spec: ServiceSpec, volume: string): string {
+  return `x-skein.volumes.${volumeKey(spec, volume)}.shared (volume-shared in --mount)`
+}
+
+/** A volume's key in the file is its name without the stack's prefix. */
+export function volumeKey({ annotations }: ServiceSpec, volume: string): string {
   const stack = annotations?.labels[STACK_LABEL]
-  const key = stack && volume.startsWith(`${stack}_`) ? volume.slice(stack.length + 1) : volume
-  return `x-skein.volumes.${key}.shared (volume-shared in --mount)`
+  return stack && volume.startsWith(`${stack}_`) ? volume.slice(stack.length + 1) : volume
 }
 
 export function declaresCopies(spec: ServiceSpec, mount: Mount): boolean {

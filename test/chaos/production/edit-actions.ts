@@ -79,6 +79,7 @@ async function deploy(site: Site, volume: string, device: string): Promise<boole
     command: ['sh', '-c', `echo "${volume}-${device} found $$(cat /data/name)"; exec sleep 1d`],
     volumes: [`${volume}:/data`],
     deploy: { replicas: 2, placement: { constraints: [`node.hostname == ${site.manager.name}`] } },
+    'x-skein': { volumes: { [volume]: { shared: true } } },
   }
   const volumes = { [volume]: { driver_opts: { type: 'none', o: 'bind', device: directory } } }
   const lines = [

@@ -79,7 +79,8 @@ t.test('a constraint does not lead back to a stale directory', async t => {
 
 for (const replicas of [2, 3])
   t.test(`one of ${replicas} replicas never gets the volume of another`, async t => {
-    const text = service('db', ['data:/data'], `deploy: { replicas: ${replicas} }`)
+    const keys = `deploy: { replicas: ${replicas}, placement: { preferences: [{ spread: node.labels.zone }] } }`
+    const text = service('db', ['data:/data'], keys)
     const { p, replace, home } = await deployed(t, text)
     await p.lose(home)
     if (replicas === 3) return void (await t.rejects(replace(), /already has data.*add a node/))

@@ -10,8 +10,9 @@ import { SECOND } from '../world.ts'
 
 const { RUNNING, STARTING, FAILED } = TaskState
 const CHECK = 'healthcheck: { test: [CMD, ok], interval: 1s }'
+const SPREAD = 'placement: { preferences: [{ spread: node.labels.zone }] }'
 const file = (more = '', deploy = '') =>
-  `${service('db', ['data:/data'], `${CHECK}, deploy: { replicas: 3, ${deploy} }, ${more}`)}volumes: { data: {} }`
+  `${service('db', ['data:/data'], `${CHECK}, deploy: { replicas: 3, ${SPREAD}, ${deploy} }, ${more}`)}volumes: { data: {} }`
 
 async function aGroup(t: Test) {
   const p = await aPathWorld(t)

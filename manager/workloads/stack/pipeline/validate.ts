@@ -8,6 +8,7 @@ import { checkOrder } from '../../admission/order.ts'
 import { checkServiceRoutes } from '../../admission/route-checks.ts'
 import { checkManagerReleases } from '../model/manager-releases.ts'
 import { checkRisks } from '../data/risks.ts'
+import { checkDeclaredSharing } from '../data/undeclared-sharing.ts'
 import { checkUnattended } from './unattended.ts'
 import type { StackComparison } from '../model/comparison.ts'
 
@@ -21,7 +22,11 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   // Stop at the first error, so that a dependency cycle is reported only once.
   errors.run(() => services.forEach(({ spec }) => checkOrder(tx, spec)))
   errors.run(() => checkManagerReleases(tx, comparison))
-  errors.run(() => checkBackedUpVolumes(tx, before))
+  errors.run(() => {
+    // The missing line also decides whether a volume can be backed up.
+    checkDeclaredSharing(tx, comparison)
+    checkBackedUpVolumes(tx, before)
+  })
   errors.throwAny()
   // The next errors advise --force, which does not help against those above. It overrides both of
   // the next checks, so the user has to see their errors together.

@@ -56,8 +56,8 @@ t.test('a server that cannot share its directory must declare separate copies', 
   await t.resolves(p.deploy(file(2, { image, deploy: ONE_PER_NODE })))
 })
 
-t.test('a first deploy gives each replica a copy, and says so', async t => {
-  const { p, nodesAfter } = await deployed(t, file(0, { volume: 'other' }))
+t.test('replicas that have a copy each keep that layout, and the plan says so', async t => {
+  const { p, nodesAfter } = await deployed(t, file(2, { deploy: ONE_PER_NODE }))
   t.match(
     JSON.stringify(await p.deploy(file(2))),
     /each of the 2 tasks of shop_db has its own copy/,
@@ -92,6 +92,13 @@ const service = (replicas: number, more = '', shared?: boolean, target = '/data'
   `  db: { image: 'app:1', volumes: ['data:${target}'], deploy: { replicas: ${replicas} }, ${more}
     ${shared === undefined ? '' : `x-skein: { volumes: { data: { shared: ${shared} } } }`} }
 volumes: { data: {} }`
+
+/** Deploys replicas that have separate copies, although their spec no longer asks for that. */
+async function undeclared(t: Test, replicas: number) {
+  const world = await deployed(t, file(replicas, { deploy: replicas > 1 ? ONE_PER_NODE : '' }))
+  await world.nodesAfter(service(replicas))
+  return world
+}
 
 for (const [more, target] of [
   [`command: [sh, -c, 'redis-server --appendonly yes'],`, '/data'],
@@ -191,7 +198,7 @@ t.test('the plan names the replicas that leave a shared copy', async t => {
 })
 
 t.test('shared: false keeps existing copies, and gives no node two replicas', async t => {
-  const { p, nodesAfter } = await deployed(t, service(3))
+  const { p, nodesAfter } = await undeclared(t, 3)
   const nodes = p.where('db')
   await nodesAfter(service(4, '', false))
   await p.world.run(120_000)
@@ -199,7 +206,7 @@ t.test('shared: false keeps existing copies, and gives no node two replicas', as
 })
 
 t.test('shared: true hides no existing copy until the volume is settled', async t => {
-  const { p, nodesAfter } = await deployed(t, service(2))
+  const { p, nodesAfter } = await undeclared(t, 2)
   const nodes = p.where('db')
   t.match(JSON.stringify(await p.deploy(service(3, '', true))), /volume settle shop_data/)
   await p.world.run(120_000)
@@ -215,7 +222,7 @@ for (const [from, notice] of [
   [2, /each of the 3 tasks of shop_db has its own copy.*\.shared/],
 ] as const)
   t.test(`scaling from ${from} and the next plan say which layout applies`, async t => {
-    const { p } = await deployed(t, service(from))
+    const { p } = await undeclared(t, from)
     const { id, meta, spec } = p.world.store.view(tx => tx.resolve('service', 'shop_db'))
     const request = make(v1.UpdateServiceRequest, { id, specVersion: meta?.specVersion })
     const scaled = make(v1.ServiceSpec, {

@@ -221,7 +221,8 @@ async function aDatabase(t: Test) {
   const volume = { spec: { annotations: { name: 'data' } } }
   await control.createVolume(make(v1.CreateVolumeRequest, volume), caller)
   const deploy = (name: string, replicas = 3) => {
-    const services = [spec(name, 'v1', { ...DATA, replicated: { replicas } })]
+    const task = { ...DATA.task, placement: { preferences: [{ spread: 'node.labels.zone' }] } }
+    const services = [spec(name, 'v1', { task, replicated: { replicas } })]
     return control.deployStack(
       make(v1.DeployStackRequest, { name: 'shop', services, prune: true }),
       caller,
