@@ -24,7 +24,7 @@ import { overlapConflict } from '../../services/model/overlap.ts'
 import { portsConflict } from '../../services/model/port.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
 import { observedState, taskLabel } from '../../services/model/task.ts'
-import { hasDefaultOrder, isExplicitStopFirst } from '../../services/spec/default-order.ts'
+import { hasDefaultOrder, movesStopFirst } from '../../services/spec/default-order.ts'
 import type { PlannedStop } from './stop.ts'
 import { waitOf } from '../../services/model/wait.ts'
 
@@ -40,6 +40,8 @@ export interface Handover {
 /** What the gate needs to know about the service and the cluster. */
 export interface GateContext {
   readonly spec: ServiceSpec | null
+  /** Whether Skein deployed the service from a Compose file. */
+  readonly isFromFile: boolean
   readonly updateConfig: UpdateConfig | null | undefined
   node(id: string): Node | undefined
   /** Whether the task is running and in every endpoint table. */
@@ -57,7 +59,7 @@ export interface GateContext {
 /** The part that decides the order. A deploy's plan can provide it too. */
 export type OrderContext = Pick<
   GateContext,
-  'spec' | 'updateConfig' | 'node' | 'awaitsSidecar' | 'givesWay'
+  'spec' | 'isFromFile' | 'updateConfig' | 'node' | 'awaitsSidecar' | 'givesWay'
 >
 
 export type HandoverOrder =
@@ -68,7 +70,8 @@ export function orderOf(handover: Handover, context: OrderContext): HandoverOrde
   const { predecessor, successor } = handover
   const conflict = overlapConflict(context.spec, predecessor, successor)
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
-  const moveReason = isStopFirstMove(handover, context.spec) ? CONFIGURED_ORDER : undefined
+  const isStopFirst = isStopFirstMove(handover, context.spec, context.isFromFile)
+  const moveReason = isStopFirst ? CONFIGURED_ORDER : undefined
   const reason = isUpdate(handover) ? stopFirstReason(handover, context) : moveReason
   // A node cannot stop a task without its engine, so that order would only stall the update.
   const isFeasible = !isEngineDown(context.node(predecessor.nodeId))
@@ -85,14 +88,15 @@ function isUpdate({ cause, predecessor }: Handover): boolean {
   return cause === 'update' || (cause === 'move' && Boolean(predecessor.displaced))
 }
 
-/**
- * Whether a task that leaves its node stops first only because the user has set that order. A
- * default order does not count, because the service would lose requests without having asked to.
- */
-export function isStopFirstMove(handover: Handover, spec: ServiceSpec | null): boolean {
+/** Whether a task that leaves its node stops first only because of its service's order. */
+export function isStopFirstMove(
+  handover: Handover,
+  spec: ServiceSpec | null,
+  isFromFile: boolean,
+): boolean {
   const { cause, predecessor, successor } = handover
   const isMove = ['drain', 'unfit', 'move'].includes(cause) && !isUpdate(handover)
-  if (!isMove || !isExplicitStopFirst(spec?.update)) return false
+  if (!isMove || !movesStopFirst(spec, isFromFile)) return false
   return overlapConflict(spec, predecessor, successor)?.kind !== 'spec'
 }
 

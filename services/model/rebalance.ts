@@ -6,7 +6,7 @@ import {
   RestartCondition,
   type Service,
 } from '../../proto/index.ts'
-import { isExplicitStopFirst } from '../spec/default-order.ts'
+import { movesStopFirst } from '../spec/default-order.ts'
 import { isPaused, isUpdating } from './update.ts'
 import { hasKeptVolumes } from './kept-volumes.ts'
 import { exclusiveReason } from './overlap.ts'
@@ -26,8 +26,11 @@ export function isSpread({ spec }: Service): boolean {
   return spec?.mode === 'replicated' && !isPacked
 }
 
-/** Returns the reason why a service's tasks cannot be moved right now, or '' if they can. */
-export function immovableReason(service: Service): string {
+/**
+ * Returns the reason why a service's tasks cannot be moved right now, or '' if they can.
+ * @param isFromFile see movesStopFirst(). It matters only for a sole replica.
+ */
+export function immovableReason(service: Service, isFromFile = false): string {
   if (isUpdating(service)) return 'the service is being updated'
   // Moving a task would apply the new spec, because the replacement task is created from it.
   if (isPaused(service)) return "the service's update is paused"
@@ -35,7 +38,7 @@ export function immovableReason(service: Service): string {
     return 'the service\'s restart condition is "none"'
   if (hasKeptVolumes(service)) return 'its tasks would lose their anonymous volumes'
   const isInterrupted =
-    service.spec?.replicated?.replicas === 1 && isExplicitStopFirst(service.spec.update)
+    service.spec?.replicated?.replicas === 1 && movesStopFirst(service.spec, isFromFile)
   const reason = isInterrupted ? 'its only replica would stop first' : ''
   return exclusiveReason(service.spec) || reason
 }

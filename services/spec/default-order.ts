@@ -7,6 +7,7 @@ import {
   UpdateOrder,
 } from '../../proto/index.ts'
 import { exclusiveReason } from '../model/overlap.ts'
+import { maxReplicas } from '../model/service.ts'
 import { defaultUpdate } from './defaults.ts'
 
 const { START_FIRST, STOP_FIRST } = UpdateOrder
@@ -22,6 +23,19 @@ export function orderFields(
 /** False for a spec from before 0.6, which does not show whether stop-first is a default. */
 export function isExplicitStopFirst(config: UpdateConfig | null | undefined): boolean {
   return config?.order === STOP_FIRST && config.orderSet === true
+}
+
+/**
+ * Whether a task stops first when it leaves its node, as it does in an update. Other default orders
+ * do not count, because the service would lose requests without having asked to.
+ * @param isFromFile whether Skein deployed the service from a Compose file. Compose never runs a
+ * sole replica twice, and without a route or a port, it may be a scheduler that relies on that.
+ */
+export function movesStopFirst(spec: ServiceSpec | null, isFromFile: boolean): boolean {
+  if (isExplicitStopFirst(spec?.update)) return true
+  if (!isFromFile || spec?.mode !== 'replicated' || maxReplicas(spec) !== 1) return false
+  const isPublished = spec.routes.length > 0 || Boolean(spec.endpoint?.ports.length)
+  return !isPublished && spec.update?.order !== START_FIRST
 }
 
 export function hasDefaultOrder(config: UpdateConfig | null | undefined): boolean {

@@ -1,4 +1,5 @@
-// Goal: a declared stop-first order applies to drains and moves, and a default order does not.
+// Goal: a declared stop-first order applies to drains and moves, and a published service's
+// default order does not.
 // Method: run the real CLI against simulated nodes, and count the running tasks after every change.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../proto/index.ts'
@@ -6,7 +7,7 @@ import { aCluster } from './cluster.ts'
 
 const STOP_FIRST = 'update_config: { order: stop-first }'
 const file = (deploy: string) => ({
-  'compose.yml': `services: { worker: { image: "worker:1", deploy: { ${deploy} } } }`,
+  'compose.yml': `services: { worker: { image: "worker:1", ports: ["80:80"], deploy: { ${deploy} } } }`,
 })
 
 /** Deploys the worker on n1, and then makes n2 available. */

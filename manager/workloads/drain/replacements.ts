@@ -8,6 +8,7 @@ import {
 } from '../../../proto/index.ts'
 import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
 import { localNetworks } from '../../allocator/tasks.ts'
+import { isDeployedFromFile } from '../../state/owner.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { NO_FACTS } from '../orchestrator/facts.ts'
 import type { ReconcileInput } from '../orchestrator/plan.ts'
@@ -129,6 +130,7 @@ function reconcileInput(
   }
   return {
     ...NO_FACTS,
+    isFromFile: isDeployedFromFile(tx, service),
     service,
     tasks,
     nodes,

@@ -3,8 +3,9 @@ import type { DrainStep, Task } from '../../../proto/index.ts'
 import { drainStep, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { nodeNameOf } from '../../../services/model/object-names.ts'
 import { isEngineDown, isLostNode } from '../../../services/model/node.ts'
-import { isExplicitStopFirst } from '../../../services/spec/default-order.ts'
+import { movesStopFirst } from '../../../services/spec/default-order.ts'
 import { CONFIGURED_ORDER } from '../../gate/handover.ts'
+import { isDeployedFromFile } from '../../state/owner.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { explainOn } from '../scheduler/explain.ts'
 import { volumeOnAllNodes } from '../scheduler/filters/data-home.ts'
@@ -58,7 +59,10 @@ export function displacedStep(
   ].join('')
   // Such a task is still running in the dry run, because its replacement is not prepared yet.
   const followsOrder =
-    isExplicitStopFirst(service?.spec?.update) && !isLostNode(drained) && !isEngineDown(drained)
+    service !== undefined &&
+    movesStopFirst(service.spec, isDeployedFromFile(run.tx, service)) &&
+    !isLostNode(drained) &&
+    !isEngineDown(drained)
   const why =
     exclusiveReason(service?.spec ?? null).replace(
       /\{\{\s*\.Task\.Slot\s*\}\}/g,

@@ -19,6 +19,7 @@ import { groupsOfTasks } from '../../gate/group.ts'
 import { awaitedPredecessors, lastHeldVersions } from '../../gate/predecessors.ts'
 import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
+import { isDeployedFromFile } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { failedPeer } from '../rollout/peers.ts'
 import { stoppedForStepsUntilMs } from '../rollout/step-data.ts'
@@ -51,6 +52,7 @@ export const NO_FACTS: ServiceFacts & TaskFacts = {
   predecessorTasks: [],
   lastHeldVersion: 0,
   awaitsFileRollback: false,
+  isFromFile: false,
   isMigration: false,
   hasOlderImage: false,
   generatesFiles: false,
@@ -106,6 +108,7 @@ export function serviceFacts(
     awaitsFileRollback: literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
       isHeldForRollback(tx.byName('volume', name)[0]),
     ),
+    isFromFile: isDeployedFromFile(tx, service),
     isMigration: migrations().has(nameOf(service)),
     hasOlderImage: isRollback(service) && hasOlderImage(tx, service),
     generatesFiles: isRollback(service) && generatesFiles(tx, service),

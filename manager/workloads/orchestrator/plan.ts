@@ -39,6 +39,8 @@ export interface ServiceFacts {
   readonly lastHeldVersion: number
   /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
   readonly awaitsFileRollback: boolean
+  /** Whether Skein deployed the service from a Compose file. */
+  readonly isFromFile: boolean
   /** Whether another service waits for this one to complete. */
   readonly isMigration: boolean
   /** Whether a rollback has restored an image that is older than the working revision's. */

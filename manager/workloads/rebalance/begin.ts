@@ -5,6 +5,7 @@ import { isStopped } from '../orchestrator/slots.ts'
 import { ClusterView } from '../scheduler/cluster-view.ts'
 import { Estimates } from '../scheduler/estimates.ts'
 import { explainOn } from '../scheduler/explain.ts'
+import { isDeployedFromFile } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { type BalanceInput, type BalancePlan, planBalance } from './plan.ts'
 
@@ -67,6 +68,7 @@ function plan(
     nowMs,
     estimates: reports && new Estimates(reports),
     allows,
+    isFromFile: service => isDeployedFromFile(tx, service),
     fits: (task, nodeId) => {
       const probe = { ...task, id: `move/${task.id}`, nodeId }
       return explainOn(probe, view).nodes.some(verdict => verdict.fits)

@@ -36,6 +36,8 @@ export interface BalanceInput {
   readonly estimates?: Estimates | undefined
   /** Whether to consider a move. By default, all moves are considered. */
   readonly allows?: ((task: Task, gain: MoveGain) => boolean) | undefined
+  /** Whether Skein deployed the service from a Compose file. */
+  isFromFile(service: Service): boolean
   /** Whether the scheduler would accept this node for the task. */
   fits(task: Task, nodeId: string): boolean
   /** Records that the task is on the given node for the rest of the plan. */
@@ -100,7 +102,7 @@ function bestMove(
     const candidates = candidatesOf(input, counts, service, emptiest, settled)
     const first = candidates[0]
     if (!first) continue
-    const reason = immovableReason(service)
+    const reason = immovableReason(service, input.isFromFile(service))
     const found = reason === '' ? candidates.find(c => input.fits(c.task, c.to.id)) : undefined
     if (!found)
       staying.push(stay(first, reason || `it cannot be scheduled on ${nodeName(first.to)}`))

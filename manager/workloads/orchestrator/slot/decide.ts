@@ -79,6 +79,7 @@ function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext 
   const keepGaps = gapKeeper(draft, slots)
   return {
     spec: draft.service.spec,
+    isFromFile: draft.situation.isFromFile,
     updateConfig: draft.updateConfig,
     node: id => draft.node(id),
     serves: task => draft.serves(task),

@@ -38,7 +38,7 @@ export function gapKeeper(
         ? draft.waitFor(WaitReason.WAIT_MISSING_DATA, { subject })
         : fileRollbackWait(draft)
     }
-    if (isStopFirstMove(handover, draft.service.spec))
+    if (isStopFirstMove(handover, draft.service.spec, draft.situation.isFromFile))
       return mayMove(draft, slots, predecessor)
         ? undefined
         : draft.waitFor(WaitReason.WAIT_TURN, { subject })

@@ -133,6 +133,7 @@ export function handoverOrder(
       { cause: 'update', predecessor, successor },
       {
         spec: service.spec,
+        isFromFile: true,
         updateConfig: watchConfig(service),
         node: id => tx.get('node', id),
         awaitsSidecar: () => false,

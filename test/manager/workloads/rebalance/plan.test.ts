@@ -25,6 +25,7 @@ function plan(
   init: Partial<BalanceInput> & { services: readonly Service[]; tasks: readonly Task[] },
 ) {
   return planBalance({
+    isFromFile: () => false,
     nodes: NODES,
     limit: 1_000,
     nowMs: NOW,
