@@ -137,7 +137,9 @@ function applyResources(task: TaskDraft, flags: Flags): void {
 function applyRestart(task: TaskDraft, flags: Flags): void {
   const restart = (task.restart ??=
     draftOf(taskWithDefaults({}).restart) ?? draftOf(make(v1.RestartPolicy, {})))
-  restart.condition = flags.choice('restartCondition', RESTART_CONDITIONS) ?? restart.condition
+  const condition = flags.choice('restartCondition', RESTART_CONDITIONS)
+  if (condition !== undefined) delete restart.unlessCompleted
+  restart.condition = condition ?? restart.condition
   restart.delayMs = flags.durationMs('restartDelay') ?? restart.delayMs
   restart.windowMs = flags.durationMs('restartWindow') ?? restart.windowMs
   restart.maxAttempts = flags.number('restartMaxAttempts') ?? restart.maxAttempts

@@ -2,6 +2,7 @@
 // by the restart policy. Such a service is not considered up. Usually it was meant to run only
 // once.
 import { RestartCondition, type Task, TaskState } from '../../proto/index.ts'
+import { restartCondition } from '../../services/model/completion.ts'
 import { appliedAtMs, isJobTask, isTerminal, observedState } from '../../services/model/task.ts'
 
 /** Number of consecutive early exits after which the CLI stops waiting and reports a failure. */
@@ -19,7 +20,7 @@ export function hasExitedEarly(task: Task): boolean {
   return (
     observedState(task) === TaskState.COMPLETE &&
     !isJobTask(task) &&
-    (task.spec?.restart?.condition ?? RestartCondition.ANY) === RestartCondition.ANY &&
+    restartCondition(task) === RestartCondition.ANY &&
     runMs(task) < EARLY_MS
   )
 }

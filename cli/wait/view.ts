@@ -1,4 +1,5 @@
 import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
+import { staysCompleted } from '../../services/model/completion.ts'
 import { eligibleNodes } from '../../services/model/global.ts'
 import { specName } from '../../services/model/object-names.ts'
 import { abandonedTask, isCompleteAfterRollback } from '../../services/model/restart.ts'
@@ -167,8 +168,7 @@ function slotView(
  */
 function hasRunToCompletion(service: Service, current: readonly Task[]): boolean {
   const [newest] = current
-  if (newest === undefined || !hasCompleted(newest)) return false
-  return service.spec?.task?.restart !== null && service.spec?.task?.restart.condition !== 0
+  return newest !== undefined && staysCompleted(newest, service.spec)
 }
 
 /**

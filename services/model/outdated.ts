@@ -1,4 +1,5 @@
 import { type Node, type Service, type Task, type TaskSpec, TaskState } from '../../proto/index.ts'
+import { mayComplete, withoutCompletion } from './completion.ts'
 import { liveIds, withoutLiveFiles } from './live-files.ts'
 import { isJobTask, observedState } from './task.ts'
 import { memoized } from '../../runtime/collections.ts'
@@ -29,6 +30,8 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (!have || !want) return false
   if (!matchesEndpoint(task.endpoint?.spec ?? null, service)) return true
   if (!hasRoutePorts(task, taskRoutes(service))) return true
+  // The task's own policy would leave the slot empty, although the service now restarts it.
+  if (task.status?.container?.finishedWork && !mayComplete(want)) return true
   const state = observedState(task)
   const hasRun = Boolean(task.status?.runningAtMs)
   const pulled = hasRun || (state >= TaskState.READY && state <= TaskState.RUNNING)
@@ -69,7 +72,7 @@ function differs(have: TaskSpec, want: TaskSpec, pulled: boolean): boolean {
   }
   const wanted = { ...want, logDriver: want.logDriver ?? have.logDriver }
   const [had, has] = [comparable, wanted].map(spec =>
-    withoutStepLogins(withoutBindVolumes(withoutLiveFiles(spec))),
+    withoutCompletion(withoutStepLogins(withoutBindVolumes(withoutLiveFiles(spec)))),
   )
   return !equal(had, has)
 }

@@ -8,6 +8,7 @@ import {
   type Task,
   TaskState,
 } from '../../proto/index.ts'
+import { mayComplete, restartCondition } from './completion.ts'
 import { lackedData } from './missing-data.ts'
 import { isDirty } from './outdated.ts'
 import { isBetweenRuns, isJob } from './service.ts'
@@ -26,7 +27,7 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   // A task that was not started because its data was missing is not an attempt.
   if (lackedData(task)) return true
   const policy = task.spec?.restart
-  const condition = policy?.condition ?? RestartCondition.ANY
+  const condition = restartCondition(task)
   if (condition === RestartCondition.NONE) return false
   const completed = hasCompleted(task)
   if (condition === RestartCondition.ON_FAILURE && completed) return false
@@ -123,7 +124,7 @@ export function isCompleteAfterRollback(
   slot: readonly Task[],
   nodes: ReadonlyMap<string, Node>,
 ): boolean {
-  if (!isRollback(service) || !service.spec?.task?.restart?.condition) return false
+  if (!isRollback(service) || !service.spec || !mayComplete(service.spec.task)) return false
   const last = abandonedTask(service, slot, nodes)
   if (!last || isJob(service.spec)) return false
   const restored = slot

@@ -5,6 +5,7 @@ import { isSameVersion } from '../docker/images/version.ts'
 import { redacted } from '../fields/field.ts'
 import { TASK_SPEC } from '../fields/specs.ts'
 import { hasSamePorts } from '../routes/servers.ts'
+import { withoutCompletion } from './completion.ts'
 import { liveIds, withoutLiveFiles } from './live-files.ts'
 import { changesMode } from './service.ts'
 
@@ -16,7 +17,9 @@ type Spec = ServiceSpec | null | undefined
  */
 export function hasSameTasks(a: Spec, b: Spec): boolean {
   if (!a?.task || !b?.task || changesMode(a, b)) return false
-  const [have, want] = [a.task, b.task].map(task => withoutLiveFiles(redacted(TASK_SPEC, task)))
+  const [have, want] = [a.task, b.task].map(task =>
+    withoutCompletion(withoutLiveFiles(redacted(TASK_SPEC, task))),
+  )
   return equal(have, want) && hasSamePorts(a, b)
 }
 

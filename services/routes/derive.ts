@@ -56,11 +56,20 @@ export function portlessRouteIds(
   labels: RouteSource['labels'],
   env: RouteSource['env'],
 ): readonly string[] {
+  return labelRoutes(labels, env)
+    .filter(route => route.port === 0 && route.redirectHost === '')
+    .map(routeId)
+}
+
+/** Returns the routes that labels or variables declare, in Skein's form or another proxy's. */
+export function labelRoutes(
+  labels: RouteSource['labels'],
+  env: RouteSource['env'],
+): readonly WebRoute[] {
   const fail = failFor('labels')
   try {
     const own = derivedRoutes({ labels }, fail)
-    const routes = own.length > 0 ? own : foreignRoutes(labels, env, fail).routes
-    return routes.filter(route => route.port === 0 && route.redirectHost === '').map(routeId)
+    return own.length > 0 ? own : foreignRoutes(labels, env, fail).routes
   } catch {
     // Admission rejects invalid labels, if the cluster reads them at all.
     return []

@@ -2,6 +2,7 @@ import type { ServiceSpec, TaskSpec } from '../../proto/index.ts'
 import { variableName } from '../fields/hidden-values.ts'
 import { HIDDEN, hidden, redacted } from '../fields/field.ts'
 import { SERVICE_SPEC } from '../fields/specs.ts'
+import { withoutCompletion } from '../model/completion.ts'
 import { withoutLiveFiles } from '../model/live-files.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withEnumNames } from './enum-fields.ts'
@@ -58,7 +59,7 @@ export function describeChange({ path, before, after }: SpecChange): string {
  */
 export function replacesTasks(before: ServiceSpec, after: ServiceSpec): boolean {
   const [had, has] = [before.task, after.task].map(
-    task => task && withoutPull(withoutBindVolumes(withoutLiveFiles(task))),
+    task => task && withoutCompletion(withoutPull(withoutBindVolumes(withoutLiveFiles(task)))),
   )
   return !equal(had, has) || !hasSamePorts(before, after) || changesMode(before, after)
 }

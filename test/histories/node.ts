@@ -68,7 +68,11 @@ export class SimulatedNode extends FakeAgent {
     this.backups = new SimulatedBackups(world.clock, disk)
     this.#options = options
     this.outcome = task => this.#start(task)
-    this.details = (task, state) => (state < TaskState.RUNNING ? {} : this.#anonymousVolumes(task))
+    this.details = (task, state) => ({
+      ...(state >= TaskState.RUNNING && this.#anonymousVolumes(task)),
+      ...(state === TaskState.COMPLETE &&
+        task.spec?.restart?.unlessCompleted && { container: { finishedWork: true } }),
+    })
     this.onStream = request => this.#answer(request)
   }
 

@@ -162,12 +162,19 @@ the same node as that container, starts after it, and is replaced together with 
 several replicas, each one joins the container with the same slot number. Other containers can reach the pair by either service name.
 
 ## Services that exit
-Unlike in \`docker compose\`, a service without \`restart:\` is restarted whenever it exits, even with code 0.
+A service without \`restart:\` has completed when it exits with code 0 by itself, so a script runs once. Unlike in \`docker compose\`, it is restarted after
+a crash, \`docker stop\`, a restart of its engine, a reboot or the loss of its node. It is also restarted if its node
+[cannot tell](../design/tasks.md#completion) how it ended. A signal that bypasses the engine, as from \`kill\` on the host, counts as an exit by itself.
+
+A service with a \`deploy:\` section, \`ports:\`, \`expose:\`, a route or a health check, including its image's, is a server, and is restarted whenever it exits.
+Set \`restart: always\` for any other service that must always run. A change between the two kinds replaces no running task, and a task
+that started as a server is restarted one last time.
 
 | service | after exiting with code 0 | \`skein deploy\` |
 |---|---|---|
 | has \`restart: "no"\` | stays stopped until its definition changes | succeeds; fails on any other exit code |
 | has \`restart: on-failure\`, or other services wait for it with \`condition: service_completed_successfully\` | stays stopped until its definition changes, but is restarted after a failure | succeeds once the service has exited with code 0 |
+| has no \`restart:\`, and is not a server | stays stopped until its definition changes | succeeds |
 | any other service | is restarted | fails if the service exits twice in a row within 10 s of starting, and suggests \`restart: "no"\` |
 
 \`skein why SERVICE\` gives the same explanation.

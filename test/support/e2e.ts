@@ -37,6 +37,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   encrypt: '10.80.168',
   bindings: '10.80.184',
   renet: '10.80.133',
+  scripts: '10.80.137',
   handovers: '10.80.134',
   stores: '10.80.27',
   soak: '10.80.60',

@@ -336,6 +336,8 @@ export class EngineAdapter {
   /** Streams the engine's container and network events. */
   events(signal: AbortSignal): Promise<Readable> {
     const query = {
+      // The engine's recent events show how a container ended while the agent was not running.
+      since: '1',
       filters: JSON.stringify({ type: ['container', 'network'], event: WATCHED_EVENTS }),
     }
     return this.#engine.stream(get('read events', '/events', { query, signal }))

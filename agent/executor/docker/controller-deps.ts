@@ -9,6 +9,7 @@ import type { Commands } from '../../tools/commands.ts'
 import type { TaskFiles } from '../files.ts'
 import type { ContainerCreateDeps } from './create.ts'
 import type { DatabaseGuard } from './database-guard.ts'
+import type { ExitWitness } from './exit-witness.ts'
 import type { LocalNetworks } from './local-networks.ts'
 import type { Processes } from './processes.ts'
 import type { Subpaths } from './subpaths.ts'
@@ -47,6 +48,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
    * is removed.
    */
   readonly outOfMemory: Set<string>
+  readonly witness: ExitWitness
   readonly memory?: Pick<MemoryKeeper, 'scoreOf' | 'observed' | 'causeOfExit'>
   readonly processes: Pick<Processes, 'hasExited' | 'isRunning'>
   /** Copies the container's log into the node's archive. */

@@ -36,6 +36,7 @@ import { missingObjects, payloadFiles } from './payloads.ts'
 import { boundPorts, hasVisibleSockets, routablePorts } from './ports.ts'
 import { markDeps } from './task-mounts.ts'
 import type { TaskDeps } from './controller-deps.ts'
+import { hasFinishedWork } from './exit-witness.ts'
 import { shutdownFailure } from './host-shutdown.ts'
 import { ContainerInspector } from './inspector.ts'
 import { markVolume } from '../../volumes/marks.ts'
@@ -159,6 +160,7 @@ export class DockerController implements Controller {
       // The copies of a task that has ended are deleted, so its end waits for another attempt.
       if (phase !== 'running') throw error
     })
+    const finishedWork = await hasFinishedWork(this.#deps.witness, this.#task, inspect)
     const observed: Observation = {
       phase,
       health: phase !== 'running' ? '' : this.#hooks.isStarting ? 'starting' : health,
@@ -172,6 +174,7 @@ export class DockerController implements Controller {
         ...containerStatus(inspect, this.#lastLines ?? []),
         health: confirmedHealth(inspect, health),
         ...(outdated && { outdated }),
+        ...(finishedWork && { finishedWork }),
         macs: chosenMacs(this.#task, inspect),
         exposedPorts: routablePorts(this.#task, inspect),
         ...reportedHostname(this.#task, inspect.Id, inspect.Config.Hostname),

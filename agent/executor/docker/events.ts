@@ -4,6 +4,7 @@ import { sleep } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
 import type { AgentMetrics } from '../../metrics.ts'
+import type { ExitWitness } from './exit-witness.ts'
 import { readJsonLines } from './json-lines.ts'
 import type { ChangeListener } from '../types.ts'
 import { TASK_ID } from './labels.ts'
@@ -21,6 +22,9 @@ const AGENT_ACTIONS: ReadonlySet<string> = new Set(['create', 'start'])
  */
 const ATTACHMENT_ACTIONS: ReadonlySet<string> = new Set(['connect', 'disconnect'])
 
+/** Allows for rounding when an event's time is compared with the stream's age. */
+const CLOCK_SLACK_MS = 100
+
 interface EngineEvent {
   readonly Type?: string
   readonly Action?: string
@@ -37,6 +41,7 @@ export interface EventsDeps extends LoopContext {
   open(signal: AbortSignal): Promise<Readable>
   readonly metrics: AgentMetrics
   readonly stamp: NetworkStamp
+  readonly witness: ExitWitness
 }
 
 export interface EventListeners {
@@ -57,12 +62,14 @@ export async function followEvents(
   { onChange, onOutOfMemory, onNetwork }: EventListeners,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, log, metrics, stamp } = deps
+  const { clock, log, metrics, stamp, witness } = deps
   const backoff = new Backoff(deps.random, { firstMs: 200, maxMs: 2_000 })
   let down = false
   while (!signal.aborted) {
     try {
+      const openedMs = clock.monotonic()
       const stream = await deps.open(signal)
+      witness.connected()
       metrics.engineUp(true)
       stamp.streamChanged(true)
       backoff.reset()
@@ -77,9 +84,17 @@ export async function followEvents(
         }
         const taskId = event.Actor?.Attributes?.[TASK_ID]
         if (!taskId) continue
-        metrics.engineEvent(action)
-        if (action === 'oom') onOutOfMemory(taskId)
-        onChange(taskId, AGENT_ACTIONS.has(action) ? msOf(event.timeNano) : undefined)
+        witness.observed(taskId, action)
+        // The stream begins with earlier events, which may have been counted already.
+        const atMs = msOf(event.timeNano)
+        if (
+          atMs === undefined ||
+          atMs >= clock.now() - (clock.monotonic() - openedMs) - CLOCK_SLACK_MS
+        ) {
+          metrics.engineEvent(action)
+          if (action === 'oom') onOutOfMemory(taskId)
+        }
+        onChange(taskId, AGENT_ACTIONS.has(action) ? atMs : undefined)
       }
     } catch (error) {
       if (signal.aborted) return

@@ -52,6 +52,7 @@ import { describeNode } from './describe.ts'
 import { Engine } from './engine.ts'
 import { EngineInfoCache } from './engine-facts.ts'
 import { type EventListeners, followEvents } from './events.ts'
+import { ExitWitness } from './exit-witness.ts'
 import { LocalNetworks } from './local-networks.ts'
 import { LogRotation, type LogRotationSettings } from './log-rotation.ts'
 import { NetworkStamp } from './network-stamp.ts'
@@ -135,6 +136,7 @@ export class DockerExecutor implements Executor {
   readonly #networkDefaults: EngineNetworkDefaults
   readonly #processes: Processes
   readonly #exits: KernelExits
+  readonly #witness: ExitWitness
   readonly #logRotation: LogRotation | undefined
   readonly #copier: LogCopier | undefined
   readonly #listeners = new Set<ChangeListener>()
@@ -155,6 +157,7 @@ export class DockerExecutor implements Executor {
       detach(log, 'record process visibility', this.#exits.recordVisibility()),
     )
     this.#exits = new KernelExits({ ...deps, processes: this.#processes })
+    this.#witness = new ExitWitness(clock)
     this.#images = new TaskImages({ ...deps, puller: new Puller({ ...deps, engine }) })
     const access = engineFileAccess({
       ...deps,
@@ -202,6 +205,7 @@ export class DockerExecutor implements Executor {
     const deps = {
       ...this.#deps,
       outOfMemory: this.#outOfMemory,
+      witness: this.#witness,
       processes: this.#processes,
       adapter: this.#adapter,
       logRotation: this.#logRotation,
@@ -280,7 +284,7 @@ export class DockerExecutor implements Executor {
       // Refresh the node's description, because it lists the engine's network configurations.
       onNetwork: () => onNode?.(),
     }
-    const deps = { ...this.#deps, open, stamp: this.networkStamp }
+    const deps = { ...this.#deps, open, stamp: this.networkStamp, witness: this.#witness }
     followEvents(deps, listeners, abort.signal).catch((error: unknown) =>
       this.#deps.log.error('stopped watching Docker Engine events', { error: messageOf(error) }),
     )

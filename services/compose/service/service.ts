@@ -1,11 +1,15 @@
+import { make } from '../../../proto/codec.ts'
 import {
   EndpointMode,
   type Port,
   PublishMode,
   type ServiceSpecInit,
   UpdateOrder,
+  v1,
 } from '../../../proto/index.ts'
 import { serviceOfMode } from '../../model/joined.ts'
+import { labelRoutes } from '../../routes/derive.ts'
+import { RESTART_DELAY_MS } from '../../spec/defaults.ts'
 import type { ComposeContext } from '../context.ts'
 import { keys } from '../key-support.ts'
 import { LOGGING, SERVICE } from '../keys.ts'
@@ -78,7 +82,22 @@ export function readService(
   }
   const extended = withExtensions(spec, service, context)
   remarkOnOwnVolumes(extended, service)
-  return stoppedFirst(extended, service)
+  return stoppedFirst(withCompletion(extended, service), service)
+}
+
+/** Lets a service complete, unless the file declares a restart policy or a server. */
+function withCompletion(spec: ServiceSpecInit, service: ComposeReader): ServiceSpecInit {
+  const { task, routes, replicated } = spec
+  const { labels } = make(v1.Annotations, { labels: task?.container?.labels })
+  const check = task?.container?.healthcheck
+  const isServer =
+    ['deploy', 'ports', 'expose'].some(key => service.peek(key) !== undefined) ||
+    Boolean(routes?.length) ||
+    labelRoutes(labels, task?.container?.env ?? []).length > 0 ||
+    Boolean(check && check.test?.[0] !== 'NONE')
+  if (task?.restart || !replicated || isServer) return spec
+  const restart = { delayMs: RESTART_DELAY_MS, unlessCompleted: true }
+  return { ...spec, task: { ...task, restart } }
 }
 
 /**

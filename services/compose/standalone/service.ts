@@ -116,8 +116,13 @@ function withNumericMode(mount: ComposeMapping): ComposeMapping {
 }
 
 function restartOf(spec: ServiceSpec): string {
-  const { condition = RestartCondition.ANY, maxAttempts = 0 } = spec.task?.restart ?? {}
+  const {
+    condition = RestartCondition.ANY,
+    maxAttempts = 0,
+    unlessCompleted,
+  } = spec.task?.restart ?? {}
   if (condition === RestartCondition.NONE || spec.schedule) return 'no'
-  if (condition === RestartCondition.ANY && !isJob(spec)) return 'unless-stopped'
+  if (condition === RestartCondition.ANY && !isJob(spec) && !unlessCompleted)
+    return 'unless-stopped'
   return maxAttempts > 0 ? `on-failure:${maxAttempts}` : 'on-failure'
 }

@@ -12,6 +12,7 @@ import { isJob, modeName } from '../../model/service.ts'
 import { formatDuration } from '../../resource/parse.ts'
 import { hasDefaultOrder, isExplicitStopFirst, suitsStartFirst } from '../../spec/default-order.ts'
 import { hasDefaultMonitor } from '../../spec/default-monitor.ts'
+import { withoutCompletion } from '../../model/completion.ts'
 import { defaultUpdate, taskWithDefaults } from '../../spec/defaults.ts'
 import { duration, section, type ComposeMapping } from './values.ts'
 
@@ -21,9 +22,10 @@ import { duration, section, type ComposeMapping } from './values.ts'
  */
 export function deploySection(
   spec: ServiceSpec,
-  { restart, placement }: TaskSpec,
+  task: TaskSpec,
   isOneOff: boolean,
 ): ComposeMapping {
+  const { restart, placement } = withoutCompletion(task)
   const isDefaultRestart =
     !isOneOff && equal(restart, taskWithDefaults({}, spec.schedule !== null).restart)
   return {

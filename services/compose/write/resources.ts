@@ -41,6 +41,29 @@ export function resourceKeys(task: TaskSpec, container: ContainerSpec): Resource
   }
 }
 
+/** Returns the same settings without a `deploy` section, or undefined if one of them needs it. */
+export function serviceLevelKeys(
+  task: TaskSpec,
+  container: ContainerSpec,
+): ComposeMapping | undefined {
+  const { limits, reservations } = task.resources ?? {}
+  const unreserved = {
+    ...task,
+    resources: task.resources && { ...task.resources, reservations: null },
+  }
+  const { plain, resources } = resourceKeys(unreserved, container)
+  const hasGeneric = Boolean(limits?.generic.length || reservations?.generic.length)
+  if (resources['reservations'] || reservations?.nanoCpus || hasGeneric) return undefined
+  const { cpus, memory } = amounts(limits)
+  return {
+    ...plain,
+    pids_limit: container.pidsLimit,
+    cpus,
+    mem_limit: memory,
+    mem_reservation: amounts(reservations)['memory'],
+  }
+}
+
 function isCdi({ driver, capabilities }: DeviceRequest): boolean {
   return driver === 'cdi' && capabilities.length === 0
 }

@@ -11,7 +11,7 @@ import { containerKeys } from './container.ts'
 import type { WriteContext } from './context.ts'
 import { deploySection } from './deploy.ts'
 import type { ComposeKeyMap } from './names.ts'
-import { resourceKeys } from './resources.ts'
+import { resourceKeys, serviceLevelKeys } from './resources.ts'
 import { explicit, pruned, userMap, type ComposeMapping } from './values.ts'
 
 /** Builds one entry of the `services:` section. */
@@ -22,21 +22,28 @@ export function serviceSection(spec: ServiceSpec, context: WriteContext): Compos
   const { names, oneOffs } = context
   const { [STACK_LABEL]: _stack, [IMAGE_LABEL]: image, ...labels } = annotations?.labels ?? {}
   const { [STACK_LABEL]: _own, ...containerLabels } = container.labels
+  const deploy: ComposeMapping = {
+    ...deploySection(spec, task, oneOffs.has(annotations?.name ?? '')),
+    labels: userMap(labels),
+  }
+  const { constraints = [], preferences = [], maxReplicasPerNode = 0 } = task.placement ?? {}
+  const { replicas, placement, ...policies } = deploy
+  // A placement strategy is written under x-skein.
+  const hasRules = constraints.length + preferences.length + maxReplicasPerNode > 0
+  const others = { ...policies, placement: hasRules && placement }
+  // A deploy section would declare a server, so a service that may complete gets none if possible.
+  const bare = task.restart?.unlessCompleted && !pruned(others) && serviceLevelKeys(task, container)
   const { plain, resources } = resourceKeys(task, container)
   return {
     image: image !== undefined && isPinOf(container.image, image) ? image : container.image,
     ...containerKeys(container, context),
-    ...plain,
+    ...(bare ? { ...bare, scale: replicas === 1 ? undefined : replicas } : plain),
     labels: userMap(containerLabels),
     ports: spec.endpoint?.ports.map(port),
     networks: attachments(spec, task, names),
     logging: { driver: task.logDriver?.name, options: userMap(task.logDriver?.options) },
     depends_on: dependencies(spec.rollout, names),
-    deploy: {
-      ...deploySection(spec, task, oneOffs.has(annotations?.name ?? '')),
-      labels: userMap(labels),
-      resources,
-    },
+    deploy: bare ? undefined : { ...deploy, resources },
     'x-skein': extensionsOf(spec, context),
   }
 }

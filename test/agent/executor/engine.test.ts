@@ -14,6 +14,7 @@ import { EngineAdapter } from '../../../agent/executor/docker/adapter.ts'
 import { Engine } from '../../../agent/executor/docker/engine.ts'
 import { NetworkStamp } from '../../../agent/executor/docker/network-stamp.ts'
 import { followEvents } from '../../../agent/executor/docker/events.ts'
+import { ExitWitness } from '../../../agent/executor/docker/exit-witness.ts'
 import { ConcurrencyLimiter } from '../../../agent/executor/docker/concurrency-limiter.ts'
 import { Puller } from '../../../agent/executor/docker/pull.ts'
 import { AgentMetrics } from '../../../agent/metrics.ts'
@@ -241,8 +242,8 @@ t.test(
         opened += 1
         const timeNano = 5e15 + 500_000
         const event = (Action: string, id?: string, Type = 'container') =>
-          `${JSON.stringify({ Type, Action, timeNano, Actor: { Attributes: { 'io.skein.task.id': id } } })}\n`
-        response.write(event('start') + event('start', 'a') + event('health_status: healthy', 'b'))
+          `${JSON.stringify({ Type, Action, timeNano: id === 'c' ? Date.now() * 1e6 : timeNano, Actor: { Attributes: { 'io.skein.task.id': id } } })}\n`
+        response.write(event('start') + event('start', 'a') + event('oom', 'b'))
         response.write(event('create', undefined, 'network') + event('oom', 'c'))
         response.write(event('connect', undefined, 'network'))
         if (opened === 1) setTimeout(() => response.destroy(), 20)
@@ -260,6 +261,7 @@ t.test(
       {
         open: signal => adapter.events(signal),
         stamp,
+        witness: new ExitWitness(systemClock),
         clock: systemClock,
         random: seededRandom(1),
         log: on.log,
@@ -280,7 +282,7 @@ t.test(
     stop.abort()
     await following
     t.strictSame(seen, [undefined, 'a', 'b', 'c', undefined, 'a', 'b', 'c'])
-    t.strictSame(oom, ['c', 'c'])
+    t.strictSame(oom, ['c', 'c'], 'without the event from before the connection')
     t.equal(networks, 2)
     t.strictSame([...stamps, stamp.value], [1, 1, 1, 2, 4, 4, 4, 5, undefined])
     // Only start events forward their timestamp. Other events always require inspecting the

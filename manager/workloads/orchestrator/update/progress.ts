@@ -1,5 +1,6 @@
 // Derives from a slot's tasks how far the update has got there, so that a new leader can continue.
 import { Monitoring, RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import { restartCondition } from '../../../../services/model/completion.ts'
 import { isHealthOverdue } from '../../../../services/model/first-health.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { lackedData } from '../../../../services/model/missing-data.ts'
@@ -202,7 +203,7 @@ function isFinishedOneOff(
   monitorMs: number,
 ): boolean {
   if (!hasCompleted(task)) return false
-  const condition = task.spec?.restart?.condition
+  const condition = restartCondition(task)
   if (condition !== RestartCondition.ON_FAILURE) return condition === RestartCondition.NONE
   const before = slot.tasks[slot.tasks.indexOf(task) - 1]
   if (!before?.status?.runningAtMs || observedState(before) !== TaskState.SHUTDOWN) return true

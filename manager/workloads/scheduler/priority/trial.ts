@@ -11,6 +11,7 @@ import {
   TaskState,
 } from '../../../../proto/index.ts'
 import { memoized } from '../../../../runtime/collections.ts'
+import { withoutCompletion } from '../../../../services/model/completion.ts'
 import { withoutBindVolumes } from '../../../../services/model/bound-volume.ts'
 import { withoutLiveFiles } from '../../../../services/model/live-files.ts'
 import { SETTLE_MS } from '../../../../services/model/monitor.ts'
@@ -32,7 +33,7 @@ export function revisionOf({ spec }: Task): string {
 }
 
 const digestOf = memoized((spec: TaskSpec): string => {
-  const { container, ...rest } = withoutBindVolumes(withoutLiveFiles(spec))
+  const { container, ...rest } = withoutCompletion(withoutBindVolumes(withoutLiveFiles(spec)))
   const image = { pull: null, imagePlatforms: null, imageEmulated: null }
   const essence = { ...rest, placement: null, container: { ...container, ...image } }
   return createHash('sha256').update(JSON.stringify(essence, sortKeys)).digest('hex').slice(0, 16)

@@ -16,6 +16,7 @@ import {
   TaskState,
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
+import { mayComplete, staysCompleted } from '../../../../services/model/completion.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
 import {
   isFailure,
@@ -285,10 +286,11 @@ function areAllSlotsUp(
   const { spec, jobStatus } = service
   if (!spec || spec.schedule) return true
   if (awaitsEligibleNode(service, tasks, nodes)) return false
-  const isOneOff = isJob(spec) || Boolean(spec.task?.restart?.condition)
+  const isOneOff = isJob(spec) || mayComplete(spec.task)
   const isDone = (task: Task): boolean =>
     hasCompleted(task)
-      ? isOneOff && task.jobIteration === (jobStatus?.iteration ?? 0)
+      ? (isJob(spec) || staysCompleted(task, spec)) &&
+        task.jobIteration === (jobStatus?.iteration ?? 0)
       : observedState(task) === TaskState.RUNNING && isDesired(task) && !isJob(spec)
   const slots = tasks
     .filter(task => isDone(task) && !isMonitored(task))
@@ -357,12 +359,12 @@ function withoutFinishedSlots(
   tasks: readonly Task[],
   isMigration: boolean,
 ): readonly Task[] {
-  if (!spec?.task?.restart?.condition || isJob(spec)) return tasks
+  if (!spec || !mayComplete(spec.task) || isJob(spec)) return tasks
   return [...Map.groupBy(tasks, task => task.slot || task.nodeId).values()].flatMap(slot => {
     const [last, before] = slot.toSorted(byAge).reverse()
     const previous = before && observedState(before)
     const wasServer =
       !isMigration && (previous === TaskState.RUNNING || previous === TaskState.SHUTDOWN)
-    return last && hasCompleted(last) && !wasServer ? [] : slot
+    return last && staysCompleted(last, spec) && !wasServer ? [] : slot
   })
 }

@@ -7,6 +7,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { portText, taskPortsText } from '../../../../services/format/ports.ts'
+import { mayComplete } from '../../../../services/model/completion.ts'
 import { nameOf, specName } from '../../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../../services/model/rollout.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
@@ -46,7 +47,8 @@ export function changeStep(
   const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
   const content = stepContent(revealsValues => {
     const summary = summarizeSpecs(before, after, revealsValues).filter(
-      ({ path }) => !removed.some(id => path === `routes[${id}]`),
+      ({ path }) =>
+        path !== 'task.restart.unlessCompleted' && !removed.some(id => path === `routes[${id}]`),
     )
     const more = summary.length - DETAILS_MAX
     return {
@@ -54,6 +56,7 @@ export function changeStep(
         ...causes,
         ...removed.map(id => `stops serving ${id} (route removed)`),
         ...newPortTexts(before, after),
+        ...completionTexts(before, after),
         ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
         ...summary.slice(0, DETAILS_MAX).flatMap(change => changeLines(change, networkName)),
         ...(more > 0 ? [`and ${more} more`] : []),
@@ -74,6 +77,17 @@ function newPortTexts(before: ServiceSpec | null, after: ServiceSpec): readonly 
   const published = new Set(before?.endpoint?.ports.map(portText))
   const added = after.endpoint?.ports.filter(port => !published.has(portText(port))) ?? []
   return added.length > 0 ? [`publishes ${taskPortsText(added)}`] : []
+}
+
+function completionTexts(before: ServiceSpec, after: ServiceSpec): readonly string[] {
+  const [had, has] = [before.task?.restart, after.task?.restart]
+  if (has?.unlessCompleted && !had?.unlessCompleted && !had?.condition)
+    return [
+      'no longer restarts after it exits with code 0 by itself; to keep that, set restart: always',
+    ]
+  return had?.unlessCompleted && !mayComplete(after.task)
+    ? ['restarts whenever it exits, even with code 0']
+    : []
 }
 
 function phasesOf(spec: ServiceSpec, revealsValues: boolean): readonly string[] {
