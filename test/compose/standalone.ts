@@ -27,8 +27,12 @@ export async function exportedConfig(
     const { exit, output } = await runCli(['stack', 'export', stack, dir], machine)
     if (exit !== 0) throw new Error(output)
     const file = join(dir, 'compose.yaml')
-    // The version of Compose that conda-forge has does not know this key yet.
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/^ {4}umask: .*\n/gm, ''))
+    // The version of Compose that conda-forge has does not know `umask` yet. A sample also has
+    // an empty `cgroup`, which only Skein accepts.
+    writeFileSync(
+      file,
+      readFileSync(file, 'utf8').replace(/^ {4}(?:umask: .*|cgroup: ["']{2})\n/gm, ''),
+    )
     return await composeConfig(program, { files: [file], env })
   } finally {
     rmSync(dir, { recursive: true, force: true })
