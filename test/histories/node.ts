@@ -59,6 +59,8 @@ export class SimulatedNode extends FakeAgent {
   readonly builtImages = new Set<string>()
   images: AskedNode['images']
   readonly #options: NodeOptions
+  /** The tasks whose anonymous volumes exist. A repeated report does not create them again. */
+  readonly #created = new Set<string>()
 
   constructor(world: World, id: string, disk: Disk, options: NodeOptions) {
     super(world, id)
@@ -142,9 +144,10 @@ export class SimulatedNode extends FakeAgent {
       const listed = mounts.find(each => each.target === target)
       if (listed && (listed.type !== MountType.VOLUME || listed.source !== '')) continue
       const name = task.storage?.inheritedVolumes[target] ?? sha256(`${task.id} ${target}`)
-      this.disk.volume(name).isWritten = true
+      if (!this.#created.has(task.id)) this.disk.volume(name).isWritten = true
       names[target] = name
     }
+    this.#created.add(task.id)
     return task.storage?.keepsVolumes ? { anonymousVolumes: { names } } : {}
   }
 

@@ -9,6 +9,7 @@ import { PROMISES } from './mistakes/promises.ts'
 import { ROLLOUTS } from './mistakes/rollouts.ts'
 import { SCHEDULER } from './mistakes/scheduler.ts'
 import { STORE } from './mistakes/store.ts'
+import { WRITES } from './mistakes/writes.ts'
 import type { Mistake } from './mistakes/mistake.ts'
 
 /** All bugs that planted.slow.test.ts injects, one at a time. */
@@ -24,4 +25,5 @@ export const MISTAKES: readonly Mistake[] = [
   ...FAILOVER,
   ...PROMISES,
   ...CHECKPOINTS,
+  ...WRITES,
 ]

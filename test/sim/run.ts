@@ -30,7 +30,8 @@ export interface RunOptions {
 /** @throws Error if an invariant is violated or the cluster does not converge */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Report> {
   const { trace, stormMs = STORM_MS, smallSpecs } = options
-  if (options.scenario === 'evictions') return SCENARIOS.evictions.run(seed, trace)
+  if (options.scenario === 'evictions' || options.scenario === 'acknowledged-writes')
+    return SCENARIOS[options.scenario].run(seed, trace)
   const scenario: Scenario | undefined = options.scenario && SCENARIOS[options.scenario]
   const traits = scenario && { clocksTick: false, isHeavy: false, ...scenario.traits }
   const world = new World({ seed, smallSpecs, ...(trace && { trace }), ...(traits && { traits }) })

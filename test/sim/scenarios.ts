@@ -32,6 +32,11 @@ export const SCENARIOS = {
   'bad-releases': BAD_RELEASES,
   /** Scenario: priorities and short capacity, on a cheaper cluster with its own checker. */
   evictions: { run: runEvictions },
+  /** Scenario: random commands and faults lose no write. It loads the CLI, which no other needs. */
+  'acknowledged-writes': {
+    run: async (seed: number, trace?: (line: string) => void) =>
+      (await import('./writes/run.ts')).runWrites(seed, trace),
+  },
 }
 
 export type ScenarioName = keyof typeof SCENARIOS

@@ -1,0 +1,126 @@
+// The containers of the simulated nodes. Each appends a numbered write to its volumes when it
+// starts, while it runs and when it is stopped, even if its node is cut off from the managers.
+import { type Task, TaskState } from '../../../proto/index.ts'
+import type { SimulatedCluster } from '../../histories/cluster.ts'
+import { sha256 } from '../../histories/node-requests.ts'
+import { mountsOf, type SimulatedNode } from '../../histories/node.ts'
+
+const WRITE_MS = 3_000
+const CRASH_MS = 800
+
+export interface Place {
+  readonly node: SimulatedNode
+  readonly volume: string
+}
+
+export interface MountedVolume extends Place {
+  readonly service: string
+  readonly isAnonymous: boolean
+}
+
+export interface Write extends MountedVolume {
+  readonly id: string
+  readonly atMs: number
+}
+
+export function writesIn({ node: { disk }, volume }: Place): readonly string[] {
+  const content = disk.volumes.has(volume) ? disk.contents.get(volume) : undefined
+  return content?.match(/\d+/g) ?? []
+}
+
+interface Container {
+  readonly node: SimulatedNode
+  task: Task
+  state: TaskState
+}
+
+export class Containers {
+  /** Every write that a container has acknowledged, oldest first. */
+  readonly writes: Write[] = []
+  readonly #cluster: SimulatedCluster
+  readonly #containers = new Map<string, Container>()
+
+  constructor(cluster: SimulatedCluster) {
+    this.#cluster = cluster
+    for (const node of cluster.nodes) {
+      node.pull = task => (imageOf(task).includes(':missing') ? 'missing' : 'done')
+      node.onReport = (task, state) => this.#observe(node, task, state)
+      // The node calls this before it applies the assignments.
+      node.onAssignments = () => queueMicrotask(() => this.#reconcile(node))
+    }
+    this.#tick()
+  }
+
+  /** The volumes of the running containers. */
+  mounted(): readonly MountedVolume[] {
+    return this.#running().flatMap(volumesOf)
+  }
+
+  /** Ends containers without a last write, as a crash or a power cut does. */
+  kill(node: SimulatedNode): void {
+    for (const { task } of this.#running().filter(each => each.node === node))
+      node.report(task, TaskState.FAILED)
+  }
+
+  #running(): readonly Container[] {
+    return [...this.#containers.values()].filter(({ state }) => state === TaskState.RUNNING)
+  }
+
+  #observe(node: SimulatedNode, task: Task, state: TaskState): void {
+    const container = this.#containers.get(task.id)
+    if (!container && state === TaskState.RUNNING) return this.#start({ node, task, state })
+    if (container?.state !== TaskState.RUNNING || state <= TaskState.RUNNING) return
+    if (state === TaskState.SHUTDOWN) this.#write(container)
+    container.state = state
+  }
+
+  #start(container: Container): void {
+    const { node, task } = container
+    this.#containers.set(task.id, container)
+    this.#write(container)
+    if (!imageOf(task).includes(':crashes')) return
+    this.#cluster.clock.after(CRASH_MS, () => {
+      if (container.state === TaskState.RUNNING) node.report(task, TaskState.FAILED)
+    })
+  }
+
+  /** Removes the containers of deleted tasks, by default with the anonymous volumes they created. */
+  #reconcile(node: SimulatedNode): void {
+    for (const container of [...this.#containers.values()].filter(each => each.node === node)) {
+      const { task, state } = container
+      container.task = node.tasks.get(task.id) ?? task
+      if (node.tasks.has(task.id)) continue
+      if (state === TaskState.RUNNING) this.#write(container)
+      this.#containers.delete(task.id)
+      for (const { volume, isAnonymous } of volumesOf(container))
+        if (isAnonymous && !task.storage?.keepsVolumes) node.disk.volumes.delete(volume)
+    }
+  }
+
+  #tick(): void {
+    for (const container of this.#running()) this.#write(container)
+    this.#cluster.clock.after(WRITE_MS, () => this.#tick())
+  }
+
+  #write(container: Container): void {
+    for (const mounted of volumesOf(container)) {
+      const { disk } = mounted.node
+      const id = String(this.writes.length + 1)
+      const earlier = disk.volumes.has(mounted.volume) ? disk.contents.get(mounted.volume) : ''
+      disk.volume(mounted.volume).isWritten = true
+      disk.contents.set(mounted.volume, `${earlier ?? ''} ${id}`)
+      this.writes.push({ ...mounted, id, atMs: this.#cluster.clock.now() })
+    }
+  }
+}
+
+const imageOf = ({ spec }: Task): string => spec?.container?.image ?? ''
+
+function volumesOf({ node, task }: Container): readonly MountedVolume[] {
+  return mountsOf(task).map(({ source, target }) => ({
+    node,
+    service: task.serviceName,
+    isAnonymous: source === '',
+    volume: source || (task.storage?.inheritedVolumes[target] ?? sha256(`${task.id} ${target}`)),
+  }))
+}

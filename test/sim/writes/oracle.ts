@@ -1,0 +1,91 @@
+// Rule: every acknowledged write is in the live data, is in a volume that `skein volume ls
+// --set-aside` lists, or was removed by a user's command.
+// The oracle reads only the nodes' disks, their containers and the CLI's output. It never reads the
+// store, and a copy that no command lists, such as a checkpoint's, does not count.
+import type { SimulatedCluster } from '../../histories/cluster.ts'
+import { type Containers, type Place, type Write, writesIn } from './containers.ts'
+
+export class WriteOracle {
+  readonly stats = { checks: 0, 'writes live': 0, 'writes set aside': 0, 'writes given up': 0 }
+  readonly #cluster: SimulatedCluster
+  readonly #containers: Containers
+  readonly #removed = new Set<string>()
+  /** The anonymous volumes of the replicas that the user has removed. They must stay on disk. */
+  readonly #released = new Set<string>()
+
+  constructor(cluster: SimulatedCluster, containers: Containers) {
+    this.#cluster = cluster
+    this.#containers = containers
+  }
+
+  /** The user has asked to delete a copy of these writes. Those that are in use must still be kept. */
+  allowRemoval(ids: readonly string[]): void {
+    const live = new Set(this.#containers.mounted().flatMap(writesIn))
+    for (const id of ids) if (!live.has(id)) this.#removed.add(id)
+  }
+
+  /** The user has asked to remove replicas of these services. */
+  release(isAffected: (service: string) => boolean): void {
+    for (const { service, volume, isAnonymous } of this.#containers.writes)
+      if (isAnonymous && isAffected(service)) this.#released.add(volume)
+  }
+
+  /** Holds at every instant. @throws Error if a write is on no disk */
+  assertStored(): void {
+    this.#assertIn(this.#everywhere(), 'is on no disk')
+  }
+
+  /**
+   * Holds whenever all nodes are up and the stack runs, so that its mounts are the live data.
+   * @throws Error if a user could not find a write
+   */
+  async assertReachable(): Promise<void> {
+    const setAside = await this.listSetAside()
+    const mounted = this.#containers.mounted()
+    for (const { volume } of mounted) this.#released.delete(volume)
+    const released = this.#everywhere().filter(({ volume }) => this.#released.has(volume))
+    this.assertStored()
+    this.#assertIn(
+      [...mounted, ...setAside, ...released],
+      'is neither live nor listed as set aside',
+    )
+    const liveIds = new Set(mounted.flatMap(writesIn))
+    const asideIds = new Set(setAside.flatMap(writesIn)).difference(liveIds)
+    this.stats.checks += 1
+    this.stats['writes live'] = liveIds.size
+    this.stats['writes set aside'] = asideIds.size
+    this.stats['writes given up'] = this.#containers.writes.length - liveIds.size - asideIds.size
+  }
+
+  /** The volumes that `skein volume ls --set-aside` prints, on the nodes that it names. */
+  async listSetAside(): Promise<readonly Place[]> {
+    const flags = ['--set-aside', '--format', '{{.Name}} {{.Nodes}}']
+    const { exit, output } = await this.#cluster.skein('volume', 'ls', ...flags)
+    if (exit !== 0) throw new Error(`volume ls failed: ${output}`)
+    return output.split('\n').flatMap(line => {
+      const [volume = '', ...words] = line.split(/,? /)
+      return this.#cluster.nodes.flatMap(node => (words.includes(node.id) ? { node, volume } : []))
+    })
+  }
+
+  #everywhere(): readonly Place[] {
+    return this.#cluster.nodes.flatMap(node =>
+      [...node.disk.volumes.keys()].map(volume => ({ node, volume })),
+    )
+  }
+
+  #assertIn(places: readonly Place[], problem: string): void {
+    const found = new Set(places.flatMap(writesIn))
+    const lost = this.#containers.writes.filter(
+      ({ id }) => !found.has(id) && !this.#removed.has(id),
+    )
+    if (lost[0]) throw new Error(this.#describe(lost[0], problem, lost.length))
+  }
+
+  #describe(write: Write, problem: string, count: number): string {
+    const text = ({ node, volume }: Place): string => `${volume} on ${node.id}`
+    const copies = this.#everywhere().filter(place => writesIn(place).includes(write.id))
+    const where = copies.length > 0 ? `; it is in ${copies.map(text).join(', ')}` : ''
+    return `write ${write.id} of ${write.service} to ${text(write)} at ${write.atMs} ${problem} (${count} in all)${where}`
+  }
+}

@@ -1,0 +1,228 @@
+// A user who runs random commands on a stack with named and anonymous volumes. A command may be
+// rejected, fail or time out, and the user then continues with the next one.
+import type { IncomingMessage } from 'node:http'
+import { Readable } from 'node:stream'
+import { type Random, randomBelow } from '../../../runtime/random.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { type SimulatedCluster, STACK } from '../../histories/cluster.ts'
+import { BACKUP_SECRET } from '../../support/backup-secret.ts'
+import { type Containers, writesIn } from './containers.ts'
+import type { WriteOracle } from './oracle.ts'
+
+const NAMED = [`${STACK}_data`, `${STACK}_uploads`]
+const BUCKET = { to: 's3://backups', secret: BACKUP_SECRET }
+const WAIT = '--timeout 25s'
+/** The user presses Ctrl-C if a command has not ended by then. */
+const INTERRUPT_MS = 40_000
+
+export interface UserDeps {
+  readonly cluster: SimulatedCluster
+  readonly containers: Containers
+  readonly oracle: WriteOracle
+  readonly random: Random
+  readonly trace: (line: string) => void
+}
+
+/** Resolves to whether the command succeeded, or to undefined if there was nothing to act on. */
+type Action = () => Promise<boolean | undefined>
+
+export class User {
+  readonly #deps: UserDeps
+  readonly #traits: { checkpoint: boolean; hasWal: boolean; failsOver: boolean }
+  #releases = 0
+
+  readonly actions = {
+    deploy: () => this.deploy(),
+    'bad deploy': () =>
+      this.deploy(this.#pick(['crashes', 'crashes', 'missing']), this.#maybe('--atomic')),
+    move: () => {
+      const { cluster, containers } = this.#deps
+      const unmounted = { volume: this.#pick(NAMED), node: undefined }
+      const { volume, node } = this.#pick([unmounted, ...containers.mounted()])
+      const { id } = this.#pick(cluster.nodes.filter(each => each !== node))
+      return this.#run(
+        `volume move ${volume} --to ${id} ${this.#chance(0.2) ? '--keep' : ''} ${WAIT}`,
+      )
+    },
+    drain: async () => {
+      const node = this.#node()
+      const isDrained = await this.#run(`node drain ${node} ${this.#maybe('--move-data')} ${WAIT}`)
+      if (!isDrained) await this.#run(`node drain --cancel ${node}`)
+      await this.#run(`node update --availability active ${node}`)
+      return isDrained
+    },
+    backup: () => this.#run(`stack backup ${STACK} ${WAIT}`),
+    checkpoint: () => this.#run(`stack checkpoint ${STACK} ${WAIT}`),
+    'volume restore': () => {
+      const [from, into] = [this.#pick(NAMED), this.#pick(NAMED)]
+      const flags = from === into ? this.#maybe(`--to ${this.#node()}`) : `--into ${into}`
+      return this.#run(`volume restore ${from} ${flags} ${this.#maybe('--force')} ${WAIT}`)
+    },
+    'stack restore': () =>
+      this.#run(`stack restore --yes ${STACK} ${this.#maybe('--force')} ${WAIT}`),
+    'set-aside restore': async () => {
+      const volume = await this.#setAside()
+      return volume ? this.#run(`volume restore --set-aside ${volume} ${WAIT}`) : undefined
+    },
+    rollback: () => this.#run(`stack rollback ${STACK} ${WAIT}`),
+    'rollback with data': async () => {
+      const id = await this.#checkpoint()
+      if (!id) return undefined
+      return this.#run(`stack rollback --checkpoint ${id} --yes ${STACK} ${WAIT}`)
+    },
+    cancel: async () => {
+      const [volume, id] = [this.#pick(NAMED), await this.#checkpoint()]
+      const [command, flags] = this.#pick([
+        [`volume move ${volume}`, `--to ${this.#node()}`],
+        [`volume restore ${volume}`, ''],
+        [`stack restore ${STACK}`, '--yes'],
+        [`stack rollback ${STACK}`, `--yes --checkpoint ${id}`],
+      ] as const)
+      if (!(await this.#run(`${command} ${flags} --detach`))) return undefined
+      await this.#deps.cluster.run(randomBelow(this.#deps.random, 2_000))
+      return this.#run(`${command} --cancel`)
+    },
+    'stack stop': () => this.#run(`stack stop ${STACK} ${WAIT}`),
+    'stack rm': async () => {
+      const isRemoved = await this.#removingReplicas(`stack rm ${STACK} ${WAIT}`)
+      if (this.#chance(0.3)) await this.#run(`volume rm ${this.#pick(NAMED)}`)
+      await this.deploy()
+      return isRemoved
+    },
+    'service rm': async () => {
+      const service = `${STACK}_${this.#pick(['db', 'queue'])}`
+      const isRemoved = await this.#removingReplicas(`service rm ${service} ${WAIT}`, service)
+      if (this.#chance(0.7)) await this.deploy()
+      return isRemoved
+    },
+    'set-aside rm': async () => {
+      const volume = await this.#setAside()
+      return volume ? this.#run(`volume rm ${volume}`) : undefined
+    },
+    'checkpoint rm': async () => {
+      const id = await this.#checkpoint()
+      return id ? this.#run(`stack checkpoint --remove ${id} ${STACK}`) : undefined
+    },
+  } satisfies Record<string, Action>
+
+  constructor(deps: UserDeps) {
+    this.#deps = deps
+
+    this.#traits = {
+      checkpoint: this.#chance(0.7),
+      hasWal: this.#chance(0.5),
+      failsOver: this.#chance(0.3),
+    }
+    deps.cluster.api.docker = (method, path) => this.#docker(method, path)
+  }
+
+  async deploy(tag = 'good', flags = ''): Promise<boolean> {
+    const { cluster } = this.#deps
+    const { checkpoint, hasWal, failsOver } = this.#traits
+    const image = `store:${tag}-${++this.#releases}`
+    const deploy = { update_config: { monitor: '2s' } }
+    const services = {
+      db: { image, volumes: ['data:/data', ...(hasWal ? ['/wal'] : [])], deploy },
+      web: { image: `site:${this.#releases >> 1}`, volumes: ['uploads:/uploads'], deploy },
+      queue: { image, volumes: ['/queue'], deploy: { ...deploy, replicas: 2 } },
+    }
+    const policy = { backup: { ...BUCKET, every: '1m' }, failover: { after: '1m' } }
+    const volumes = { data: {}, uploads: failsOver ? { 'x-skein': policy } : {} }
+    const secrets = { [BACKUP_SECRET]: { external: true } }
+    const file = {
+      'x-skein': { checkpoint, backup: { ...BUCKET, every: '1h' } },
+      services,
+      volumes,
+      secrets,
+    }
+    cluster.write({ 'compose.yml': JSON.stringify(file) })
+    return this.#run(`deploy --name ${STACK} -f ${cluster.project}/compose.yml ${flags} ${WAIT}`)
+  }
+
+  /** The only restore that may delete data. No fault may delay it beyond the end of its command. */
+  async restoreAndDiscard(): Promise<boolean> {
+    const { cluster, oracle } = this.#deps
+    const volume = this.#pick(NAMED)
+    const replaced: string[] = []
+    const hooks = cluster.nodes.map(node => {
+      const { onStep } = node.backups
+      node.backups.onStep = step => {
+        if (step === 'swap') replaced.push(...writesIn({ node, volume }))
+      }
+      return () => (node.backups.onStep = onStep)
+    })
+    const isRestored = await this.#run(`volume restore ${volume} --discard-replaced ${WAIT}`)
+    for (const unhook of hooks) unhook()
+    oracle.allowRemoval(replaced)
+    return isRestored
+  }
+
+  /** The command removes replicas, whose anonymous volumes then remain as unused volumes. */
+  async #removingReplicas(line: string, service?: string): Promise<boolean> {
+    const isRemoved = await this.#run(line)
+    this.#deps.oracle.release(name => name === (service ?? name))
+    return isRemoved
+  }
+
+  /** Simulates the Docker API's removal of a volume: first its record, then every node's copy. */
+  async #docker(method: string, path: string): Promise<IncomingMessage> {
+    const { cluster, oracle } = this.#deps
+    const volume = method === 'DELETE' ? /^\/volumes\/([^?]+)$/.exec(path)?.[1] : undefined
+    if (!volume) throw new StatusError('Unavailable', 'no Docker API is simulated')
+    const holders = cluster.nodes.filter(({ disk }) => disk.volumes.has(volume))
+    if (holders.some(({ silent }) => silent))
+      throw new StatusError('FailedPrecondition', 'a node that holds the data is down')
+    await cluster.api.control.removeVolume({ id: volume })
+    for (const node of holders) {
+      oracle.allowRemoval(writesIn({ node, volume }))
+      node.disk.volumes.delete(volume)
+      node.disk.contents.delete(volume)
+    }
+    return Readable.from([]) as IncomingMessage
+  }
+
+  async #setAside(): Promise<string | undefined> {
+    const listed = await this.#deps.oracle.listSetAside()
+    return listed.length > 0 ? this.#pick(listed).volume : undefined
+  }
+
+  async #checkpoint(): Promise<string | undefined> {
+    const { exit, output } = await this.#deps.cluster.skein('stack', 'checkpoints', '-q', STACK)
+    const ids = exit === 0 ? output.match(/^\w+$/gm) : null
+    return ids ? this.#pick(ids) : undefined
+  }
+
+  async #run(line: string): Promise<boolean> {
+    const { cluster, trace } = this.#deps
+    trace(`$ skein ${line.replace(cluster.root, '/srv')}`)
+    const interrupt = new AbortController()
+    const cancel = cluster.clock.after(INTERRUPT_MS, () => interrupt.abort())
+    cluster.interrupt = interrupt.signal
+    const { exit, output } = await cluster.skein(...line.split(' ').filter(Boolean))
+    cancel()
+    cluster.interrupt = new AbortController().signal
+    trace(`exit ${exit}\n${output.trimEnd().replaceAll(/^/gm, '    ')}`)
+    // A rollback removes the services that its revision lacks, and its plan shows them.
+    if (line.startsWith('stack rollback'))
+      this.#deps.oracle.release(service =>
+        new RegExp(`^ +- service +${service}\\b`, 'm').test(output),
+      )
+    return exit === 0
+  }
+
+  #node(): string {
+    return this.#pick(this.#deps.cluster.nodes).id
+  }
+
+  #maybe(flag: string): string {
+    return this.#chance(0.5) ? flag : ''
+  }
+
+  #chance(odds: number): boolean {
+    return this.#deps.random.next() < odds
+  }
+
+  #pick<T>(choices: readonly T[]): T {
+    return choices[randomBelow(this.#deps.random, choices.length)] as T
+  }
+}
