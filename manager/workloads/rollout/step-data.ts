@@ -1,4 +1,4 @@
-// A sole replica relies on being the only writer of its data, so it stops for the `pre_start` steps.
+// A sole replica relies on being the only writer of its data, so it stops for `pre_start` steps.
 // @see docs/design/rollout.md#steps-of-a-sole-replica
 import {
   RolloutCode,
