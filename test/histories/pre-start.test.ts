@@ -142,7 +142,8 @@ t.test("a running database's files are read-only for a step, unless it is forced
   // Simulated nodes have no engine, so the agent's guard is applied to the task that they get.
   const isReadOnly = async (step: object): Promise<boolean | undefined> => {
     const running = serving()
-    await cluster.deploy(file({ volumes: ['files:/files'], pre_start: [step], deploy }))
+    const shared = { 'x-skein': { volumes: { files: { shared: true } } } }
+    await cluster.deploy(file({ volumes: ['files:/files'], pre_start: [step], deploy, ...shared }))
     const { spec, nodeId } = take().find(task => task.serviceName === 'app_web-before')!
     const node = cluster.store.view(tx => tx.resolve('node', nodeId))
     const others = running

@@ -115,7 +115,7 @@ for (const [kind, shape] of Object.entries({
   'a host port': { ...PLAIN, ...HOST_PORT },
   'a task on each node': { ...DATA, ...HOST_PORT, global: {} },
   'three replicas': {
-    ...DATA,
+    task: { ...DATA.task, placement: { preferences: [{ spread: 'node.labels.zone' }] } },
     replicated: { replicas: 3 },
     annotations: { labels: { 'skein.group.max-unavailable': '3' } },
   },
