@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { parseDocument } from 'yaml'
 import type { Api } from '../../cli/connection.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { messageOf, StatusError } from '../../runtime/errors.ts'
@@ -27,16 +28,28 @@ export async function exportedConfig(
     const { exit, output } = await runCli(['stack', 'export', stack, dir], machine)
     if (exit !== 0) throw new Error(output)
     const file = join(dir, 'compose.yaml')
-    // The version of Compose that conda-forge has does not know `umask` yet. A sample also has
-    // an empty `cgroup`, which only Skein accepts.
-    writeFileSync(
-      file,
-      readFileSync(file, 'utf8').replace(/^ {4}(?:umask: .*|cgroup: ["']{2})\n/gm, ''),
-    )
+    writeFileSync(file, withoutNewerKeys(readFileSync(file, 'utf8')))
     return await composeConfig(program, { files: [file], env })
   } finally {
     rmSync(dir, { recursive: true, force: true })
   }
+}
+
+/** Removes the keys that the version of Compose on conda-forge does not know yet. */
+function withoutNewerKeys(text: string): string {
+  const file = parseDocument(text)
+  const { services } = file.toJS() as {
+    services: Record<string, { cgroup?: string; pre_start?: readonly object[] }>
+  }
+  for (const [name, { cgroup, pre_start: steps = [] }] of Object.entries(services)) {
+    file.deleteIn(['services', name, 'umask'])
+    // A sample has this value, which only Skein accepts.
+    if (cgroup === '') file.deleteIn(['services', name, 'cgroup'])
+    for (const at of steps.keys())
+      for (const key of ['entrypoint', 'cap_add', 'read_only'])
+        file.deleteIn(['services', name, 'pre_start', at, key])
+  }
+  return file.toString()
 }
 
 export function composeErrors(

@@ -12,7 +12,9 @@ services:
   prepared:
     image: prepared:1
     privileged: true
-    pre_start: [{ entrypoint: setup, command: [], privileged: false, read_only: false, cap_add: [CHOWN] }]
+    pre_start:
+      - { entrypoint: setup, command: [], privileged: false, read_only: false, cap_add: [CHOWN] }
+      - { command: check, read_only: true }
   web:
     image: shop/web:4.2
     command: [serve, --price, "$$5"]

@@ -27,6 +27,6 @@ services:
   await manager.deployAs('admin', text)
   const { document } = await exportedConfig(manager, 'admin', 'shop', { HOME: '/root', b: 'b' })
   const db = { command: ['echo', '$HOME'], environment: { PASSWORD: 'a$b${c} {{x}}' } }
-  t.hasStrict(document, { services: { db: { ...db, restart: 'unless-stopped' } } })
+  t.hasStrict(document, { services: { db: { ...db, restart: 'on-failure' } } })
   await t.rejects(exportedConfig(manager, 'shop', 'shop', {}), /PASSWORD|SKEIN_HIDDEN_VALUE/)
 })
