@@ -120,6 +120,46 @@ t.test('a full disk, on which nothing can be set aside, is freed once the task w
   t.notOk(db.n1.disk.hasData(db.volume))
 })
 
+/** Starts to move a named and an anonymous volume to n2, and stops the old task slowly. */
+async function aMoveOfTwo(t: Test) {
+  const db = await aDatabase(t, 'data:/data', {
+    db: { image: 'store:1', volumes: ['data:/data', '/wal'] },
+  })
+  db.n1.stopMs = () => 5 * SECOND
+  await db.move('n2', '--detach')
+  await db.cluster.run(SECOND)
+  const volumes = () =>
+    db.cluster.store
+      .view(tx => tx.list('volume'))
+      .map(({ move, lastMove }) => (move ? 'moving' : lastMove?.error))
+  t.strictSame(volumes(), ['moving', 'moving'])
+  return { ...db, volumes }
+}
+
+t.test('a cancellation ends the move of all volumes of a task', async t => {
+  const db = await aMoveOfTwo(t)
+  await db.cluster.skein('volume', 'move', '--cancel', db.volume)
+  await db.cluster.run(MINUTE)
+  t.strictSame([db.volumes(), db.serving()], [['cancelled', 'cancelled'], ['n1']])
+  t.match(await db.move('n2'), { exit: 0 })
+})
+
+for (const failing of ['named', 'anonymous'])
+  t.test(`a new leader ends both moves if it cannot copy the ${failing} volume`, async t => {
+    const db = await aMoveOfTwo(t)
+    db.n2.onVolumeOrder = ({ volume, fetch }) =>
+      fetch && (volume === db.volume) === (failing === 'named')
+        ? new StatusError('ResourceExhausted', 'the disk is full')
+        : undefined
+    await db.cluster.during(db.cluster.stop())
+    for (const loop of db.cluster.parts.loops) loop.start()
+    await db.cluster.run(100)
+    for (const node of db.cluster.nodes) node.connect()
+    await db.cluster.run(MINUTE)
+    t.match(db.volumes(), [/the disk is full/, /the disk is full/])
+    t.strictSame(db.serving(), ['n1'])
+  })
+
 t.test('the old copy of a volume without tasks is deleted', async t => {
   const db = await aDatabase(t)
   await db.cluster.skein('stack', 'stop', STACK)

@@ -10,6 +10,7 @@ import { newId } from '../../../runtime/random.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
+import { movingWith } from '../../data/volumes/together.ts'
 import { type OutsideUsers, outsideUsers } from '../../data/volumes/outside-users.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
@@ -103,8 +104,9 @@ function cancelDrain(deps: ControlDeps, tx: Tx, node: Node): void {
   if (!node.drain) return
   const access = accessOf(deps, tx)
   for (const volume of node.drain.volumeIds.flatMap(id => tx.get('volume', id) ?? [])) {
-    const isLeaving = volume.move?.fromNodeId === node.id && !volume.move.restore
-    if (isLeaving && access.allows('deploy', 'volume', volume))
+    const { move } = volume
+    if (move?.fromNodeId !== node.id || move.restore) continue
+    if ([volume, ...movingWith(tx, move)].every(each => access.allows('deploy', 'volume', each)))
       cancelMove(tx, volume, deps.clock.now())
   }
   tx.update('node', { ...node, drain: null })

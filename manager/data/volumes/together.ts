@@ -1,5 +1,5 @@
 // All volumes that a task mounts must be on the same node, so they move together. Their tasks stop
-// once, and one transaction commits the move for all of them.
+// once, and one transaction commits or aborts the move for all of them.
 import { v1, type Volume, type VolumeMove } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'

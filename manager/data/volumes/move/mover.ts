@@ -166,9 +166,7 @@ export class VolumeMover {
     const { error } = ended
     const hasMoved = error === ''
     const where = { from: move.fromNodeId, to: move.toNodeId }
-    // Volume moves that belong together are committed together, but each move is aborted
-    // separately.
-    for (const volume of hasMoved ? all : [id]) {
+    for (const volume of all) {
       incrementCounter(registry, 'skein_volume_moves_total', {
         result: hasMoved ? 'moved' : 'failed',
       })

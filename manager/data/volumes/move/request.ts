@@ -13,7 +13,7 @@ import { satisfies } from '../../../../services/model/task-constraints.ts'
 import { staleSenderFinder } from '../../../nodes/dispatcher/stale-hosts.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { releaseObstacle, relocationObstacle } from '../directories/limits.ts'
-import { isOn } from '../together.ts'
+import { isOn, movingWith } from '../together.ts'
 import { tasksUsing } from '../users.ts'
 import { withMoveAborted } from './end.ts'
 import { endSuccessors } from './successors.ts'
@@ -63,12 +63,20 @@ export function beginMove(
 /** The error of a move that was cancelled. */
 export const CANCELLED = 'cancelled'
 
-/** Aborts the volume's move, and returns the updated volume. */
+/**
+ * Aborts the move of the volume and of all volumes that move with it, unless it has ended already.
+ * Returns the updated volume.
+ */
 export function cancelMove(tx: Tx, volume: Volume, nowMs: number, reason = CANCELLED): Volume {
-  endSuccessors(tx, volume, reason, nowMs)
-  const after = withMoveAborted(volume, reason, nowMs)
-  tx.update('volume', after)
-  return after
+  const stored = tx.get('volume', volume.id)
+  if (!stored?.move) return stored ?? volume
+  // A failed restore stays on its volume, so that the user can deal with each one separately.
+  const others = stored.move.restore ? [] : movingWith(tx, stored.move)
+  for (const each of [stored, ...others]) {
+    endSuccessors(tx, each, reason, nowMs)
+    tx.update('volume', withMoveAborted(each, reason, nowMs))
+  }
+  return tx.get('volume', volume.id) ?? volume
 }
 
 /** Explains that a move or restore of the volume is in progress, and how to cancel it. */

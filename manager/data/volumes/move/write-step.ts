@@ -2,19 +2,15 @@ import { type Task, v1, type Volume, type VolumeMove, type Wait } from '../../..
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { withMoveCommitted, withMoveAborted } from './end.ts'
+import { withMoveCommitted } from './end.ts'
+import { cancelMove } from './request.ts'
 import type { MoveStep } from './step.ts'
 import { releaseDirectory } from '../directories/release.ts'
 import { needsFinalCheck } from './containers.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { expectsTasks } from '../restore/healthy-timer.ts'
 import type { RecreateContainer } from '../restore/restorer.ts'
-import {
-  endSuccessors,
-  requestSuccessors,
-  requireSuccessors,
-  startSuccessors,
-} from './successors.ts'
+import { requestSuccessors, requireSuccessors, startSuccessors } from './successors.ts'
 import { stopForMove } from '../stop-tasks.ts'
 import { movingWith } from '../together.ts'
 import { tasksUsingAny } from '../users.ts'
@@ -64,24 +60,20 @@ export function writeMoveStep(
     const reason = `volume ${nameOf(volume)} is moving to that node`
     requestSuccessors(tx, volume.move, step.tasks, { reason, nowMs })
   }
-  if (step.do !== 'commit' && step.do !== 'give up') return undefined
-  const committed = (each: Volume): Volume =>
-    withMoveCommitted(each, nowMs, expectsTasks(tx, each, move.toNodeId))
-  if (step.do === 'commit') {
-    startSuccessors(tx, volume.move)
-    rehomeKeptSlot(tx, volume)
-    for (const other of movingWith(tx, volume.move)) {
-      if (other.move) startSuccessors(tx, other.move)
-      rehomeKeptSlot(tx, other)
-      tx.update('volume', committed(other))
-      releaseDirectory(tx, other.id, nowMs)
-    }
-  } else endSuccessors(tx, volume, step.error, nowMs)
-  const after =
-    step.do === 'commit' ? committed(volume) : withMoveAborted(volume, step.error, nowMs)
-  tx.update('volume', after)
-  if (step.do === 'commit') releaseDirectory(tx, id, nowMs)
-  return after.move ? undefined : after.lastMove
+  if (step.do === 'give up') {
+    const after = cancelMove(tx, volume, nowMs, step.error)
+    return after.move ? undefined : after.lastMove
+  }
+  if (step.do !== 'commit') return undefined
+  for (const each of together) {
+    if (each.move) startSuccessors(tx, each.move)
+    rehomeKeptSlot(tx, each)
+  }
+  for (const each of together) {
+    tx.update('volume', withMoveCommitted(each, nowMs, expectsTasks(tx, each, move.toNodeId)))
+    releaseDirectory(tx, each.id, nowMs)
+  }
+  return tx.get('volume', id)?.lastMove
 }
 
 /** Returns the tasks that a move has to stop, including those of the volumes that move with it. */

@@ -5,6 +5,7 @@
 import t, { type Test } from 'tap'
 import { removeContainer } from '../../../../manager/api/container/container.ts'
 import { cancelVolumeMove, moveVolume } from '../../../../manager/api/volume/move.ts'
+import { withMoveAborted } from '../../../../manager/data/volumes/move/end.ts'
 import { SETTLING_RETRY_TIMEOUT_MS } from '../../../../manager/data/volumes/move/step.ts'
 import { taskOf } from '../../../../manager/workloads/containers/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
@@ -250,12 +251,23 @@ t.test('the volumes of a task move together', async t => {
   await move()
   await w.run(100)
   await cancelVolumeMove(deps, { id: volumeNamed(w, 'db-log').id })
+  const cancelled = { move: null, copies: [{ nodeId: to }], lastMove: { error: 'cancelled' } }
+  t.match(all(), [cancelled, cancelled], 'one transaction cancels both')
   await w.run(5 * SECOND)
-  t.match(volumeNamed(w, 'db-data'), {
-    move: null,
-    copies: [{ nodeId: to }],
-    lastMove: { error: 'volume db-log is mounted by the same tasks but is not moving' },
-  })
+  t.match(w.running(serviceId), [{ nodeId: to }])
+
+  await move()
+  await w.run(100)
+  await w.store.update(tx =>
+    tx.update('volume', withMoveAborted(volumeNamed(w, 'db-log'), 'cancelled', w.clock.now())),
+  )
+  await w.run(5 * SECOND)
+  const error = 'volume db-log is mounted by the same tasks but is not moving'
+  t.match(
+    volumeNamed(w, 'db-data'),
+    { move: null, copies: [{ nodeId: to }], lastMove: { error } },
+    'a leader of release 0.6 has cancelled only one',
+  )
   t.match(w.running(serviceId), [{ nodeId: to }])
 })
 
