@@ -71,7 +71,9 @@ export class SimulatedNode extends FakeAgent {
     this.#options = options
     this.outcome = task => this.#start(task)
     this.details = (task, state) => ({
-      ...(state >= TaskState.RUNNING && this.#anonymousVolumes(task)),
+      // Like a real agent, it reports no volumes for a container that has never started.
+      ...((state === TaskState.RUNNING || this.#created.has(task.id)) &&
+        this.#anonymousVolumes(task)),
       ...(state === TaskState.COMPLETE &&
         task.spec?.restart?.unlessCompleted && { container: { finishedWork: true } }),
     })
