@@ -14,6 +14,14 @@ export const WRITES: readonly Mistake[] = [
     ],
   },
   {
+    name: 'a move copies the last writes before the tasks have stopped',
+    scenario: 'acknowledged-writes',
+    reports: /is on no disk|is neither live nor listed/,
+    edits: [
+      edit('manager/data/volumes/move/step.ts', "if (users.length > 0) return { do: 'wait' }", ''),
+    ],
+  },
+  {
     name: 'the list omits the writes that a rollback has set aside',
     scenario: 'acknowledged-writes',
     reports: /is neither live nor listed/,

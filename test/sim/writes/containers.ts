@@ -1,12 +1,15 @@
 // The containers of the simulated nodes. Each appends a numbered write to its volumes when it
 // starts, while it runs and when it is stopped, even if its node is cut off from the managers.
 import { type Task, TaskState } from '../../../proto/index.ts'
+import { type Random, randomBelow } from '../../../runtime/random.ts'
 import type { SimulatedCluster } from '../../histories/cluster.ts'
 import { sha256 } from '../../histories/node-requests.ts'
 import { mountsOf, type SimulatedNode } from '../../histories/node.ts'
 
 const WRITE_MS = 3_000
 const CRASH_MS = 800
+/** Most stops outlast a request to a node, so an operation that does not wait loses a write. */
+const STOPS_MS = [0, 1_500, 4_000]
 
 export interface Place {
   readonly node: SimulatedNode
@@ -30,6 +33,7 @@ export function writesIn({ node: { disk }, volume }: Place): readonly string[] {
 
 interface Container {
   readonly node: SimulatedNode
+  readonly stopMs: number
   task: Task
   state: TaskState
 }
@@ -38,12 +42,18 @@ export class Containers {
   /** Every write that a container has acknowledged, oldest first. */
   readonly writes: Write[] = []
   readonly #cluster: SimulatedCluster
+  readonly #random: Random
   readonly #containers = new Map<string, Container>()
 
-  constructor(cluster: SimulatedCluster) {
+  constructor(cluster: SimulatedCluster, random: Random) {
     this.#cluster = cluster
+    this.#random = random
     for (const node of cluster.nodes) {
       node.pull = task => (imageOf(task).includes(':missing') ? 'missing' : 'done')
+      node.stopMs = ({ id }) => {
+        const container = this.#containers.get(id)
+        return container?.state === TaskState.RUNNING ? container.stopMs : 0
+      }
       node.onReport = (task, state) => this.#observe(node, task, state)
       // The node calls this before it applies the assignments.
       node.onAssignments = () => queueMicrotask(() => this.#reconcile(node))
@@ -68,14 +78,15 @@ export class Containers {
 
   #observe(node: SimulatedNode, task: Task, state: TaskState): void {
     const container = this.#containers.get(task.id)
-    if (!container && state === TaskState.RUNNING) return this.#start({ node, task, state })
+    if (!container && state === TaskState.RUNNING) return this.#start(node, task)
     if (container?.state !== TaskState.RUNNING || state <= TaskState.RUNNING) return
     if (state === TaskState.SHUTDOWN) this.#write(container)
     container.state = state
   }
 
-  #start(container: Container): void {
-    const { node, task } = container
+  #start(node: SimulatedNode, task: Task): void {
+    const stopMs = STOPS_MS[randomBelow(this.#random, STOPS_MS.length)] ?? 0
+    const container: Container = { node, stopMs, task, state: TaskState.RUNNING }
     this.#containers.set(task.id, container)
     this.#write(container)
     if (!imageOf(task).includes(':crashes')) return

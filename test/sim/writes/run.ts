@@ -53,7 +53,8 @@ class Episode {
     }
     const repositories: Repositories = new Map()
     for (const node of cluster.nodes) node.backups.repositories = repositories
-    const [random, containers] = [seededRandom(seed), new Containers(cluster)]
+    const random = seededRandom(seed)
+    const containers = new Containers(cluster, random)
     const oracle = new WriteOracle(cluster, containers)
     this.#cluster = cluster
     this.#seed = seed
