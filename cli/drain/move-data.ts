@@ -82,16 +82,3 @@ export async function waitForVolumes(
   })
   if (!isDrained) throw new Failure(`the drain of ${nodeName(node)} was cancelled`)
 }
-
-/** Returns the volumes whose latest move has taken them off the node. */
-export async function lastMovesFrom(
-  api: Api,
-  nodeId: string,
-): Promise<readonly { readonly volumeId: string; readonly moveId: string }[]> {
-  const { volumes } = await api.control.listVolumes({})
-  return volumes.flatMap(({ id, lastMove: last }) =>
-    last?.fromNodeId === nodeId && last.error === '' && !last.restored
-      ? { volumeId: id, moveId: last.id }
-      : [],
-  )
-}

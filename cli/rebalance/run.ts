@@ -22,6 +22,7 @@ const POLL_MS = 500
 /**
  * Runs the rebalance and reports each move as it starts. After Ctrl-C, moves in progress finish and
  * no new ones start.
+ * @returns the moves that it has started
  * @throws Failure on timeout, on Ctrl-C, or if a task could not be moved
  */
 export async function moveAll(
@@ -31,7 +32,7 @@ export async function moveAll(
   request: RebalanceRequest,
   names: NodeNameLookup,
   options: { readonly isDetached: boolean; readonly timeoutMs: number | undefined },
-): Promise<void> {
+): Promise<readonly PlannedMove[]> {
   const next = ['skein rebalance --dry-run']
   const waits = reporterFor(context, display)
   const polling: Polling = {
@@ -62,7 +63,9 @@ export async function moveAll(
     const isDone = response.begun === 0 && response.underWay.length === 0
     return isDone || options.isDetached ? true : undefined
   })
-  if (!options.isDetached) await reportAbandonedMoves(api, [...begun.values()], staying, names)
+  const moves = [...begun.values()]
+  if (!options.isDetached) await reportAbandonedMoves(api, moves, staying, names)
+  return moves
 }
 
 /**

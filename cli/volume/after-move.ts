@@ -30,6 +30,19 @@ export async function waitAfterMove(
   await waitForOperation(context, checkpoints, { display, timeoutMs: timeoutOf(left()) })
 }
 
+/** Returns a function that lists the volumes that have moved off some nodes since this call. */
+export async function trackMoves(
+  api: Api,
+): Promise<(fromNodeIds: readonly string[]) => Promise<readonly string[]>> {
+  const list = async () => (await api.control.listVolumes({})).volumes
+  const earlier = new Set((await list()).map(({ lastMove }) => lastMove?.id))
+  return async fromNodeIds =>
+    (await list())
+      .filter(({ lastMove: last }) => last?.error === '' && !last.restored && !earlier.has(last.id))
+      .filter(({ lastMove: last }) => fromNodeIds.includes(last?.fromNodeId ?? ''))
+      .map(({ id }) => id)
+}
+
 function transferredCheckpoints(
   api: Api,
   name: string,

@@ -160,12 +160,36 @@ for (const failing of ['named', 'anonymous'])
     t.strictSame(db.serving(), ['n1'])
   })
 
-t.test('the old copy of a volume without tasks is deleted', async t => {
+t.test('the old copy of a volume without tasks is kept until a task has worked', async t => {
   const db = await aDatabase(t)
   await db.cluster.skein('stack', 'stop', STACK)
   t.match(await db.move('n2'), { exit: 0 })
   await db.cluster.run(2 * MINUTE)
+  t.strictSame([db.setAside(), await db.isListed()], [['n1 one'], true])
+  await db.cluster.skein('stack', 'start', STACK)
+  await db.cluster.run(MINUTE)
   t.strictSame([db.n1.disk.hasData(db.volume), db.setAside()], [false, []])
+})
+
+t.test('rebalance --move-data fails if a task crashes soon after its move', async t => {
+  const cluster = await aCluster(t, { nodes: [{}, {}] })
+  const member = (volume: string) => ({
+    image: 'store:1',
+    volumes: [`${volume}:/data`],
+    'x-skein': { group: 'store' },
+  })
+  const file = { services: { a: member('a'), b: member('b') }, volumes: { a: {}, b: {} } }
+  await cluster.skein('node', 'update', '--availability', 'pause', 'n2')
+  await cluster.deploy({ 'compose.yml': JSON.stringify(file) })
+  await cluster.skein('node', 'update', '--availability', 'active', 'n2')
+  await cluster.run(2 * MINUTE)
+  const n2 = cluster.agent('n2')
+  n2.onReport = (task, state) => {
+    if (state === TaskState.RUNNING)
+      cluster.clock.after(3 * SECOND, () => n2.report(task, TaskState.FAILED, '', 'cannot open'))
+  }
+  const output = /cannot open.*skein volume move \w+ --to n1/s
+  t.match(await cluster.skein('rebalance', '--move-data'), { exit: 1, output })
 })
 
 t.test('tasks that work with a checkpoint do not prove that the moved data is good', async t => {

@@ -9,7 +9,8 @@ import { linesText } from '../../output/table.ts'
 import { planLines, planReport } from '../../rebalance/plan.ts'
 import { moveAll } from '../../rebalance/run.ts'
 import { addWaitOptions } from '../../spec/options.ts'
-import { timeoutOf, type WaitFlags } from '../wait.ts'
+import { trackMoves, waitAfterMove } from '../../volume/after-move.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { addPlanOptions } from '../../flags/preview.ts'
 
 interface RebalanceFlags extends ReportFlags, WaitFlags {
@@ -59,8 +60,13 @@ export function command(context: CommandContext): Command {
         return
       }
       const options = { isDetached: flags.detach === true, timeoutMs: timeoutOf(flags) }
-      await withDisplay(context, flags, display =>
-        moveAll(context, api, display, request, names, options),
-      )
+      await withDisplay(context, flags, async display => {
+        const left = countdown(context, flags)
+        const movedFrom = flags.moveData && !options.isDetached ? await trackMoves(api) : undefined
+        const moves = await moveAll(context, api, display, request, names, options)
+        const ids = (await movedFrom?.(moves.map(({ fromNodeId }) => fromNodeId))) ?? []
+        if (ids.length > 0)
+          await waitAfterMove(context, api, display, { name: 'rebalance', ids }, left)
+      })
     })
 }

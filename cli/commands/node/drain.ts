@@ -4,7 +4,7 @@ import { shellQuote } from '../../../runtime/text.ts'
 import { becomesVolumeNote } from '../../../services/model/bound-volume.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
-import { lastMovesFrom, waitForVolumes } from '../../drain/move-data.ts'
+import { waitForVolumes } from '../../drain/move-data.ts'
 import { waitUntilDrained } from '../../drain/wait.ts'
 import { Failure } from '../../failure.ts'
 import { collect } from '../../filters.ts'
@@ -14,7 +14,7 @@ import { type ReportFlags, requirePlanForFormat } from '../../output/report.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { linesText } from '../../output/table.ts'
 import { addWaitOptions } from '../../spec/options.ts'
-import { waitAfterMove } from '../../volume/after-move.ts'
+import { trackMoves, waitAfterMove } from '../../volume/after-move.ts'
 import { getNode } from '../get.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { addPlanOptions } from '../../flags/preview.ts'
@@ -81,7 +81,7 @@ export function command(context: CommandContext): Command {
       }
       await withDisplay(context, flags, async display => {
         const left = countdown(context, flags)
-        const earlier = flags.detach === true ? [] : await lastMovesFrom(api, node.id)
+        const movedFrom = flags.detach === true ? undefined : await trackMoves(api)
         const { plan } = await api.control.drainNode(request)
         for (const warning of plan?.warnings ?? []) display.print(`Warning: ${warning}`)
         for (const { name: volume, directory, staysBecause } of plan?.volumes ?? []) {
@@ -94,13 +94,11 @@ export function command(context: CommandContext): Command {
         ) ?? [])
           display.print(`${step.name}  ${step.text}`)
         context.stdout.write(`${reference}\n`)
-        if (flags.detach === true) return
+        if (!movedFrom) return
         const drained = { id: node.id, name, reference }
         await waitUntilDrained(context, api, display, drained, timeoutOf(left()))
         // Anonymous volumes follow their tasks even without --move-data.
-        const ids = (await lastMovesFrom(api, node.id))
-          .filter(({ moveId }) => !earlier.some(each => each.moveId === moveId))
-          .map(({ volumeId }) => volumeId)
+        const ids = await movedFrom([node.id])
         if (ids.length > 0) await waitAfterMove(context, api, display, { name, ids }, left)
       })
     })

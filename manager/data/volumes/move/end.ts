@@ -9,10 +9,9 @@ const { Kind } = v1.VolumeLeftover
 
 /**
  * Commits a move once the destination has all the data. The copy is assigned to the new node, and
- * the files left behind are recorded for later removal.
- * @param hasTasks whether tasks are to run with the data, which is then kept until they work
+ * the old copy is set aside until tasks work with the new one.
  */
-export function withMoveCommitted(volume: Volume, nowMs: number, hasTasks = false): Volume {
+export function withMoveCommitted(volume: Volume, nowMs: number): Volume {
   const { move } = volume
   if (!move) return volume
   const { fromNodeId, toNodeId, keepSource, restore } = move
@@ -21,11 +20,7 @@ export function withMoveCommitted(volume: Volume, nowMs: number, hasTasks = fals
       { nodeId: toNodeId, kind: Kind.WORKSPACE },
     ])
   const oldCopy = { volumeId: volume.id, moveId: move.id, nodeId: toNodeId, sinceMs: nowMs }
-  const source = {
-    nodeId: fromNodeId,
-    kind: keepSource || hasTasks ? Kind.KEPT_SOURCE : Kind.SOURCE,
-    ...(hasTasks && !keepSource && { oldCopy }),
-  }
+  const source = { nodeId: fromNodeId, kind: Kind.KEPT_SOURCE, ...(!keepSource && { oldCopy }) }
   return {
     ...withMoveEnded(volume, '', nowMs, [
       { nodeId: toNodeId, kind: Kind.WORKSPACE },

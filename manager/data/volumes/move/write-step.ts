@@ -8,7 +8,6 @@ import type { MoveStep } from './step.ts'
 import { releaseDirectory } from '../directories/release.ts'
 import { needsFinalCheck } from './containers.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
-import { expectsTasks } from '../restore/healthy-timer.ts'
 import type { RecreateContainer } from '../restore/restorer.ts'
 import { requestSuccessors, requireSuccessors, startSuccessors } from './successors.ts'
 import { stopForMove } from '../stop-tasks.ts'
@@ -70,7 +69,7 @@ export function writeMoveStep(
     rehomeKeptSlot(tx, each)
   }
   for (const each of together) {
-    tx.update('volume', withMoveCommitted(each, nowMs, expectsTasks(tx, each, move.toNodeId)))
+    tx.update('volume', withMoveCommitted(each, nowMs))
     releaseDirectory(tx, each.id, nowMs)
   }
   return tx.get('volume', id)?.lastMove

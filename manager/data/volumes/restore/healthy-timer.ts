@@ -56,14 +56,6 @@ export class HealthyTimer {
   }
 }
 
-/** Whether a service or container is to run with the volume's data on the node. */
-export function expectsTasks(tx: ReadTx, volume: Volume, nodeId: string): boolean {
-  const name = nameOf('volume', volume)
-  const tasks = [nodeId, ''].flatMap(id => tasksUsing(tx, name, id))
-  const starts = (task: Task): boolean => shouldRun(task) && task.engine?.start !== false
-  return tasks.some(starts) || expectedServices(tx, name).length > 0
-}
-
 /**
  * Returns a key that identifies the processes that are using the volume. Returns an empty string if
  * any expected task is missing or not healthy.
