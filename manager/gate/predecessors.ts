@@ -19,7 +19,7 @@ import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { holdsResources, isDesired, isRunnable } from '../../services/model/task.ts'
 import { isRollback } from '../../services/model/update.ts'
 import { waitOf } from '../../services/model/wait.ts'
-import { deleteService } from '../state/delete-service.ts'
+import { deletePrunedServices } from '../state/delete-service.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import {
   affectedGroups,
@@ -191,7 +191,8 @@ export function stopPruned(
     stops.set(old, slot)
   }
   for (const [old, slot] of stops) if (slot) removeSlot(tx, old, slot, nowMs)
-  deleteService(tx, ...[...stops].flatMap(([old, slot]) => (slot ? [] : old.id)))
+  const ended = [...stops].flatMap(([old, slot]) => (slot ? [] : old))
+  deletePrunedServices(tx, ended, nowMs)
   return waits
 }
 

@@ -1,3 +1,5 @@
+import type { Service } from '../../proto/index.ts'
+import { setAsideServiceVolumes } from './left-volumes.ts'
 import type { Tx } from './store/types.ts'
 
 /** Deletes services and their revisions, including the revisions of a service that is gone. */
@@ -8,4 +10,10 @@ export function deleteService(tx: Tx, ...ids: readonly string[]): void {
   const revisions = tx.list('revision').filter(({ serviceId }) => deleted.has(serviceId))
   for (const revision of revisions) tx.delete('revision', revision.id)
   for (const id of ids) tx.delete('service', id)
+}
+
+/** Deletes services that a deploy or a rollback no longer declares, and sets their data aside. */
+export function deletePrunedServices(tx: Tx, services: readonly Service[], nowMs: number): void {
+  for (const service of services) setAsideServiceVolumes(tx, service, nowMs)
+  deleteService(tx, ...services.map(({ id }) => id))
 }

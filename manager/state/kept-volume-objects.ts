@@ -3,10 +3,12 @@ import { make } from '../../proto/codec.ts'
 import { type Service, type SlotVolumes, type Task, v1, type Volume } from '../../proto/index.ts'
 import { ANONYMOUS_LABEL } from '../../services/docker/swarm/write-volume.ts'
 import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
+import { isSetAsideVolume } from '../../services/model/set-aside.ts'
 import { storedOwner } from './owner.ts'
 import type { ReadTx, Tx } from './store/types.ts'
 
 const KEPT_LABEL = 'io.skein.kept'
+const LABELS = { [ANONYMOUS_LABEL]: '', [KEPT_LABEL]: '' }
 
 export interface KeptSlot extends SlotVolumes {
   readonly service: Service
@@ -17,12 +19,11 @@ export function volumesOfSlot(
   tx: ReadTx,
   { service, slot, nodeId, volumes }: KeptSlot,
 ): readonly Volume[] {
-  const labels = { [ANONYMOUS_LABEL]: '', [KEPT_LABEL]: '' }
   const common = { owner: storedOwner(service), copies: slot > 0 ? [{ nodeId }] : [] }
   return Object.values(volumes).map(
     name =>
       tx.byName('volume', name)[0] ??
-      make(v1.Volume, { ...common, id: name, spec: { annotations: { name, labels } } }),
+      make(v1.Volume, { ...common, id: name, spec: { annotations: { name, labels: LABELS } } }),
   )
 }
 
@@ -43,6 +44,16 @@ export function markVolumesIfVanished(tx: Tx, before: Task, task: Task): void {
   const marks = [{ nodeId: task.nodeId, mark: 'unknown', missing: '' }]
   for (const volume of volumesOfSlot(tx, { ...kept, service }))
     if (!volume.meta) tx.create('volume', { ...volume, marks })
+}
+
+/** Turns an anonymous volume that was set aside into a slot's volume again. */
+export function reclaimKeptVolume(tx: Tx, name: string, slot: number): void {
+  const [known] = tx.byName('volume', name)
+  if (!known || !isSetAsideVolume(known)) return
+  const { setAside: _, ...volume } = known
+  const copies = slot > 0 ? known.copies.map(copy => ({ ...copy, unclaimed: false })) : []
+  const spec = make(v1.VolumeSpec, { annotations: { name, labels: LABELS } })
+  tx.update('volume', { ...volume, spec, copies })
 }
 
 export function isKeptVolume({ spec }: Volume): boolean {

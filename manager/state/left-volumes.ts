@@ -1,9 +1,12 @@
-// Sets aside the anonymous volumes that a replaced task or container leaves on its node.
+// Sets aside the anonymous volumes that a replaced task or container, or a pruned service, leaves
+// on its node.
 // @see docs/design/volumes.md#anonymous-volumes
-import type { Task } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import { type Service, type Task, v1 } from '../../proto/index.ts'
 import { fromBody, objectOf } from '../../services/docker/containers/run-body.ts'
 import { runVolumes } from '../../services/docker/containers/run-volumes.ts'
 import { isPreferredTarget, mountsByName } from '../../services/model/kept-volumes.ts'
+import { nameOf } from '../../services/model/object-names.ts'
 import { setAsideFrom } from '../../services/model/set-aside.ts'
 import {
   isSameSlot,
@@ -23,15 +26,33 @@ export interface LeftVolumes {
 }
 
 /** @param task any task of the slot or container that had the volumes */
-export function setAsideLeftVolumes(tx: Tx, task: Task, left: LeftVolumes, atMs: number): void {
+export function setAsideLeftVolumes(tx: Tx, task: Task, left: LeftVolumes, atMs: number, reason: string = `left by a replaced ${isStandalone(task) ? 'container' : 'task'}`): void {
   const service = tx.get('service', task.serviceId)
   const owner = ownerOf(tx, 'task', task)
   const named = fromBody(task.engine?.config, [], body => runVolumes(objectOf(body, 'HostConfig')))
-  const reason = `left by a replaced ${isStandalone(task) ? 'container' : 'task'}`
   for (const [target, name] of Object.entries(left.volumes)) {
     if (mountsByName(service?.spec?.task, name) || named.some(each => each.name === name)) continue
     const from = originOf(task, target)
     setAside(tx, { id: name, name, nodeId: left.nodeId, from, owner, reason, atMs })
+  }
+}
+
+/** Call this before a deploy or a rollback deletes the service. */
+export function setAsideServiceVolumes(tx: Tx, service: Service, nowMs: number): void {
+  const slots = service.keptVolumes?.slots ?? []
+  if (slots.length === 0) return
+  const services = tx.list('service')
+  const live = tx.tasksOfService(service.id).filter(task => !isTerminal(observedState(task)))
+  const names = { serviceId: service.id, serviceName: nameOf(service) }
+  for (const { slot, nodeId, volumes, areEmpty } of slots) {
+    const task = make(v1.Task, { ...names, slot, nodeId })
+    // A task may still save its data as it stops. If it does not, its last status unlists them.
+    if (areEmpty && !live.some(each => isSameSlot(each, task))) continue
+    const unused = Object.entries(volumes).filter(
+      ([, name]) => !services.some(({ spec }) => mountsByName(spec?.task, name)),
+    )
+    const left = { nodeId, volumes: Object.fromEntries(unused) }
+    setAsideLeftVolumes(tx, task, left, nowMs, 'left by a removed service')
   }
 }
 

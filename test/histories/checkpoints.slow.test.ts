@@ -154,6 +154,17 @@ t.test('anonymous volumes return after they were renewed, or their service remov
     await shop.cluster.run(WATCHED_MS)
     await shop.rollBack()
     t.same([shop.read(), shop.images()], [all('one'), ['site:1', 'store:1']], flag)
+    const { output } = await shop.cluster.skein('volume', 'ls', '--set-aside', '-q')
+    const live = shop.cluster.store
+      .view(tx => tx.list('service'))
+      .flatMap(({ keptVolumes }) => keptVolumes?.slots ?? [])
+      .flatMap(({ volumes }) => Object.values(volumes))
+    const listed = output.split('\n')
+    t.strictSame(
+      live.map(name => listed.includes(name)),
+      [false],
+      'live data is not listed',
+    )
   }
 })
 

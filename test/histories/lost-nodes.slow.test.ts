@@ -28,7 +28,8 @@ async function onWorker(t: Test, db: object | undefined, { areEmpty = false } = 
     }
   }
   await cluster.skein('node', 'update', '--availability', 'pause', 'n1')
-  if (db) await cluster.deploy({ 'compose.yml': JSON.stringify({ services: { db } }) })
+  const file = { services: { db }, volumes: { data: {} } }
+  if (db) await cluster.deploy({ 'compose.yml': JSON.stringify(file) })
   else {
     const spec = make(v1.StandaloneContainerSpec, {
       annotations: { name: 'box' },
@@ -132,4 +133,36 @@ t.test('the first write makes a task wait', async t => {
   await cluster.run(SECOND)
   await setPower(false)
   t.strictSame(nodes(), [])
+})
+
+t.test('the old copy of a preferred named volume is set aside when its node returns', async t => {
+  const volumes = { data: { locality: 'preferred' } }
+  const db = { image: 'site:1', volumes: ['data:/cache'], 'x-skein': { volumes } }
+  const { cluster, setPower, nodes } = await onWorker(t, db)
+  const { disk } = cluster.agent('n2')
+  disk.contents.set('app_data', 'one')
+  await setPower(false)
+  await setPower(true)
+  const { output } = await cluster.skein('volume', 'ls', '--set-aside')
+  const [, name = ''] = /^(\S+) +app_data +n2 /m.exec(output) ?? []
+  t.strictSame([nodes(), disk.contents.get(name), disk.hasData('app_data')], [['n1'], 'one', false])
+})
+
+for (const areEmpty of [false, true])
+  t.test(`a pruned service's volume is set aside unless it is empty: ${areEmpty}`, async t => {
+    const { cluster, volume, setAside } = await onWorker(t, CACHE, { areEmpty })
+    const file = { services: { web: { image: 'other:1' } } }
+    t.match(await cluster.deploy({ 'compose.yml': JSON.stringify(file) }, '--prune'), { exit: 0 })
+    await cluster.run(60 * SECOND)
+    t.strictSame(setAside(), areEmpty ? [] : [`${volume} app_db.1:/cache on n2`])
+  })
+
+t.test('the volume of a service that a rollback removes is set aside', async t => {
+  const { cluster, setAside } = await onWorker(t, { image: 'other:1' })
+  const services = { db: { image: 'other:1' }, added: CACHE }
+  await cluster.deploy({ 'compose.yml': JSON.stringify({ services }) })
+  await cluster.run(5 * SECOND)
+  t.match(await cluster.skein('stack', 'rollback', 'app'), { exit: 0 })
+  await cluster.run(60 * SECOND)
+  t.match(setAside().join(), /^\S+ app_added\.1:\/cache on n\d$/)
 })

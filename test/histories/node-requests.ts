@@ -106,17 +106,18 @@ function volumeReport({ id, disk }: AskedNode, order: VolumeOrder): object | und
 
 /** @returns whether the node has set data aside */
 function cleanUp(disk: Disk, { volume, moveId }: VolumeOrder, kind: number): boolean {
-  const { SOURCE, KEPT_SOURCE, REPLACED } = v1.VolumeLeftover.Kind
+  const { SOURCE, KEPT_SOURCE, SUPERSEDED, REPLACED } = v1.VolumeLeftover.Kind
+  const isKept = kind === KEPT_SOURCE || kind === SUPERSEDED
   const [aside, content] = [setAsideName(volume, moveId), disk.contents.get(volume)]
-  if (kind === KEPT_SOURCE && disk.hasData(volume)) {
+  if (isKept && disk.hasData(volume)) {
     disk.volume(aside, { [SET_ASIDE_LABEL]: volume }).isWritten = true
     if (content !== undefined) disk.contents.set(aside, content)
   }
-  if (kind === SOURCE || kind === KEPT_SOURCE || kind === REPLACED) {
+  if (kind === SOURCE || isKept || kind === REPLACED) {
     disk.volumes.delete(kind === REPLACED ? aside : volume)
     disk.contents.delete(kind === REPLACED ? aside : volume)
   }
-  return kind === KEPT_SOURCE && disk.volumes.has(aside)
+  return isKept && disk.volumes.has(aside)
 }
 
 function seedReport(disk: Disk, name: string, order: SeedOrder): InitOf<typeof v1.SeedReport> {

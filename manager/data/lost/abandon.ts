@@ -10,8 +10,8 @@ import { withUser } from '../paths/record.ts'
 import { releaseObstacle } from '../volumes/directories/limits.ts'
 import { releaseDirectory } from '../volumes/directories/release.ts'
 import { withOtherData } from '../volumes/identity.ts'
-import { markedSource, marksExcept } from '../volumes/marks.ts'
-import { boundedLeftovers } from '../volumes/restore/end.ts'
+import { marksExcept } from '../volumes/marks.ts'
+import { withSupersededCopy } from '../volumes/superseded.ts'
 import { type LostSlotData, slotCopy } from './slot-data.ts'
 
 const { MISSING, EMPTY } = v1.PathCopy.State
@@ -85,11 +85,6 @@ function withNewHome(tx: ReadTx, volume: Volume, lost: LostSlotData, home: NewHo
   const after = { ...withOtherData(volume, dataId, nowMs), copies }
   // Another replica may still return to the lost node.
   if (copies.some(copy => copy.nodeId === nodeId)) return after
-  const stale = { nodeId, moveId: dataId, kind: v1.VolumeLeftover.Kind.SUPERSEDED, sinceMs: nowMs }
-  const canBeRenamed = markedSource(volume, nodeId) === nameOf(volume)
-  return {
-    ...after,
-    marks: marksExcept(volume, nodeId, home.nodeId),
-    leftovers: boundedLeftovers(tx, [...volume.leftovers, ...(canBeRenamed ? [stale] : [])]),
-  }
+  const unmarked = { ...after, marks: marksExcept(volume, home.nodeId) }
+  return withSupersededCopy(tx, unmarked, { nodeId, moveId: dataId, sinceMs: nowMs })
 }

@@ -23,6 +23,9 @@ import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
 import { withCopiesReplaced } from './identity.ts'
 import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
+import { isDesired, taskName } from '../../../services/model/task.ts'
+import { withSupersededCopy } from './superseded.ts'
+import { tasksUsing } from './users.ts'
 
 export interface RecordDeps {
   readonly volumes: VolumeIndex
@@ -90,14 +93,32 @@ export function recordVolumes(tx: Tx, task: Task, deps: RecordDeps): void {
     const copies = copiesAfter(before, { owner }, task.nodeId, nowMs)
     if (copies === before) continue
     const firstUsedAtMs = volume?.firstUsedAtMs || nowMs
-    if (volume)
-      tx.update('volume', { ...withCopiesReplaced(tx, volume, copies, deps), firstUsedAtMs })
-    else
+    if (volume) {
+      let after = { ...withCopiesReplaced(tx, volume, copies, deps), firstUsedAtMs }
+      for (const nodeId of abandonedNodeIds(tx, task, volume, copies))
+        after = withSupersededCopy(tx, after, { nodeId, moveId: deps.newId(), sinceMs: nowMs })
+      tx.update('volume', after)
+    } else
       tx.create(
         'volume',
         withOwner(tx, task, newVolume(mounted, deps.newId(), copies, firstUsedAtMs)),
       )
   }
+}
+
+/** Returns the nodes whose copy nothing uses once the task has left it, as `preferred` allows. */
+function abandonedNodeIds(
+  tx: ReadTx,
+  task: Task,
+  volume: Volume,
+  copies: readonly VolumeCopy[],
+): readonly string[] {
+  const isOtherUser = (other: Task): boolean =>
+    isDesired(other) && taskName(other) !== taskName(task)
+  return volume.copies
+    .map(({ nodeId }) => nodeId)
+    .filter(id => tx.get('node', id) && !copies.some(({ nodeId }) => nodeId === id))
+    .filter(id => !tasksUsing(tx, specName(volume.spec), id).some(isOtherUser))
 }
 
 /**

@@ -8,6 +8,7 @@ import { NO_WATCH } from '../../../../services/model/working-revision.ts'
 import { transactionFor } from '../../../access/caller-store.ts'
 import type { CallerIdentity } from '../../../access/principal.ts'
 import type { LoopDeps } from '../../../loops/loop.ts'
+import { reclaimKeptVolume } from '../../../state/kept-volume-objects.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import type { Restoring } from '../../checkpoints/restore.ts'
 import type { RestoreEndings } from '../../checkpoints/restorer.ts'
@@ -45,6 +46,8 @@ export function rollbackEndings(
       startServices(tx, name, clock.now())
       for (const service of servicesOf(tx, name))
         tx.update('service', { ...withAnonymousVolumes(service, targets), ...NO_WATCH })
+      for (const { service, volume, slot } of targets)
+        if (service) reclaimKeptVolume(tx, volume, slot)
       return created
     },
     abandoned: (tx, restoring) => resumeStack(tx, restoring, clock.now()),
