@@ -169,7 +169,7 @@ export class Fencer {
   async #shutDown(manager: TaskManager, limitMs: number): Promise<void> {
     const { task } = manager
     if (isStandalone(task)) {
-      // A fence would remove the container. A container that is set aside survives a reboot, and
+      // A fence would end the task. A container that is set aside is reinstated after a reboot, and
       // the engine does not restart it before the managers have confirmed the lease.
       await manager.stop()
       return this.#deps.executor.setAside(task.status?.container?.containerId ?? '')

@@ -1,6 +1,8 @@
 import type { ContainerSpec, NetworkAttachment, Task } from '../../proto/index.ts'
 import { failAs, hasCode, messageOf, toStatusError } from '../../runtime/errors.ts'
 import { writtenPaths } from '../../services/docker/containers/written-files.ts'
+import { wasFenced } from '../../services/model/fencing.ts'
+import { setAsideSuffix } from '../../services/model/set-aside.ts'
 import { hasProcess } from '../../services/model/task.ts'
 import { type ContainerInspectData, graceMsOf } from '../executor/docker/adapter.ts'
 import { observedVolumes } from '../executor/docker/anonymous-volumes.ts'
@@ -14,7 +16,6 @@ import { createdVolumeBody } from '../executor/docker/mounts.ts'
 import { RESOLV_CONF, resolvFile } from '../executor/docker/payloads.ts'
 import { boundPorts, hasVisibleSockets, routablePorts } from '../executor/docker/ports.ts'
 import { requireNativeSubpaths } from '../executor/docker/subpath-body.ts'
-import { setAsideSuffix } from '../executor/docker/summary.ts'
 import { requireTaskData } from '../executor/docker/task-mounts.ts'
 import { NETWORKS_TIMEOUT_MS, prepareNetworks } from '../executor/docker/task-networks.ts'
 import { VolumeWriteWatch } from '../executor/docker/volume-writes.ts'
@@ -48,7 +49,7 @@ export class ContainerController implements Controller {
   readonly #ports: PortWatch
   readonly #connections: ContainerConnections
   readonly #writes: VolumeWriteWatch
-  /** Whether the managers have recreated the container, although no user has removed it. */
+  /** Whether the container is fenced or recreated, although no user has removed it. */
   #isReplaced: boolean
   readonly #crashLoops = new CrashLoopDetector()
   /** The last log lines of a failing container, and the restart count when they were read. */
@@ -71,7 +72,7 @@ export class ContainerController implements Controller {
     this.#ports = new PortWatch(task, deps)
     this.#connections = new ContainerConnections(deps)
     this.#writes = new VolumeWriteWatch(task, deps)
-    this.#isReplaced = task.storage?.keepsVolumes ?? false
+    this.#isReplaced = Boolean(task.storage?.keepsVolumes) || wasFenced(task)
   }
 
   async observe(): Promise<Observation> {
@@ -273,7 +274,8 @@ export class ContainerController implements Controller {
     const found = this.#id === undefined ? undefined : await adapter.inspect(this.#id)
     if (!found) this.#id = undefined
     // Such a container no longer belongs to the task, which can therefore end.
-    return found && this.#isReplaced && isSetAsideContainer(found) ? undefined : found
+    const isLeft = found && this.#isReplaced && isSetAsideContainer(found) && !found.State.Running
+    return isLeft ? undefined : found
   }
 
   #hasWrittenFiles({ Id, Mounts }: ContainerInspectData): Promise<boolean> {

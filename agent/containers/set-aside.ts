@@ -1,5 +1,5 @@
+import { setAsideSuffix } from '../../services/model/set-aside.ts'
 import type { ContainerInspectData, EngineAdapter } from '../executor/docker/adapter.ts'
-import { setAsideSuffix } from '../executor/docker/summary.ts'
 
 export function isSetAsideContainer({ Id, Name }: ContainerInspectData): boolean {
   return Name.endsWith(setAsideSuffix(Id))

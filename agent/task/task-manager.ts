@@ -116,6 +116,7 @@ export class TaskManager {
 
   /** Stops the task, so that another node can use its volumes. */
   fence(cause = LEASE_EXPIRED): void {
+    if (isStandalone(this.#task)) this.#deps.controller.keepVolumes?.()
     this.fencing.raise(cause)
     this.#abortPrepare?.abort()
     this.#loop.trigger()

@@ -26,7 +26,13 @@ export interface LeftVolumes {
 }
 
 /** @param task any task of the slot or container that had the volumes */
-export function setAsideLeftVolumes(tx: Tx, task: Task, left: LeftVolumes, atMs: number, reason: string = `left by a replaced ${isStandalone(task) ? 'container' : 'task'}`): void {
+export function setAsideLeftVolumes(
+  tx: Tx,
+  task: Task,
+  left: LeftVolumes,
+  atMs: number,
+  reason: string = `left by a replaced ${isStandalone(task) ? 'container' : 'task'}`,
+): void {
   const service = tx.get('service', task.serviceId)
   const owner = ownerOf(tx, 'task', task)
   const named = fromBody(task.engine?.config, [], body => runVolumes(objectOf(body, 'HostConfig')))
@@ -35,6 +41,11 @@ export function setAsideLeftVolumes(tx: Tx, task: Task, left: LeftVolumes, atMs:
     const from = originOf(task, target)
     setAside(tx, { id: name, name, nodeId: left.nodeId, from, owner, reason, atMs })
   }
+}
+
+/** Tells the node to keep the container's writable layer too, which no user has given up. */
+export function withKeptFiles(task: Task): Task {
+  return { ...task, storage: make(v1.TaskStorage, { ...task.storage, keepsVolumes: true }) }
 }
 
 /** Call this before a deploy or a rollback deletes the service. */

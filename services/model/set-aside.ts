@@ -12,6 +12,13 @@ export function setAsideName(volume: string, moveId: string): string {
   return `${volume}-before-${moveId.slice(0, 8)}`
 }
 
+export const SET_ASIDE_MARKER = '.set-aside-'
+
+/** Name suffix of a container that its node has set aside. The ID makes the name unique. */
+export function setAsideSuffix(containerId: string): string {
+  return `${SET_ASIDE_MARKER}${containerId.slice(0, 12)}`
+}
+
 /** Returns where the volume's data came from, or undefined unless it is set aside. */
 export function setAsideFrom({ spec }: Pick<Volume, 'spec'>): string | undefined {
   return spec?.annotations?.labels[SET_ASIDE_LABEL]
@@ -25,7 +32,16 @@ export function isSetAsideVolume(volume: Pick<Volume, 'spec'>): boolean {
 export function setAsideOf({ setAside, meta }: Volume): SetAside {
   const atMs = meta?.createdAtMs ?? 0
   return (
-    setAside ?? { reason: '', atMs, dataId: '', partial: false, path: '', checkpointCopies: {} }
+    setAside ?? {
+      reason: '',
+      atMs,
+      dataId: '',
+      partial: false,
+      path: '',
+      checkpointCopies: {},
+      containerId: '',
+      containerVolumes: [],
+    }
   )
 }
 

@@ -15,7 +15,11 @@ const POSTGRES = { image: 'postgres:17' }
 const CACHE = { image: 'site:1', volumes: ['/cache'] }
 
 /** Starts the service, or else a standalone container, on the worker n2. */
-async function onWorker(t: Test, db: object | undefined, { areEmpty = false } = {}) {
+async function onWorker(
+  t: Test,
+  db: object | undefined,
+  { areEmpty = false, restartPolicy = 'always' } = {},
+) {
   const cluster = await aCluster(t, { nodes: [{}, { isWorker: true }] })
   const disk = { areEmpty }
   for (const node of cluster.nodes) {
@@ -35,7 +39,7 @@ async function onWorker(t: Test, db: object | undefined, { areEmpty = false } = 
       annotations: { name: 'box' },
       task: aTaskSpec({}),
       engineConfig: Buffer.from('{"Image":"box:1","Volumes":{"/data":{}}}'),
-      restartPolicy: 'always',
+      restartPolicy,
     })
     await cluster.during(cluster.api.control.createContainer({ spec }))
     await cluster.run(2 * SECOND)
@@ -49,8 +53,11 @@ async function onWorker(t: Test, db: object | undefined, { areEmpty = false } = 
       .filter(({ nodeId }) => !cluster.agent(nodeId).silent)
   const [first = make(v1.Task, {})] = running()
   t.equal(first.nodeId, 'n2')
+  const [, worker] = cluster.nodes
+  if (!worker) throw new Error('the cluster needs two nodes')
   return {
     cluster,
+    worker,
     disk,
     first,
     volume: Object.values(first.status?.anonymousVolumes?.names ?? {})[0],
@@ -138,8 +145,8 @@ t.test('the first write makes a task wait', async t => {
 t.test('the old copy of a preferred named volume is set aside when its node returns', async t => {
   const volumes = { data: { locality: 'preferred' } }
   const db = { image: 'site:1', volumes: ['data:/cache'], 'x-skein': { volumes } }
-  const { cluster, setPower, nodes } = await onWorker(t, db)
-  const { disk } = cluster.agent('n2')
+  const { cluster, worker, setPower, nodes } = await onWorker(t, db)
+  const { disk } = worker
   disk.contents.set('app_data', 'one')
   await setPower(false)
   await setPower(true)
@@ -165,4 +172,45 @@ t.test('the volume of a service that a rollback removes is set aside', async t =
   t.match(await cluster.skein('stack', 'rollback', 'app'), { exit: 0 })
   await cluster.run(60 * SECOND)
   t.match(setAside().join(), /^\S+ app_added\.1:\/cache on n\d$/)
+})
+
+/** The engine's entry for the task's container once the node has set it aside. */
+function setAsideEntry(taskId: string, volume = '') {
+  const [Id, name] = ['c'.repeat(64), 'box.set-aside-cccccccccccc']
+  const Labels = { 'io.skein.task.id': taskId }
+  return { name, entry: { Id, Names: [`/${name}`], Labels, Mounts: [{ Name: volume }] } }
+}
+
+t.test('a container that is set aside is listed for as long as it exists', async t => {
+  const {
+    cluster,
+    worker,
+    disk,
+    first,
+    volume = '',
+    setPower,
+  } = await onWorker(t, undefined, { areEmpty: true })
+  const { name, entry } = setAsideEntry(first.id, volume)
+  const list = async () => (await cluster.skein('volume', 'ls', '--set-aside')).output
+  worker.setAsideContainers = [entry]
+  t.notMatch(await list(), name, 'its task is about to reinstate it')
+  await setPower(false)
+  disk.areEmpty = false
+  await setPower(true)
+  t.match(await list(), /^box\.set-aside-c{12} +box +n2 +2(\.0+)? ?MB .* container/m)
+  const restored = await cluster.skein('volume', 'restore', '--set-aside', name)
+  t.match(restored, { exit: 1, output: `docker export ${name}` })
+  const remove = (id: string) =>
+    cluster.during(cluster.api.control.removeVolume({ id, force: true }))
+  await t.rejects(remove(volume), new RegExp(`skein volume rm ${name}`))
+  worker.setAsideContainers = []
+  t.notMatch(await list(), name)
+  await t.resolves(remove(volume))
+})
+
+t.test('the volume of a fenced container without a restart policy is set aside', async t => {
+  const { cluster, first, volume, setAside } = await onWorker(t, undefined, { restartPolicy: 'no' })
+  cluster.agent('n2').report(first, TaskState.SHUTDOWN, '', 'the node lost contact')
+  await cluster.run(5 * SECOND)
+  t.strictSame(setAside(), [`${volume} box:/data on n2`])
 })

@@ -25,6 +25,8 @@ export interface AskedNode {
   readonly builtImages: ReadonlySet<string>
   /** If set, responds to all queries for images and the registry. See builder.ts. */
   readonly images: ((path: string) => object | undefined) | undefined
+  /** Entries of the engine's list of containers, for those that have been set aside. */
+  readonly setAsideContainers: readonly { readonly Id: string }[]
   /** The containers that are not tasks. If undefined, the engine fails to list them. */
   readonly outsideContainers: readonly { readonly State: string }[] | undefined
 }
@@ -53,9 +55,12 @@ function engineResponse(node: AskedNode, { pathname, searchParams }: URL): objec
   if (pathname.startsWith('/volumes/')) return inspect(pathname.slice('/volumes/'.length))
   if (pathname === '/containers/json') {
     const { outsideContainers: all } = node
+    if (searchParams.get('filters')?.includes('set-aside')) return node.setAsideContainers
     if (searchParams.has('filters')) return []
     return searchParams.has('all') ? all : all?.filter(({ State }) => State === 'running')
   }
+  if (node.setAsideContainers.some(({ Id }) => pathname === `/containers/${Id}/json`))
+    return searchParams.has('size') ? { SizeRw: 2e6 } : {}
   if (node.images && /^\/(images|distribution)\//.test(pathname)) return node.images(pathname)
   if (pathname.startsWith('/distribution/')) {
     const digest =

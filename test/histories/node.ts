@@ -42,6 +42,7 @@ export class SimulatedNode extends FakeAgent {
   readonly checkpoints: SimulatedCheckpoints
   readonly backups: SimulatedBackups
   readonly unanswered: string[] = []
+  setAsideContainers: readonly { readonly Id: string }[] = []
   outsideContainers: readonly { readonly State: string }[] | undefined = []
   /** Describes each start that a real engine would have refused. */
   readonly faults: string[] = []

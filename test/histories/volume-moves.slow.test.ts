@@ -183,7 +183,8 @@ t.test('rebalance --move-data fails if a task crashes soon after its move', asyn
   await cluster.deploy({ 'compose.yml': JSON.stringify(file) })
   await cluster.skein('node', 'update', '--availability', 'active', 'n2')
   await cluster.run(2 * MINUTE)
-  const n2 = cluster.agent('n2')
+  const [, n2] = cluster.nodes
+  if (!n2) throw new Error('the cluster needs two nodes')
   n2.onReport = (task, state) => {
     if (state === TaskState.RUNNING)
       cluster.clock.after(3 * SECOND, () => n2.report(task, TaskState.FAILED, '', 'cannot open'))

@@ -11,6 +11,7 @@ interface DockerCommand {
 const PLAIN: DockerCommand = { needs: 0, flags: [] }
 const COMMANDS: Readonly<Record<string, DockerCommand>> = {
   compose: PLAIN,
+  export: { needs: 1, flags: [] },
   inspect: { needs: 1, flags: [] },
   load: { needs: 0, flags: ['-q', '-i'] },
   login: PLAIN,

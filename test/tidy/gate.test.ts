@@ -100,14 +100,18 @@ t.test(
   'a service that may have healthy members is deleted only by the gate, or on request',
   async t => {
     const calls = SOURCES.flatMap(({ path, text }) =>
-      Array.from(text.matchAll(/(?<!function )\bdeleteService\(|\.delete\('service'/g), () => path),
+      Array.from(
+        text.matchAll(/(?<!function )\bdelete(?:Service|PrunedServices)\(|\.delete\('service'/g),
+        () => path,
+      ),
     )
     t.same(calls.sort(), [
       'manager/api/service/one-off.ts',
       // The user removes the service.
       'manager/api/service/service.ts',
       'manager/gate/predecessors.ts',
-      // Defines deleteService().
+      // Defines both functions.
+      'manager/state/delete-service.ts',
       'manager/state/delete-service.ts',
       // Pull jobs, which never start.
       'manager/workloads/joint-stop/advance.ts',

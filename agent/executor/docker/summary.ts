@@ -1,4 +1,5 @@
 // Parses the entries of the engine's container list.
+import { setAsideSuffix } from '../../../services/model/set-aside.ts'
 import type { ContainerSummary } from '../types.ts'
 import { phaseOf } from './failure.ts'
 import { NODE_ID, SERVICE_ID, TASK_ID } from './labels.ts'
@@ -12,13 +13,6 @@ export interface ContainerListEntry {
     | readonly { readonly Name?: string; readonly Source?: string; readonly RW?: boolean }[]
     | null
 }
-
-/**
- * Name suffix of a container that Executor.setAside() has stopped and renamed. The container ID
- * makes the name unique.
- */
-export const setAsideSuffix = (containerId: string): string =>
-  `.set-aside-${containerId.slice(0, 12)}`
 
 /**
  * Summarizes a listed container. Returns undefined if the container merely inherited the labels of

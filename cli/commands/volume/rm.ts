@@ -17,14 +17,18 @@ export function command(context: CommandContext): Command {
     )
     .action(async (names: readonly string[], flags: { readonly force?: boolean }) => {
       const api = await context.connect()
-      // The volume list is only needed for the notice about backups, so a failure to fetch it must
+      // The volume list is only needed for the order and the notices, so a failure to fetch it must
       // not prevent the removal.
       const { volumes } = await api.control.listVolumes({}).catch(() => ({ volumes: [] }))
-      await forEach(context, names, async name => {
+      const find = (name: string) => volumes.find(({ spec }) => spec?.annotations?.name === name)
+      // A set-aside container has to go before the volumes that it mounts.
+      const rank = (name: string): number => (find(name)?.setAside?.containerId ? 0 : 1)
+      const ordered = names.toSorted((a, b) => rank(a) - rank(b))
+      await forEach(context, ordered, async name => {
         const query = flags.force === true ? '?force=1' : ''
         const response = await api.docker('DELETE', `/volumes/${encodeURIComponent(name)}${query}`)
         response.resume()
-        const removed = volumes.find(({ spec }) => spec?.annotations?.name === name)
+        const removed = find(name)
         if (removed?.backup?.holders.length) await noteHeldBackups(context, api, removed)
         const path = removed?.setAside?.path || boundDirectory(removed)
         if (path) context.stderr.write(`The files in ${path} were not deleted.\n`)

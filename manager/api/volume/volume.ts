@@ -12,7 +12,7 @@ import { newId } from '../../../runtime/random.ts'
 import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
 import { hasPlugin } from '../../../services/model/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
-import { requireNotCopied } from '../../data/volumes/set-aside/guards.ts'
+import { requireNotCopied, requireNotHeld } from '../../data/volumes/set-aside/guards.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireNotRestoring } from '../../workloads/checkpoints/records.ts'
@@ -166,6 +166,7 @@ export async function removeVolume(
     const name = displayName(volume)
     requireNotRestoring(tx, name)
     requireNotCopied(tx, name)
+    if (request.nodeId === '') requireNotHeld(tx, name)
     const isLeft = ({ nodeId }: VolumeCopy): boolean => nodeId !== request.nodeId
     const left = request.nodeId === '' ? [] : volume.copies.filter(isLeft)
     const rest = {

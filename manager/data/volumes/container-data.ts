@@ -55,7 +55,7 @@ export function recreationWarnings(
     .filter(isStandalone)
     .map(
       task =>
-        `container ${taskName(task)} is recreated, and keeps only its named volumes and host paths`,
+        `container ${taskName(task)} is recreated with only its named volumes and host paths; its other files are set aside`,
     )
 }
 

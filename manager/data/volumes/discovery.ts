@@ -10,6 +10,7 @@ import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { probeStorage } from './backup/probe.ts'
+import { changedContainerEntries, writeContainerEntry } from './set-aside/containers.ts'
 import { tasksUsing } from './users.ts'
 
 /**
@@ -81,15 +82,21 @@ function hasUnlistedCopies({ copies, dataId }: Volume): boolean {
   return copies.length === 0 && Boolean(dataId)
 }
 
-/** Records all volumes that exist on ready nodes but not in the store. */
+/** Records all volumes and set-aside containers that exist on ready nodes but not in the store. */
 export async function discoverAllVolumes(given: VolumeDiscoveryDeps): Promise<void> {
   const { store, random, openStream } = given
   if (!openStream) return
   const deps = { ...given, openStream }
   const nodes = store.view(nodesWithEngine)
-  const lists = await Promise.all(
-    nodes.map(({ id }) => listEngineVolumes(deps, id, RESPONSE_TIMEOUT_MS).catch(() => [])),
-  )
+  const [lists, containers] = await Promise.all([
+    Promise.all(
+      nodes.map(({ id }) => listEngineVolumes(deps, id, RESPONSE_TIMEOUT_MS).catch(() => [])),
+    ),
+    Promise.all(nodes.map(({ id }) => changedContainerEntries(deps, id, RESPONSE_TIMEOUT_MS))),
+  ])
+  const entries = containers.flat()
+  if (entries.length > 0)
+    await store.batch(entries, (tx, each) => writeContainerEntry(tx, each, deps), AUTHOR)
   const newVolumes = (await Promise.all(lists.map(list => unrecorded(deps, list)))).flat()
   if (newVolumes.length > 0)
     await store.batch(newVolumes, (tx, each) => addFound(tx, each, random), AUTHOR)

@@ -1,6 +1,8 @@
 import pLimit from 'p-limit'
 import { messageOf } from '../../../runtime/errors.ts'
 import { RateLimit } from '../../../runtime/rate-limit.ts'
+import { wasFenced } from '../../../services/model/fencing.ts'
+import { isStandalone, isTerminal, observedState } from '../../../services/model/task.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
@@ -9,6 +11,11 @@ import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
 import type { NodeLoopDeps } from './node-orders.ts'
+import {
+  changedContainerEntries,
+  type ContainerEntryChange,
+  writeContainerEntry,
+} from './set-aside/containers.ts'
 import { InventoryWait } from './inventory-wait.ts'
 import { changedChecks, needsCheck, recordCheck, type SettingsCheck } from './driver-options.ts'
 import { type Task, TaskState } from '../../../proto/index.ts'
@@ -27,7 +34,8 @@ const LISTING_RATE = { times: 20, windowMs: 2_000, keys: 1 }
 
 /**
  * Lists the volumes in each node's engine when the node becomes ready and periodically after that,
- * and records any unknown volumes, and those whose driver options are outdated.
+ * and records any unknown volumes, those whose driver options are outdated, and set-aside
+ * containers.
  * @param onListed receives the names of all of a node's volumes
  */
 export function volumeInventory(
@@ -43,6 +51,7 @@ export function volumeInventory(
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind === 'task' && after && hasStarted(before, after))
       return store.view(tx => needsCheck(tx, after)) && due.delete(after.nodeId)
+    if (kind === 'task' && before && mayBeSetAside(before, after)) return due.delete(before.nodeId)
     if (kind !== 'node') return false
     const [was, is] = [isEngineUp(before), isEngineUp(after)]
     if (was && !is) due.delete(before?.id ?? '')
@@ -56,6 +65,10 @@ export function volumeInventory(
   const checks: WriteWork<SettingsCheck, void> = {
     subject: ({ name }) => ({ kind: 'volume', id: name }),
     change: (tx, check) => recordCheck(tx, check, newId(random)),
+  }
+  const entries: WriteWork<ContainerEntryChange, void> = {
+    subject: ({ name }) => ({ kind: 'volume', id: name }),
+    change: (tx, each) => writeContainerEntry(tx, each, deps),
   }
   const inventoryNode = async (writer: LoopWriter, nodeId: string): Promise<void> => {
     if (listings.waitMs('') > 0) return
@@ -73,6 +86,7 @@ export function volumeInventory(
         nodeId,
         listed.map(({ volume }) => volume.Name),
       )
+      await writer.all(await loop.untilStopped(changedContainerEntries(deps, nodeId)), entries)
     } catch (error) {
       if (loop.isStopped) return
       due.set(nodeId, clock.now() + RETRY_MS)
@@ -106,4 +120,10 @@ export function volumeInventory(
 
 function hasStarted(before: Task | undefined, after: Task): boolean {
   return after.status?.state === TaskState.RUNNING && before?.status?.state !== TaskState.RUNNING
+}
+
+/** Whether a standalone container has just ended without a user having removed it. */
+function mayBeSetAside(before: Task, after: Task | undefined): boolean {
+  if (!after || !isStandalone(after) || isTerminal(observedState(before))) return false
+  return wasFenced(after) || (isTerminal(observedState(after)) && !!after.storage?.keepsVolumes)
 }

@@ -11,6 +11,7 @@ import {
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { stopTogether, type TaskStop } from '../../gate/stop.ts'
+import { withKeptFiles } from '../../state/left-volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { tasksUsing } from './users.ts'
 
@@ -48,7 +49,7 @@ export function stopForMove(
   const ignoresGroup = Boolean(restore && force)
   const context = { nowMs: deps.nowMs, isFallback: !restore, ignoresGroup }
   const wait = stopTogether(tx, tasks, task => stops.get(task), context)
-  if (!wait) for (const [task, container] of containers) deps.remake(container, task)
+  if (!wait) for (const [task, container] of containers) deps.remake(container, withKeptFiles(task))
   return wait
 }
 

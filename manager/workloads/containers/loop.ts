@@ -1,5 +1,6 @@
 import type { StandaloneContainer, Task } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
+import { wasFenced } from '../../../services/model/fencing.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isStandalone, diedWithoutEngine } from '../../../services/model/task.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
@@ -7,6 +8,7 @@ import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import { hasNewState } from '../../state/task-status.ts'
 import { awaitedTargets } from '../../data/slot-data.ts'
+import { withKeptFiles } from '../../state/left-volumes.ts'
 import { hasPathOn } from '../../data/paths/record.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx, Tx } from '../../state/store/types.ts'
@@ -18,9 +20,9 @@ import {
   prepare,
   recreateContainer,
   removeTasks,
+  setAsideVolumes,
   stay,
   successorOf,
-  withKeptFiles,
 } from './recreate.ts'
 import { isOutOfService } from '../../data/volumes/restore/state.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
@@ -124,6 +126,7 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     }
     const name = specName(container.spec) || id
     if (verdict.do === 'forget') {
+      if (task && wasFenced(task)) setAsideVolumes(tx, task, clock.now())
       removeTasks(tx, container)
       tx.delete('container', id)
       return `container ${name} no longer exists on its node`

@@ -1,5 +1,4 @@
-import { make } from '../../../proto/codec.ts'
-import { type StandaloneContainer, type Task, TaskState, v1 } from '../../../proto/index.ts'
+import { type StandaloneContainer, type Task, TaskState } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import { isDesired } from '../../../services/model/task.ts'
@@ -43,12 +42,8 @@ export function recreateContainer(
   })
 }
 
-/** Tells the node to keep the container's writable layer too, which no user has given up. */
-export function withKeptFiles(task: Task): Task {
-  return { ...task, storage: make(v1.TaskStorage, { ...task.storage, keepsVolumes: true }) }
-}
-
-function setAsideVolumes(tx: Tx, task: Task, nowMs: number): void {
+/** Lists the anonymous volumes of a container that ends although no user has removed it. */
+export function setAsideVolumes(tx: Tx, task: Task, nowMs: number): void {
   const { names: volumes = {}, areEmpty } = task.status?.anonymousVolumes ?? {}
   // A node that is cut off may have written to the volumes since its last report.
   const node = tx.get('node', task.nodeId)

@@ -12,6 +12,8 @@ export interface VolumeListEntry {
   readonly createdAtMs: number
   /** The host path that has the data, if it is not in an engine volume. */
   readonly path?: string | undefined
+  /** The set-aside container that has the data, if it is not in an engine volume. */
+  readonly containerId?: string | undefined
   /** The nodes that hold the volume's data. */
   readonly nodes: readonly { readonly id: string; readonly name: string; readonly isUp: boolean }[]
   /** Names of the services and containers that mount the volume. */

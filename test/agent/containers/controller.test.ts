@@ -5,9 +5,14 @@
 // connect, start, stop and remove.
 import t from 'tap'
 import { runBody } from '../../../agent/containers/body.ts'
+import { TaskManager } from '../../../agent/task/task-manager.ts'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
+import { SimClock } from '../../../runtime/clock.ts'
+import { seededRandom } from '../../../runtime/random.ts'
+import { wasFenced } from '../../../services/model/fencing.ts'
 import { isServing } from '../../../services/model/task.ts'
+import { advance } from '../builders.ts'
 import { NETWORKING, rig, aTask, CONFIG } from './rig.ts'
 
 t.test(
@@ -310,3 +315,41 @@ for (const [path, isKept] of Object.entries({ '/notes': true, '/tmp/cache': fals
       isKept ? ['redis-1.set-aside-000000000000 exited'] : [],
     )
   })
+
+for (const [path, isKept] of Object.entries({ '/notes': true, '/tmp/cache': false }))
+  t.test(`a fenced container that has written ${path} is kept: ${isKept}`, async t => {
+    const task = { ...aTask(CONFIG, { start: true }), desiredState: TaskState.RUNNING }
+    const { controller, held, changes, log } = rig(task)
+    const clock = new SimClock(1_000_000)
+    const deps = { clock, random: seededRandom(1), log, onStatus() {}, onPhase() {} }
+    const manager = new TaskManager(task, { ...deps, controller })
+    t.teardown(() => manager.stop())
+    const containers = () => [...held.values()].map(({ name, state }) => `${name} ${state.Status}`)
+    manager.poke()
+    await advance(clock, 100)
+    t.strictSame(containers(), ['redis-1 running'])
+    changes.push({ Path: path, Kind: 1 })
+    manager.fence()
+    await advance(clock, 2_000, 100)
+    const expected = isKept ? ['redis-1.set-aside-000000000000 exited'] : []
+    t.strictSame([containers(), wasFenced(manager.task)], [expected, true])
+
+    const restarted = rig(manager.task)
+    for (const [id, container] of held) restarted.held.set(id, container)
+    await restarted.controller.stop()
+    t.equal(restarted.held.size, expected.length, 'a restarted agent keeps it too')
+  })
+
+t.test('a set-aside container that a user has started is stopped again', async t => {
+  const { controller, held, changes } = rig(aTask(CONFIG))
+  await controller.prepare(new AbortController().signal)
+  changes.push({ Path: '/notes', Kind: 1 })
+  controller.keepVolumes()
+  await controller.stop()
+  for (const each of held.values()) each.state = { ...each.state, Running: true }
+  await controller.stop()
+  t.strictSame(
+    [...held.values()].map(({ state }) => state.Running),
+    [false],
+  )
+})

@@ -22,6 +22,7 @@ export async function knownVolumes({ control }: Backend): Promise<readonly Volum
       name: specName(spec) || id,
       spec,
       path: boundDirectory(volume),
+      containerId: volume.setAside?.containerId,
       createdAtMs: meta?.createdAtMs ?? 0,
       nodes: [...new Set(claimedFirst.map(({ nodeId }) => nodeId))].map(nodeId => {
         const node = byId.get(nodeId)

@@ -11,7 +11,7 @@ import { disabledInDrill } from '../../../../services/model/drill.ts'
 import type { Node } from '../../../../proto/index.ts'
 
 /**
- * Removes a volume and its data on every node.
+ * Removes a volume and its data on every node, or the container that a set-aside entry stands for.
  * @throws StatusError AlreadyExists if the volume is in use, FailedPrecondition if a node that
  * holds its data is unavailable
  */
@@ -21,12 +21,17 @@ export async function removeVolume(backend: Backend, call: DockerApiCall): Promi
   const isForced = call.flag('force')
   const volume = (await knownVolumes(backend)).find(each => each.name === name)
   if (volume) requireRemovable(volume, isForced)
-  const mayDeleteOn = await deletionFilter(backend, call)
+  const mayDeleteOn = volume?.containerId
+    ? (node: Node): boolean => volume.nodes.some(({ id }) => id === node.id)
+    : await deletionFilter(backend, call)
   // If containers use the volume, send the removal request to the engine first, so that its error
   // lists those containers. Otherwise remove the volume's record now, so that the managers verify
   // again that no newly created service uses the volume.
   if (volume && volume.containers.length === 0) await removeRecord(backend, name, isForced)
-  const path = `/volumes/${encodeURIComponent(name)}${isForced ? '?force=1' : ''}`
+  const target = volume?.containerId
+    ? `/containers/${volume.containerId}`
+    : `/volumes/${encodeURIComponent(name)}`
+  const path = `${target}${isForced ? '?force=1' : ''}`
   const { responses: answers } = await onEach(backend, async node =>
     mayDeleteOn(node)
       ? requestNode(backend, call, node, path, { method: 'DELETE' })

@@ -22,7 +22,7 @@ import {
 } from '../../../../services/model/set-aside.ts'
 import { type Principal, userOf } from '../../../access/principal.ts'
 import { requireHostAccess } from '../../../access/require.ts'
-import { requireRenamed } from '../../../data/volumes/set-aside/guards.ts'
+import { requireNotContainer, requireRenamed } from '../../../data/volumes/set-aside/guards.ts'
 import { allKeptSlots } from '../../../data/volumes/anonymous.ts'
 import { beginRestore, type RestorePlan } from '../../../data/volumes/restore/begin.ts'
 import { restoreGroupObstacle, runningPeerWarnings } from '../../../data/volumes/restore/group.ts'
@@ -85,6 +85,7 @@ function usableSource(tx: ReadTx, user: Principal | undefined, source: Volume): 
   if (user && path)
     requireHostAccess(user, [`host path ${path}`], storedOwner(source), `volume ${name}`)
   if (source.move) throw failedPrecondition(`volume ${name} is being moved or restored`)
+  requireNotContainer(tx, source)
   requireRenamed(tx, source)
   requireNotRestoring(tx, name)
   return source

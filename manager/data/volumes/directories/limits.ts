@@ -12,7 +12,7 @@ import {
 } from '../../../../services/model/host-path.ts'
 import { fromBody, objectOf } from '../../../../services/docker/containers/run-body.ts'
 import { runBinds } from '../../../../services/docker/containers/run-binds.ts'
-import { requireRenamed } from '../set-aside/guards.ts'
+import { requireNotContainer, requireRenamed } from '../set-aside/guards.ts'
 import { expandedMounts } from '../mounted.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../../../services/model/task.ts'
@@ -62,9 +62,11 @@ export function requireEngineVolume(tx: ReadTx, name: string): void {
   const [volume] = tx.byName('volume', name)
   const path = volume?.setAside?.path || boundDirectory(volume)
   const isPending = Object.keys(volume?.setAside?.checkpointCopies ?? {}).length > 0
-  if (path === undefined && !isPending) return
+  if (path === undefined && !isPending && !volume?.setAside?.containerId) return
   // Unlike byName(), this throws NotFound if the caller may not view the volume.
-  requireRenamed(tx, tx.resolve('volume', name))
+  const visible = tx.resolve('volume', name)
+  requireNotContainer(tx, visible)
+  requireRenamed(tx, visible)
   throw new StatusError(
     'FailedPrecondition',
     `the data of volume ${name} is in the host path ${path}; use that path instead of the volume's name`,

@@ -3,13 +3,15 @@
 // @see docs/design/volumes.md#set-aside-data
 import { make } from '../../../../proto/codec.ts'
 import { type SetAside, v1, type Volume } from '../../../../proto/index.ts'
-import type { StatusError } from '../../../../runtime/errors.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { asObject } from '../../../../runtime/json.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isSetAsideVolume, setAsideFrom, setAsideOf } from '../../../../services/model/set-aside.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../../../loops/operations.ts'
+import { queryEngine } from '../../../nodes/engines/engine-query.ts'
 import { isOutdated } from '../../../state/peer-release.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { type NodeLoopDeps, orderNode } from '../node-orders.ts'
@@ -87,11 +89,12 @@ function renaming(deps: NodeLoopDeps, volume: Volume, nodeId: string, copy: stri
 }
 
 function measuring(deps: NodeLoopDeps, volume: Volume, nodeIds: readonly string[]): Operation {
-  const sizeOf = setAsideOf(volume).path || nameOf(volume)
-  const order = { moveId: '', volume: '', kind: 'sizeOf', sizeOf } as const
+  const { path, containerId } = setAsideOf(volume)
+  const order = { moveId: '', volume: '', kind: 'sizeOf', sizeOf: path || nameOf(volume) } as const
   return {
     ...commonOf(deps, volume, nodeIds.join()),
     async run({ signal }) {
+      if (containerId) return layerBytes(deps, nodeIds[0] ?? '', containerId)
       let bytes = 0
       for (const nodeId of nodeIds)
         await orderNode(deps, nodeId, order, signal, report => {
@@ -104,6 +107,12 @@ function measuring(deps: NodeLoopDeps, volume: Volume, nodeIds: readonly string[
       tx.get('volume', volume.id)?.copies.length === nodeIds.length &&
       change(tx, volume, () => ({ bytes: Number(ended.result) })),
   }
+}
+
+async function layerBytes(deps: NodeLoopDeps, nodeId: string, id: string): Promise<number> {
+  const json = await queryEngine(deps, nodeId, `/containers/${id}/json?size=1`, RETRY_MS)
+  if (!json) throw new StatusError('NotFound', `container ${id} not found`)
+  return Number(asObject(json)['SizeRw'] ?? 0)
 }
 
 function commonOf({ log }: NodeLoopDeps, volume: Volume, part: string) {

@@ -300,3 +300,15 @@ t.test('a caller who is limited to some stacks prunes no files', async t => {
     )
   }
 })
+
+t.test('removing the entry of a set-aside container removes only that container', async t => {
+  const [containerId, name] = ['c'.repeat(64), 'box.set-aside-cccccccccccc']
+  const api = await rig(t, { m1: listing(), w1: () => ({ status: 204 }) })
+  const data = { id: 'v1', name, nodeId: 'w1', from: 'box', owner: '', reason: 'r', atMs: 1 }
+  await api.store.update(tx => setAside(tx, { ...data, containerId }))
+  t.equal((await api.ask('DELETE', `/volumes/${name}`)).status, 204)
+  t.strictSame(
+    [api.asked.filter(line => line.includes('DELETE')), api.store.view(tx => tx.list('volume'))],
+    [[`w1 DELETE /containers/${containerId}`], []],
+  )
+})

@@ -58,11 +58,22 @@ t.test('a container moves only while its anonymous volumes are empty', async t =
   t.equal(await move(), '')
 })
 
-t.test('a forced move recreates a container that loses files', async t => {
-  const { w, disks, home, move } = await aBox(t)
+t.test('a forced move recreates a container, and has its node keep the old one', async t => {
+  const { w, disks, container, home, move } = await aBox(t)
+  let isKept = false
+  w.store.watch(({ changes }) => {
+    for (const { kind, after } of changes)
+      if (
+        kind === 'task' &&
+        after?.id === container.taskId &&
+        after.desiredState === TaskState.REMOVE
+      )
+        isKept = after.storage?.keepsVolumes === true
+  })
   disks.data.set(`abc on ${home}`, 1)
   t.match(await move(), 'skein volume move --force')
   t.equal(await move(true), '')
+  t.ok(isKept)
   t.not(
     w.store.view(tx => tx.resolve('task', tx.resolve('container', 'box').taskId).nodeId),
     home,
