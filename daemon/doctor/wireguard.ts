@@ -1,6 +1,10 @@
 // Checks that the host can encrypt its traffic to other nodes.
 import { WIREGUARD_DEVICE } from '../../agent/network/wireguard/config.ts'
-import { installToolsAdvice, missingToolsText } from '../../services/net/wireguard-tools.ts'
+import {
+  installToolsAdvice,
+  missingToolsText,
+  TUN_DEVICE,
+} from '../../services/net/wireguard-tools.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 
 const part = 'wireguard'
@@ -9,11 +13,15 @@ const part = 'wireguard'
 export async function missingWireguardTools(run: RunProgram): Promise<readonly string[]> {
   const succeeds = async (...argv: string[]): Promise<boolean> => (await run(argv)).code === 0
   const has = (name: string): Promise<boolean> => succeeds('sh', '-c', `command -v ${name}`)
-  const hasDevice =
-    (await has('wireguard-go')) ||
-    // The device disappears with its namespace.
-    (await succeeds('unshare', '-n', 'ip', 'link', 'add', WIREGUARD_DEVICE, 'type', 'wireguard'))
-  return [...((await has('wg')) ? [] : ['wg']), ...(hasDevice ? [] : ['wireguard-go'])]
+  const tools = (await has('wg')) ? [] : ['wg']
+  const userspace = [
+    ...((await has('wireguard-go')) ? [] : ['wireguard-go']),
+    ...((await succeeds('sh', '-c', `test -c ${TUN_DEVICE}`)) ? [] : [TUN_DEVICE]),
+  ]
+  if (userspace.length === 0) return tools
+  // The device disappears with its namespace.
+  const add = ['unshare', '-n', 'ip', 'link', 'add', WIREGUARD_DEVICE, 'type', 'wireguard']
+  return (await succeeds(...add)) ? tools : [...tools, ...userspace]
 }
 
 /**

@@ -72,11 +72,12 @@ t.test('wireguard-go is needed only without kernel support, and nothing on one n
     (...working: string[]): RunProgram =>
     async argv => ({ code: working.some(end => argv.at(-1)?.endsWith(end)) ? 0 : 1, output: '' })
   t.strictSame(await missingWireguardTools(host('wg', 'wireguard')), [])
-  t.strictSame(await missingWireguardTools(host('wg', 'wireguard-go')), [])
+  t.strictSame(await missingWireguardTools(host('wg', 'wireguard-go', 'tun')), [])
+  t.strictSame(await missingWireguardTools(host('wg', 'wireguard-go')), ['/dev/net/tun'])
   t.strictSame(await missingWireguardTools(host('wireguard')), ['wg'])
-  t.strictSame(await missingWireguardTools(host()), ['wg', 'wireguard-go'])
+  t.strictSame(await missingWireguardTools(host('tun')), ['wg', 'wireguard-go'])
   t.match(await checkWireguard(host(), false), [{ verdict: 'ok' }])
-  t.match(await checkWireguard(host(), true), [{ verdict: 'note', next: /wireguard-go/ }])
+  t.match(await checkWireguard(host('tun'), true), [{ verdict: 'note', next: /wireguard-go/ }])
 })
 
 t.test('a joining host echoes only its nonce, and releases the port', async t => {

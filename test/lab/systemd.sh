@@ -44,7 +44,9 @@ mount --bind -o ro /sys sys
 mount --rbind /sys/fs/cgroup sys/fs/cgroup
 mount -t tmpfs -o mode=755 tmpfs dev
 cp -a /dev/{null,zero,full,random,urandom,tty} dev
-mkdir dev/pts
+mkdir dev/net dev/pts
+# For wireguard-go. The interfaces that it creates belong to the lab host's network namespace.
+cp -a /dev/net/tun dev/net
 mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 # systemd writes its own errors to the console.

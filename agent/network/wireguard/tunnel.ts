@@ -203,6 +203,8 @@ export class Tunnel {
   ): Promise<string> {
     const { code, stdout, stderr } = await this.#commands.run(argv, input, TIMEOUT_MS)
     if (code === 0) return stdout
-    throw new StatusError('Internal', `${name}: ${stderr.trim().slice(0, 300)}`)
+    // wireguard-go prints a banner to standard error, and its errors to standard output.
+    const output = (argv[0] === 'wireguard-go' && stdout) || stderr
+    throw new StatusError('Internal', `${name}: ${output.trim().slice(0, 300)}`)
   }
 }

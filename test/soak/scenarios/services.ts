@@ -80,7 +80,7 @@ const failing: Scenario = {
         until(
           async () => {
             const { tasks } = await via.rpc.control.listTasks({ serviceId: service?.id ?? '' })
-            return tasks.some(({ status }) => status?.error.includes('/missing'))
+            return tasks.some(({ status }) => status?.error.includes('no such file'))
           },
           30_000,
           () => 'no task reports the missing program',
