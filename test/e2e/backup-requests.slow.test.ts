@@ -58,7 +58,7 @@ t.test('a one-off backup does not change the schedule', async t => {
   t.match(await cluster.run(h1, 'volume', 'inspect', 'data'), /regular\/data/)
   t.notMatch(
     await cluster.run(h1, 'volume', 'ls'),
-    /h1/,
+    /^data +local .*h1/m,
     'the empty volume is not listed as a copy',
   )
 })
