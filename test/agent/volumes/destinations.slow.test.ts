@@ -22,7 +22,9 @@ t.test('a backup completes while another waits, and only one marks changed files
   writeFileSync(`${path}/file`, 'old')
   side.volumes.users.add('db')
   const command = new EventEmitter()
-  const exec = async (): Promise<void> => {
+  const exec = async (_id: string, line: string): Promise<void> => {
+    // The agent first tests the shell with an empty command.
+    if (!line.endsWith('dump')) return
     command.emit('started')
     await once(command, 'finish')
   }
