@@ -48,7 +48,8 @@ t.test('work with data waits for its node, and what the rest leaves is set aside
 
   await cluster.lab.heal()
   const listed = (): Promise<string> => skein('volume ls -q --filter label=io.skein.set-aside')
-  await until(async () => (await listed()) === late, 90_000, listed)
+  const both = new RegExp(`^${late}\\slate\\.set-aside-\\w+$`)
+  await until(async () => both.test(await listed()), 90_000, listed)
   const left = async () => (await names(h2, '--all')).filter(name => /^(late|idle)/.test(name))
   await until(
     async () => /^late\.set-aside-\w+$/.test(String(await left())),
