@@ -14,6 +14,8 @@ export interface SetAsideData extends Partial<SetAside> {
   readonly nodeId: string
   /** The volume that the data came from, or for an anonymous volume, "WORKLOAD:TARGET". */
   readonly from: string
+  /** The label on the engine's volume, which the inventory records, if it differs from `from`. */
+  readonly engineLabel?: string
   /** The owner of that volume or workload, whose users can see, restore and remove the data. */
   readonly owner: string
   readonly reason: string
@@ -25,9 +27,9 @@ export interface SetAsideData extends Partial<SetAside> {
  * again changes nothing, and a user's volume that happens to have the name is left alone.
  */
 export function setAside(tx: Tx, data: SetAsideData): void {
-  const { id, name, nodeId, from, owner, ...details } = data
+  const { id, name, nodeId, from, engineLabel = from, owner, ...details } = data
   const [known] = tx.byName('volume', name)
-  const isListed = known !== undefined && setAsideFrom(known) === from
+  const isListed = known !== undefined && [from, engineLabel].includes(setAsideFrom(known) ?? '')
   if (known && !isListed && !isKeptVolume(known)) return
   const others = isListed ? known.copies.filter(copy => copy.nodeId !== nodeId) : []
   if (isListed && known.setAside?.reason && others.length < known.copies.length) return

@@ -28,6 +28,15 @@ export function isSetAsideVolume(volume: Pick<Volume, 'spec'>): boolean {
   return setAsideFrom(volume) !== undefined
 }
 
+/**
+ * Whether the volume has earlier data of the engine volume `name`. If that volume is anonymous, the
+ * label specifies its slot instead.
+ */
+export function isSetAsideFrom(volume: Pick<Volume, 'spec'>, name: string): boolean {
+  const [from, own = ''] = [setAsideFrom(volume), volume.spec?.annotations?.name]
+  return from === name || (from?.includes(':') === true && own.startsWith(setAsideName(name, '')))
+}
+
 /** A volume that was found on an engine has only the label. */
 export function setAsideOf({ setAside, meta }: Volume): SetAside {
   const atMs = meta?.createdAtMs ?? 0

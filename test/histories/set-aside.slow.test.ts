@@ -272,6 +272,24 @@ t.test("a checkpoint of an anonymous volume returns to the new stack's slot", as
   t.equal(app.read(anonymous()), 'orders')
 })
 
+t.test('what a rollback set aside of an anonymous volume returns to the new slot', async t => {
+  const app = await observed(t)
+  const files = file({ db: { ...DB, volumes: ['/data'] } }, CHECKPOINTS)
+  const anonymous = () => app.taskOf('app_db')?.status?.anonymousVolumes?.names['/data'] ?? ''
+  await app.cluster.deploy(files)
+  app.write('old', anonymous())
+  await app.succeed('stack checkpoint app')
+  app.write('orders', anonymous())
+  await app.succeed('stack rollback --with-data --yes app')
+  await app.succeed('stack rm app')
+  const item = (await app.listed()).find(({ Reason }) => Reason.includes('rollback'))
+  const restore = `volume restore --set-aside ${item?.Name}`
+  t.match(await app.skein(restore), { exit: 1, output: /deploy its service first/ })
+  await app.cluster.deploy(files)
+  await app.succeed(restore)
+  t.equal(app.read(anonymous()), 'orders')
+})
+
 t.test('status reports set-aside data once it is old or large', async t => {
   const app = await backedUp(t)
   await app.succeed('volume restore app_data')

@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import { v1, type Volume, type VolumeBackup, type VolumeUsers } from '../../../proto/index.ts'
 import { timestamp } from '../../../services/docker/json.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import { isSetAsideFrom } from '../../../services/model/set-aside.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
@@ -49,7 +49,7 @@ function volumeObject(
   const { id, spec, meta, copies, firstUsedAtMs, move, lastMove, backup } = volume
   const node = (nodeId: string): string => nameOf.get(nodeId) ?? nodeId
   const setAside = all
-    .filter(other => other.spec?.annotations?.labels[SET_ASIDE_LABEL] === name)
+    .filter(other => isSetAsideFrom(other, name))
     .map(other => ({
       Volume: other.spec?.annotations?.name,
       Nodes: other.copies.map(({ nodeId }) => node(nodeId)),

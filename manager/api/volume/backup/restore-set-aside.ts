@@ -15,6 +15,7 @@ import { checkObjectName } from '../../../../services/model/names.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import { nameOf, nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
 import {
+  isSetAsideFrom,
   isSetAsideVolume,
   setAsideFrom,
   setAsideOf,
@@ -168,7 +169,7 @@ function replaceData(
   const obstacle = restoreGroupObstacle(tx, tasksUsingAny(tx, volumes.map(nameOf), homeId), nowMs)
   const planOf = (volume: Volume): Partial<RestorePlan> => {
     const from = sources.get(volume.id) ?? source
-    const isOwn = setAsideFrom(from) === nameOf(volume)
+    const isOwn = isSetAsideFrom(from, nameOf(volume))
     const dataId = (isOwn && setAsideOf(from).dataId) || from.id
     return {
       setAside: nameOf(from),
