@@ -19,7 +19,7 @@ import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { holdsResources, isDesired, isRunnable } from '../../services/model/task.ts'
 import { isRollback } from '../../services/model/update.ts'
 import { waitOf } from '../../services/model/wait.ts'
-import { deletePrunedServices } from '../state/delete-service.ts'
+import { deleteKeepingData } from '../state/delete-service.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import {
   affectedGroups,
@@ -192,7 +192,7 @@ export function stopPruned(
   }
   for (const [old, slot] of stops) if (slot) removeSlot(tx, old, slot, nowMs)
   const ended = [...stops].flatMap(([old, slot]) => (slot ? [] : old))
-  deletePrunedServices(tx, ended, nowMs)
+  deleteKeepingData(tx, ended, nowMs)
   return waits
 }
 

@@ -12,8 +12,8 @@ export function deleteService(tx: Tx, ...ids: readonly string[]): void {
   for (const id of ids) tx.delete('service', id)
 }
 
-/** Deletes services that a deploy or a rollback no longer declares, and sets their data aside. */
-export function deletePrunedServices(tx: Tx, services: readonly Service[], nowMs: number): void {
+/** Deletes services, and sets aside their anonymous volumes that have data. */
+export function deleteKeepingData(tx: Tx, services: readonly Service[], nowMs: number): void {
   for (const service of services) setAsideServiceVolumes(tx, service, nowMs)
   deleteService(tx, ...services.map(({ id }) => id))
 }

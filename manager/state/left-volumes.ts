@@ -1,4 +1,4 @@
-// Sets aside the anonymous volumes that a replaced task or container, or a pruned service, leaves
+// Sets aside the anonymous volumes that a replaced task or container, or a removed service, leaves
 // on its node.
 // @see docs/design/volumes.md#anonymous-volumes
 import { make } from '../../proto/codec.ts'
@@ -48,7 +48,7 @@ export function withKeptFiles(task: Task): Task {
   return { ...task, storage: make(v1.TaskStorage, { ...task.storage, keepsVolumes: true }) }
 }
 
-/** Call this before a deploy or a rollback deletes the service. */
+/** Call this before deleting the service. */
 export function setAsideServiceVolumes(tx: Tx, service: Service, nowMs: number): void {
   const slots = service.keptVolumes?.slots ?? []
   if (slots.length === 0) return

@@ -226,6 +226,22 @@ t.test('stack rm keeps the checkpoints, and a new stack can get their data', asy
   t.equal(app.read(), 'orders')
 })
 
+for (const removal of ['stack rm app', 'service rm app_db'])
+  t.test(`${removal} sets a live anonymous volume aside`, async t => {
+    const app = await observed(t)
+    const web = { image: 'site:1', depends_on: ['db'] }
+    const files = file({ db: { ...DB, volumes: ['/data'] }, web })
+    const anonymous = () => app.taskOf('app_db')?.status?.anonymousVolumes?.names['/data'] ?? ''
+    await app.cluster.deploy(files)
+    const name = anonymous()
+    app.write('orders', name)
+    await app.succeed(removal)
+    t.match(await app.listed(), { length: 1, 0: { Name: name, From: 'app_db.1:/data' } })
+    await app.cluster.deploy(files)
+    await app.succeed(`volume restore --set-aside ${name}`)
+    t.equal(app.read(anonymous()), 'orders')
+  })
+
 t.test('a checkpoint on a node that is down survives stack rm', async t => {
   const app = await afterFailedRelease(t)
   app.setPower(app.nodeId, false)

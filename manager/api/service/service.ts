@@ -24,7 +24,7 @@ import {
 import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
-import { deleteService } from '../../state/delete-service.ts'
+import { deleteKeepingData } from '../../state/delete-service.ts'
 import {
   requireValidMessage,
   rollbackSpec,
@@ -255,7 +255,7 @@ export async function removeService(
 ): Promise<object> {
   await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
-    deleteService(tx, service.id)
+    deleteKeepingData(tx, [service], deps.clock.now())
     reserveNamesAfter(tx, service)
     if (!service.oneOff) renewPause(tx, stackOf(service), deps.clock.now())
   })

@@ -352,7 +352,7 @@ function removeFrom(
   }
   requireUnusedByOthers(deps, tx, name, leaving)
   requireNoRollback(tx, name)
-  leaving.push(...beginRemoval(tx, services))
+  leaving.push(...beginRemoval(tx, services, deps.clock.now()))
   if (stack) for (const { id: gone } of revisionsOf(tx, stack.id)) tx.delete('revision', gone)
   deleteSources(tx, name)
   for (const volume of volumesWithPolicy(tx, name)) endPolicy(tx, volume)

@@ -1,6 +1,11 @@
 // A volume's previous data is set aside under the volume's name with a suffix.
 import type { Volume, VolumeLeftover } from '../../../../proto/index.ts'
-import { isSetAsideFrom, setAsideFrom, setAsideName, slotVolumeName } from '../../../../services/model/set-aside.ts'
+import {
+  isSetAsideFrom,
+  setAsideFrom,
+  setAsideName,
+  slotVolumeName,
+} from '../../../../services/model/set-aside.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { setAside, type SetAsideData } from '../../../state/set-aside.ts'
 import { nameOf } from '../../../state/store/kinds.ts'

@@ -21,7 +21,7 @@ import { isMeshPort } from '../../../allocator/ingress.ts'
 import { hasTakenBack, stopDeletedTasks } from '../../../gate/predecessors.ts'
 import { takesRequests } from '../../../nodes/routes/in-force.ts'
 import { pendingMoves } from '../../../nodes/routes/moves.ts'
-import { deletePrunedServices } from '../../../state/delete-service.ts'
+import { deleteKeepingData } from '../../../state/delete-service.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { hasSameRepository, isRenamed, shouldKeepRunning } from '../data/checks.ts'
 import { keepGroups } from '../groups/kept-groups.ts'
@@ -55,7 +55,7 @@ export function pruneServices(tx: Tx, ids: readonly string[], nowMs: number): vo
     tx.update('service', { ...service, retiring: true, retirement })
   }
   const idle = pruned.filter(each => !hasServingTask(tx, each))
-  deletePrunedServices(tx, idle, nowMs)
+  deleteKeepingData(tx, idle, nowMs)
 }
 
 export function hasServingTask(tx: ReadTx, { id, spec }: Service): boolean {

@@ -61,7 +61,7 @@ export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
           used = inUse(tx)
         },
         change: (tx, { id }) => {
-          advanceRemoval(tx, tx.get('stack', id))
+          advanceRemoval(tx, tx.get('stack', id), clock.now())
           removeUnused(tx, used, [id])
         },
       }

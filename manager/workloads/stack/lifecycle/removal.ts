@@ -5,31 +5,39 @@ import { supports } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { holdsResources, isRunnable } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { deleteService } from '../../../state/delete-service.ts'
+import { deleteKeepingData } from '../../../state/delete-service.ts'
 import { dependsOn } from '../../../gate/dependents.ts'
 import { stackOf } from '../model/labels.ts'
 import { reserveNames } from '../networks/reserved-names.ts'
 
 /** Deletes or stops each service. Returns the stopped ones, for `Stack.leaving`. */
-export function beginRemoval(tx: Tx, services: readonly Service[]): readonly StackPart[] {
+export function beginRemoval(
+  tx: Tx,
+  services: readonly Service[],
+  nowMs: number,
+): readonly StackPart[] {
   const declared = services.filter(each => !each.oneOff && !each.rollout?.hookOf && !each.retiring)
   const linked = declared.filter(a => declared.some(b => dependsOn(a, b) || dependsOn(b, a)))
   const isOrdered = supports(tx.list('cluster')[0], 'stoppedStacks') && hasTasksToStop(tx, linked)
   const kept = isOrdered ? linked : []
-  for (const service of services)
-    if (!kept.includes(service)) deleteService(tx, service.id)
-    else if (!service.stopped) tx.update('service', { ...service, stopped: true })
+  deleteKeepingData(
+    tx,
+    services.filter(each => !kept.includes(each)),
+    nowMs,
+  )
+  for (const service of kept)
+    if (!service.stopped) tx.update('service', { ...service, stopped: true })
   if (kept[0]) reserveNames(tx, stackOf(kept[0]) ?? '', services)
   return kept.map(({ id }) => ({ kind: 'service', id }))
 }
 
 /** Deletes the stopped services once all of their tasks have been told to stop. */
-export function advanceRemoval(tx: Tx, stack: Stack | undefined): void {
-  if (!hasTasksToStop(tx, servicesInRemoval(tx, stack))) finishRemoval(tx, stack)
+export function advanceRemoval(tx: Tx, stack: Stack | undefined, nowMs: number): void {
+  if (!hasTasksToStop(tx, servicesInRemoval(tx, stack))) finishRemoval(tx, stack, nowMs)
 }
 
-export function finishRemoval(tx: Tx, stack: Stack | undefined): void {
-  for (const { id } of servicesInRemoval(tx, stack)) deleteService(tx, id)
+export function finishRemoval(tx: Tx, stack: Stack | undefined, nowMs: number): void {
+  deleteKeepingData(tx, servicesInRemoval(tx, stack), nowMs)
 }
 
 /** @throws StatusError FailedPrecondition if the stack's services are about to be deleted */

@@ -14,7 +14,7 @@ import { withStoredValues } from './stored-values.ts'
 /** A revision stores no registry logins, and its paths may have moved since, so both are updated. */
 export function normalize(tx: Tx, declared: DeclaredStack): DeclaredStack {
   requireNoRollback(tx, declared.name)
-  finishRemoval(tx, tx.byName('stack', declared.name)[0])
+  finishRemoval(tx, tx.byName('stack', declared.name)[0], declared.nowMs)
   if (!declared.isRollback) return withNetworkDefaults(tx, withStoredValues(tx, declared))
   const services = declared.services.map(each => ({
     ...each,
