@@ -211,6 +211,37 @@ t.test('the writes that a lost node returns with are listed, and can be restored
   t.strictSame(app.values(), ['later', 'new', 'new'])
 })
 
+t.test("the undo of a stack's restore includes the data of a lost node", async t => {
+  const app = await observed(t)
+  const on = (operator: string) => ({ constraints: [`node.id ${operator} n1`] })
+  const web = { ...DB, volumes: ['files:/data'], deploy: { placement: on('==') } }
+  const db = { ...DB, deploy: { placement: on('!=') } }
+  const backup = { to: 'cluster', every: '24h' }
+  await app.cluster.deploy(
+    file({ db, web }, { volumes: { data: {}, files: {} }, 'x-skein': { backup } }),
+  )
+  const write = (value: string) => [app.write(value), app.write(value, 'app_files', 'app_web')]
+  const read = () => [app.read(), app.read('app_files', 'app_web')]
+  write('old')
+  await app.succeed('stack backup app')
+  write('new')
+  const home = app.taskOf('app_db')?.nodeId ?? ''
+  app.setPower(home, false)
+  await app.cluster.run(MINUTE)
+  const output = await app.succeed('stack restore --yes --force app')
+  const undo = `${/To undo this restore: skein (.*)/.exec(output)?.[1]} --yes`
+  await app.cluster.run(2 * MINUTE)
+  t.match(await app.skein(undo), {
+    exit: 1,
+    output: /app_data is on node .* skein volume restore --set-aside app_files-before-/,
+  })
+  t.strictSame(read(), ['old', 'old'])
+  app.setPower(home, true)
+  await app.cluster.run(3 * MINUTE)
+  await app.succeed(undo)
+  t.strictSame(read(), ['new', 'new'])
+})
+
 t.test('stack rm keeps the checkpoints, and a new stack can get their data', async t => {
   const app = await afterFailedRelease(t)
   t.match(await app.succeed('stack rm app'), /skein volume ls --set-aside/)

@@ -12,7 +12,7 @@ import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { isSetAside } from '../../../services/model/checkpoint.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { WHOLE_SCOPE } from '../../../services/model/path-scope.ts'
 import { isStepTask } from '../../../services/model/pre-start.ts'
 import { setAsideName } from '../../../services/model/set-aside.ts'
@@ -87,7 +87,7 @@ export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): 
     const [volume] = tx.byName('volume', target.volume)
     const { copy = '', leftAt, transfer } = checkpoint.data[index] ?? {}
     if (isSetAside(checkpoint) && !leftAt && !tx.byName('volume', copy)[0])
-      return `volume ${copy} has been removed`
+      return missingCopyReason(tx, checkpoint, target, copy)
     if (volume?.move) return busyReason(volume)
     if (volume && hasPendingCleanup(volume))
       return `${target.name} is still being cleaned up after a move or restore`
@@ -101,6 +101,26 @@ export function dataObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): 
     return movedReason(tx, { ...target, ...(transfer && { transfer }) })
   }
   return targets.map(obstacleOf).find(Boolean) ?? ''
+}
+
+/** Restoring the rest of a set-aside checkpoint would mix data from two points in time. */
+function missingCopyReason(
+  tx: ReadTx,
+  { data }: Checkpoint,
+  { name, volume, nodeId }: CheckpointData,
+  copy: string,
+): string {
+  const isAwaited = tx
+    .byName('volume', volume)[0]
+    ?.leftovers.some(each => each.nodeId === nodeId && setAsideName(volume, each.moveId) === copy)
+  const reason = isAwaited
+    ? `the replaced data of ${name} is on node ${nodeNameOf(tx, nodeId)}, which has not set it aside yet; try again once the node is ready`
+    : `volume ${copy} has been removed`
+  const commands = [...new Set(data.map(each => each.copy))]
+    .filter(each => tx.byName('volume', each).length > 0)
+    .map(each => `skein volume restore --set-aside ${each}`)
+  if (commands.length === 0) return reason
+  return `${reason}; to restore only the other data, run: ${commands.join(' && ')}`
 }
 
 export function isOfStack({ serviceLabels }: Task, stack: string): boolean {

@@ -62,7 +62,10 @@ export function checkpointTransfers(deps: NodeLoopDeps): LeaderLoop {
     notice: ({ kind, before, after }) =>
       kind === 'stack'
         ? Boolean(before?.checkpoints.length || after?.checkpoints.length)
-        : kind === 'volume' && hasCheckpoints && before?.move?.id !== after?.move?.id,
+        : kind === 'volume' &&
+          hasCheckpoints &&
+          // A node that returns after a restore sets aside data that a checkpoint is waiting for.
+          (before?.move?.id !== after?.move?.id || Boolean(after?.setAside && !before?.setAside)),
     async plan(writer) {
       const due = store.view(tx =>
         storedCopies(tx).filter(({ checkpoint, data }) => isMisdirected(tx, checkpoint, data)),

@@ -3,6 +3,7 @@
 import { make } from '../../../../proto/codec.ts'
 import { type CheckpointData, v1 } from '../../../../proto/index.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { setAsideName } from '../../../../services/model/set-aside.ts'
 import type { RestoreMember } from '../../../data/volumes/restore/step.ts'
@@ -22,14 +23,15 @@ export function recordReplacedData(tx: Tx, members: readonly RestoreMember[], no
     ({ volume, job, move: { fromNodeId, toNodeId } }): readonly CheckpointData[] => {
       const name = nameOf(volume)
       const leftAt = directoryOn(volume, fromNodeId)
-      // A lost node sets its own data aside when it returns, and an empty volume has none.
-      if (fromNodeId !== toNodeId || !(leftAt || job.hasSetAside)) return []
+      // An empty volume has no data. A lost node sets its own data aside when it returns.
+      if (fromNodeId === toNodeId && !(leftAt || job.hasSetAside)) return []
       const known = covered.find(each => each.volume === name)
-      const place = { volume: name, nodeId: toNodeId, copy: setAsideName(name, move.id) }
+      const place = { volume: name, nodeId: fromNodeId, copy: setAsideName(name, move.id) }
       return [make(v1.CheckpointData, { name, ...known, ...place, ...(leftAt && { leftAt }) })]
     },
   )
-  if (data.length === 0) return
+  // Retention would delete a record that has none of its data yet.
+  if (data.every(({ nodeId }) => isLostNode(tx.get('node', nodeId)))) return
   const setAside = make(v1.Checkpoint, {
     id: move.id,
     cause: v1.Checkpoint.Cause.SET_ASIDE,
