@@ -101,6 +101,11 @@ export class SimulatedCluster extends World {
     return this.skein('deploy', '--name', STACK, '-f', join(this.project, 'compose.yml'), ...flags)
   }
 
+  /** Runs a client of `api`. No time passes while it loads modules or reads files. */
+  asClient<T>(work: Promise<T>): Promise<T> {
+    return this.#time.during(work)
+  }
+
   /** Lets time pass until `work`, such as a call of `api`, has ended. */
   during<T>(work: Promise<T>): Promise<T> {
     return this.#time.during(this.#time.waitFor(work))

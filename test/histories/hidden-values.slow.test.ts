@@ -2,7 +2,7 @@
 // option appears in no plan, history, event or error, and in nothing that a viewer reads.
 // Method: deploy files with markers in random fields to simulated nodes with the real CLI, and
 // search all output for the markers.
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
@@ -128,7 +128,8 @@ async function leaks(cluster: SimulatedCluster, plans: readonly string[]): Promi
   outputs.push(JSON.stringify(await cluster.during(control.listStackRevisions({ name: 'app' }))))
   const dir = join(cluster.root, 'out')
   await run([`stack export app ${dir}`])
-  outputs.push(readFileSync(join(dir, 'compose.yaml'), 'utf8'))
+  // The export is rejected if a failed release may have changed the data.
+  if (existsSync(dir)) outputs.push(readFileSync(join(dir, 'compose.yaml'), 'utf8'))
   return outputs.flatMap(text => /.{0,200}hunter.{0,40}/s.exec(text) ?? [])
 }
 

@@ -84,7 +84,7 @@ async function start(t: Test) {
         Reflect.get(cluster.api.control, method)(request)
       const context = documentContext({ unary } as unknown as UserCalls, caller)
       const text = JSON.stringify({ services })
-      await cluster.during(deployText(context, { name: stack, text, dryRun: false }))
+      await cluster.asClient(deployText(context, { name: stack, text, dryRun: false }))
       await cluster.run(30 * SECOND)
     },
     /** Sends what the Docker API does for `docker service update`. */
