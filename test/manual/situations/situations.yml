@@ -221,7 +221,7 @@ a new image that crashes on its data is not rolled back:
     runs: { app_db: [] }
     holds: { app_data: damaged }
 
-with a checkpoint, a database that never became ready is restored:
+with a checkpoint, a database that never became ready waits for your rollback:
   - write:
       compose.yml: |
         x-skein: { checkpoint: true }
@@ -256,6 +256,10 @@ with a checkpoint, a database that never became ready is restored:
     skein: deploy ./compose.yml
     wait: 200
     exit: 5
+    prints: skein stack rollback --with-data
+    runs: { app_db: [] }
+    holds: { app_data: damaged }
+  - skein: stack rollback --with-data --yes app
     runs: { app_db: [postgres:17] }
     holds: { app_data: orders }
 
