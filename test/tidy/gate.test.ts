@@ -101,7 +101,7 @@ t.test(
   async t => {
     const calls = SOURCES.flatMap(({ path, text }) =>
       Array.from(
-        text.matchAll(/(?<!function )\bdelete(?:Service|PrunedServices)\(|\.delete\('service'/g),
+        text.matchAll(/(?<!function )\bdelete(?:Service|KeepingData)\(|\.delete\('service'/g),
         () => path,
       ),
     )
