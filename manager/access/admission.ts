@@ -2,6 +2,7 @@
 // stored object and its resolved replacement, regardless of which handler made the change
 // (docs/design/access.md).
 import type {
+  Cluster,
   Network,
   Node,
   Role,
@@ -194,6 +195,8 @@ function authorize(tx: ReadTx, user: Principal, write: AdmissionRequest): void {
     case 'cluster': {
       // Adding a subnet rewrites the unchanged cluster object, to conflict with the allocator.
       if (kind === 'cluster' && requested === stored) return
+      // The deletion of the volume is authorized in the same transaction.
+      if (kind === 'cluster' && onlyRecordsRemoval(stored as Cluster, requested as Cluster)) return
       const roleOf = (object: StoreObject | undefined): unknown => (object as Node)?.spec?.role
       const isRoutine = kind === 'node' && roleOf(stored) === roleOf(requested)
       return requireEverywhere(user, isRoutine ? 'nodes' : 'cluster', what)
@@ -339,4 +342,9 @@ export function declaredAccess(
     references: fields.references?.(requested) ?? [],
     behavior: fields.behavior?.(requested) ?? requested,
   }
+}
+
+function onlyRecordsRemoval(stored: Cluster | undefined, requested: Cluster | undefined): boolean {
+  const removedVolumes = requested?.removedVolumes
+  return removedVolumes !== stored?.removedVolumes && equal({ ...stored, removedVolumes }, requested)
 }

@@ -80,6 +80,7 @@ const STACK_BACKUP = message<P.StackBackupSettings>({
 export const CLUSTER = message<P.Cluster>({
   ...status('id meta tokenGeneration revoked nextVni caError logFormat logRelease'),
   ...status('hasBackupsOnNodes floating restores drill'),
+  removedVolumes: secret<P.RemovedVolumes>(undefined as never),
   logPurges: secret<readonly P.LogCutoff[]>([]),
   alertSilences: secret<readonly P.AlertSilence[]>([]),
   acmeAccount: ACME_ACCOUNT,

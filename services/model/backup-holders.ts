@@ -4,5 +4,8 @@
  */
 export const UNUSED_BACKUP_DAYS = 7
 
+/** The value of `--from` that selects the backups that other nodes keep of a removed volume. */
+export const REMOVED_SOURCE = 'removed'
+
 /** Maximum value of `--copies`. */
 export const MAX_BACKUP_COPIES = 5

@@ -122,6 +122,7 @@ export class SimulatedBackups {
     )
     if (!found) throw new StatusError('NotFound', `no backup ${restore.snapshot}`)
     this.#workspaces.set(moveId, { content: found.content, isSwapped: false })
+    if (step === v1.RestoreOrder.Step.CREATE) this.#exchange(volume, moveId)
     return { snapshot: found.id }
   }
 

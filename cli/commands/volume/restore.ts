@@ -55,7 +55,7 @@ export function command(context: CommandContext): Command {
     )
     .option(
       '--from <repository>',
-      "where to find the backup: one of the volume's destinations, TARGET/STACK or a repository (default: the most frequent destination)",
+      `where to find the backup: one of the volume's destinations, TARGET/STACK, a repository, or "removed" for a removed volume's backups on other nodes (default: the most frequent destination)`,
     )
     .option('--secret <name>', 'with --from: secret that contains the repository password')
     .option(

@@ -1,8 +1,10 @@
 import { Command } from 'commander'
 import type { Volume } from '../../../proto/index.ts'
-import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { REMOVED_SOURCE, UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { referenceTo } from '../../../services/model/node.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { forEach } from '../each.ts'
@@ -44,6 +46,7 @@ async function noteHeldBackups(
 ): Promise<void> {
   const { nodes } = await api.control.listNodes({})
   const holders = (volume.backup?.holders ?? []).map(({ nodeId }) => referenceTo(nodeId, nodes))
-  const where = `held-backups/${volume.id} in the data directory of ${holders.join(', ')}`
-  stderr.write(`The volume's backups (${where}) will be deleted in ${UNUSED_BACKUP_DAYS} days.\n`)
+  stderr.write(
+    `The volume's backups on ${holders.join(', ')} will be deleted in ${UNUSED_BACKUP_DAYS} days. To restore it until then, run: skein volume restore ${shellQuote(nameOf(volume))} --from ${REMOVED_SOURCE}\n`,
+  )
 }

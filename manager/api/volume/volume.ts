@@ -14,6 +14,7 @@ import { hasPlugin } from '../../../services/model/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
 import { requireNotCopied, requireNotHeld } from '../../data/volumes/set-aside/guards.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
+import { recordRemoval } from '../../data/volumes/holders/removed.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireNotRestoring } from '../../workloads/checkpoints/records.ts'
 import { pendingTransfers } from '../../workloads/checkpoints/transfers.ts'
@@ -183,7 +184,10 @@ export async function removeVolume(
     if (!request.force || (volume.directory && users.services.length > 0))
       requireUnused(deps, tx, `volume ${name}`, users)
     if (left.length > 0) tx.update('volume', rest)
-    else tx.delete('volume', volume.id)
+    else {
+      tx.delete('volume', volume.id)
+      recordRemoval(tx, volume, deps.clock.now())
+    }
     return name
   })
   if (removed) await endWatchesUsing(deps.store, spec => serviceVolumes(spec).includes(removed))

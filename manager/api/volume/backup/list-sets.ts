@@ -18,19 +18,20 @@ import { sourcesTogether, sourceVolume } from './source.ts'
  * `cluster restore`. The result is empty if a repository cannot be read in time. In that case, the
  * restore uses the backup set recorded in the store.
  * @param volume undefined if the volume does not exist
+ * @param holderId the node that the backups of a removed volume are read from
  * @param warn receives the warnings about repositories outside the cluster
  */
 export async function listSets(
   deps: ControlDeps,
   request: RestoreVolumeRequest,
-  volume: Volume | undefined,
+  { volume, holderId }: { readonly volume: Volume | undefined; readonly holderId: string },
   caller: Caller,
   warn: (warning: string) => void,
 ): Promise<ReadonlyMap<string, readonly ListedBackup[]>> {
   const members = deps.store.view(tx => {
     if (!volume || !sourceVolume(tx, request))
       return [
-        { id: request.id, name: request.id, repository: request.repository, holderId: '', volume },
+        { id: request.id, name: request.id, repository: request.repository, holderId, volume },
       ]
     const together = request.name === '' ? sourcesTogether(tx, volume) : [volume]
     // The store already records the latest backup on each node that holds backups. A copy selects
@@ -51,20 +52,16 @@ export async function listSets(
         volume: each,
       }))
   })
-  const list = async ({
-    id,
-    name,
-    repository,
-    holderId,
-    volume: owner,
-  }: (typeof members)[number]) => {
+  const list = async (member: (typeof members)[number]) => {
+    const { id, name, repository, volume: owner } = member
     const { backups, warnings } = await listVolumeBackups(
       deps,
       { ...request, id, repository },
       caller,
     )
-    if (holderId === '') for (const warning of warnings) warn(warning)
-    return [name, withOwnData(backups, owner).map(backup => ({ ...backup, holderId }))] as const
+    if (member.holderId === '') for (const warning of warnings) warn(warning)
+    const own = withOwnData(backups, owner)
+    return [name, own.map(backup => ({ ...backup, holderId: member.holderId }))] as const
   }
   return Promise.all(members.map(list)).then(
     lists => new Map(lists),

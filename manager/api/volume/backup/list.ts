@@ -21,6 +21,7 @@ import { authorizeRestore, authorizeTarget } from './access.ts'
 import { withOwnData } from './choose-data.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
+import { removedSource } from './removed.ts'
 import { sourceVolume } from './source.ts'
 import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
 
@@ -34,20 +35,23 @@ export async function listVolumeBackups(
   caller: Caller,
 ): Promise<{ backups: readonly VolumeSnapshot[]; warnings: readonly string[] }> {
   const { clock, random, store, openStream } = deps
-  const { source, restore, toNodeId, host, repository, environment } = store.view(tx => {
+  const { source, removed, restore, toNodeId, host, repository, environment } = store.view(tx => {
     const user = userOf(tx, caller, clock.now())
     const source = sourceVolume(tx, request)
     if (source && user)
       requirePermission(user, 'deploy', ownerOf(tx, 'volume', source), `volume ${source.id}`)
     if (source) authorizeTarget(user, source.backup?.repository ?? '')
     else authorizeRestore(tx, user, undefined, request.repository)
-    const restore = restoreOf(tx, { ...request, snapshot: '' }, source)
+    const latest = { ...request, snapshot: '' }
+    const removed = source ? undefined : removedSource(tx, user, latest, clock.now())
+    const restore = removed?.restore ?? restoreOf(tx, latest, source)
     const toNodeId =
       request.node === ''
         ? restore.holderId || defaultReader(tx, restore, source && homeNodeIds(source)[0], '--node')
         : tx.resolve('node', request.node).id
     const host = nodeNameOf(tx, toNodeId)
-    return { source, restore, toNodeId, host, ...resolveRepository(tx, restore, restore.volume) }
+    const opened = resolveRepository(tx, restore, restore.volume)
+    return { source, removed, restore, toNodeId, host, ...opened }
   })
   if (!openStream)
     throw new StatusError('Unimplemented', 'this manager cannot send requests to nodes')
@@ -73,6 +77,7 @@ export async function listVolumeBackups(
     }
   })
   const warnings = store.view(tx => [
+    ...(removed?.warnings ?? []),
     ...unlistedWarnings(tx, source, holderId),
     ...backupGapWarnings(tx, source),
     ...failoverWarnings(tx, sourceVolume(tx, request), listed.backups),

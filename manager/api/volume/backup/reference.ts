@@ -40,7 +40,7 @@ export function restoreOf(
     ...(repositoryName && { repositoryName }),
   })
   resolveRepository(tx, restore, volume)
-  return repository === CLUSTER_REPOSITORY ? withHolder(tx, restore, source) : restore
+  return source && repository === CLUSTER_REPOSITORY ? withHolder(tx, restore, source) : restore
 }
 
 /**
@@ -48,12 +48,7 @@ export function restoreOf(
  * snapshot IDs. If no node's recorded snapshot matches the requested ID, as with an older backup,
  * the first node is used.
  */
-function withHolder(tx: ReadTx, restore: VolumeRestore, source: Volume | undefined): VolumeRestore {
-  if (!source)
-    throw new StatusError(
-      'InvalidArgument',
-      'backups on other nodes can be restored only while their volume exists; omit --from',
-    )
+function withHolder(tx: ReadTx, restore: VolumeRestore, source: Volume): VolumeRestore {
   const sources = backupSources(tx, source)
   const holder = sources.find(({ snapshot }) => snapshot.startsWith(restore.snapshot)) ?? sources[0]
   if (!holder)

@@ -73,7 +73,9 @@ export function restoreInPlace(
   const peers = obstacle ? [obstacle] : runningPeerWarnings(tx, volumes, homeId)
   const snapshots = selected.snapshotsFor(toNodeId)
   const copy = request.isCopy && { origin: restore, reason: `copy of ${restore.volume}` }
-  const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }), ...copy }
+  // The holders store a removed volume's backups under its own ID.
+  const foreign = isForeign && { source: restore, ...(restore.volumeId && { origin: restore }) }
+  const plan = { id, nowMs, toNodeId, snapshots, ...foreign, ...copy }
   const [stored = volume] = beginRestore(tx, volumes, {
     ...plan,
     ignoresGroup: !!obstacle,

@@ -29,6 +29,7 @@ import { checkOtherDestinations, requireCurrentDefault } from './default-source.
 import { listSets } from './list-sets.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
+import { removedSource, requireNotRemoved } from './removed.ts'
 import { restoreInPlace } from './restore-in-place.ts'
 import { sourceVolume } from './source.ts'
 
@@ -52,22 +53,25 @@ export async function restoreVolume(
   const [id, moveId] = [newId(deps.random), newId(deps.random)]
   const nowMs = deps.clock.now()
   const { snapshot, node, force } = request
+  if (request.repository === '')
+    deps.store.view(tx => requireNotRemoved(tx, userOf(tx, caller, nowMs), request.id, nowMs))
   const isForeign = request.repository !== '' && !deps.store.view(tx => sourceVolume(tx, request))
   const name = request.replace ? request.name : request.name || (isForeign ? request.id : undefined)
   if (name !== undefined) requireVolumeName(name)
   if (!SNAPSHOT.test(snapshot)) throw invalid(snapshot, 'snapshot ID')
   if (request.stack !== '') checkObjectName(request.stack, 'stack')
   const before = deps.store.view(tx => authorizedSource(tx, request, name, caller, nowMs))
-  const notes: string[] = []
+  const notes = [...(before.removed?.warnings ?? [])]
+  const origin = { volume: before.source ?? before.existing, holderId: before.restore.holderId }
   const [listed, destinationNotes] = await Promise.all([
-    listSets(deps, request, before.source ?? before.existing, caller, note => notes.push(note)),
+    listSets(deps, request, origin, caller, note => notes.push(note)),
     checkOtherDestinations(deps, request, caller),
   ])
   notes.push(...destinationNotes)
   const overwritten = request.name === '' ? (before.source ?? before.existing) : before.target
   notes.push(...(await checkContainers(deps, overwritten, request.force)))
   return deps.store.update(tx => {
-    const { source, existing, target, user, restore } = authorizedSource(
+    const { source, removed, existing, target, user, restore } = authorizedSource(
       tx,
       request,
       name,
@@ -79,11 +83,10 @@ export async function restoreVolume(
     const mayView = (stack: string): boolean => deps.permits?.('view', stack) ?? true
     const selection = { request, source, backups: listed.get(restore.volume) ?? [], mayView }
     if (!replaced) {
-      const volume = newVolume(tx, { ...request, name: name ?? '' }, select(), source, {
-        id,
-        moveId,
-        nowMs,
-      })
+      const former = removed && defaultStack(tx, name ?? '', restore, removed.owner)
+      const stack = request.stack || (former ?? '')
+      const wanted = { ...request, name: name ?? '', stack }
+      const volume = newVolume(tx, wanted, select(), source, { id, moveId, nowMs })
       tx.create('volume', volume)
       return { volume, warnings: [...notes, ...checkSelected(tx, volume, selection)] }
     }
@@ -142,8 +145,9 @@ function authorizedSource(
   authorizeRestore(tx, user, source ?? existing, repository)
   const target = request.replace ? authorizedTarget(tx, user, request, source) : undefined
   requireCurrentDefault(tx, request)
-  const restore = restoreOf(tx, request, source)
-  return { source, existing, target, user, restore }
+  const removed = source ? undefined : removedSource(tx, user, request, nowMs)
+  const restore = removed?.restore ?? restoreOf(tx, request, source)
+  return { source, removed, existing, target, user, restore }
 }
 
 /** Selects the backup for a new volume. */
@@ -176,7 +180,8 @@ export function newVolume(
     request.node === ''
       ? defaultReader(tx, restore, source && homeNodeIds(source)[0], '--to')
       : tx.resolve('node', request.node).id
-  const stack = request.stack || defaultStack(tx, name, restore, source)
+  const stack =
+    request.stack || defaultStack(tx, name, restore, source && ownerOf(tx, 'volume', source))
   return make(v1.Volume, {
     id,
     spec: { annotations: { name, labels: stack ? { [STACK_LABEL]: stack } : {} } },
@@ -202,11 +207,9 @@ function defaultStack(
   tx: ReadTx,
   name: string,
   restore: VolumeRestore,
-  source: Volume | undefined,
+  owner: string | undefined,
 ): string | undefined {
-  const original = source
-    ? ownerOf(tx, 'volume', source)
-    : parseTargetReference(restore.repository)?.stack
+  const original = owner ?? parseTargetReference(restore.repository)?.stack
   // For a volume that is not part of a stack, the recorded owner is the volume's own name.
   const wasInStack = original !== undefined && original !== restore.volume
   if (wasInStack && (name === restore.volume || name.startsWith(`${original}_`))) return original
