@@ -346,5 +346,7 @@ export function declaredAccess(
 
 function onlyRecordsRemoval(stored: Cluster | undefined, requested: Cluster | undefined): boolean {
   const removedVolumes = requested?.removedVolumes
-  return removedVolumes !== stored?.removedVolumes && equal({ ...stored, removedVolumes }, requested)
+  return (
+    removedVolumes !== stored?.removedVolumes && equal({ ...stored, removedVolumes }, requested)
+  )
 }

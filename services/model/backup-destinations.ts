@@ -13,6 +13,9 @@ export const MAX_DESTINATIONS = 4
 
 type Destinations = Pick<Volume, 'backup' | 'otherBackups'>
 
+/** A volume, or a stack's name and backup settings. */
+export type BackupOwner = Destinations & { readonly spec: Parameters<typeof specName>[0] }
+
 /** Lists all destinations of a stored or declared volume. */
 export function backupsOf({ backup, otherBackups }: Destinations): readonly VolumeBackup[] {
   return backup ? [backup, ...otherBackups] : []
@@ -29,19 +32,24 @@ export function defaultBackup(volume: Destinations): VolumeBackup | null {
   return backupsByInterval(volume)[0] ?? null
 }
 
+/** Whether a volume has the destination only because its stack has it. */
+export function isStackOnly({ stackSet }: VolumeBackup): boolean {
+  return stackSet?.shared === false
+}
+
 /** Returns when a backup to any destination last succeeded, or 0 if none has. */
 export function lastSuccessMs(volume: Destinations): number {
   return Math.max(0, ...backupsOf(volume).map(({ succeededAtMs }) => succeededAtMs))
 }
 
 /** Returns the name that identifies a destination: the value of `--to`, without credentials. */
-export function destinationName({ spec }: Volume, backup: VolumeBackup): string {
+export function destinationName({ spec }: BackupOwner, backup: VolumeBackup): string {
   return withoutCredentials(
     destinationOf(backup.repository, backup.repositoryName ?? specName(spec)),
   )
 }
 
-export function destinationNames(volume: Volume): readonly string[] {
+export function destinationNames(volume: BackupOwner): readonly string[] {
   return backupsOf(volume).map(backup => destinationName(volume, backup))
 }
 
@@ -51,7 +59,7 @@ export function normalDestination(typed: string): string {
   return withoutCredentials(isLocation ? locationOf(typed) : typed)
 }
 
-export function findDestination(volume: Volume, typed: string): VolumeBackup | undefined {
+export function findDestination(volume: BackupOwner, typed: string): VolumeBackup | undefined {
   return backupsOf(volume)[destinationNames(volume).indexOf(normalDestination(typed))]
 }
 

@@ -8,7 +8,7 @@ import {
   type Volume,
   type VolumeBackup,
 } from '../../proto/index.ts'
-import { backupsOf } from './backup-destinations.ts'
+import { backupsOf, isStackOnly } from './backup-destinations.ts'
 import { nameOf } from './object-names.ts'
 import { policyOf } from './volume-policy.ts'
 
@@ -42,11 +42,6 @@ export function withBackupSettings(
 export function declaredBackupSettings(stack: Stack): StackBackupSettings | undefined {
   const { backup, otherBackups } = policyOf(settingsVolume(stack))
   return backup ? { backup, otherBackups, exclude: stack.backupSettings?.exclude ?? [] } : undefined
-}
-
-/** Whether a volume has the destination only because its stack has it. */
-export function isStackOnly({ stackSet }: VolumeBackup): boolean {
-  return stackSet?.shared === false
 }
 
 /** Whether the destination's current run, or else its next one, belongs to its stack's set. */

@@ -177,6 +177,26 @@ t.test('a lost node fails the set, and its data is restored from other nodes', a
   t.same(shop.read(), all('one'))
 })
 
+t.test("one volume is restored with its task's anonymous volumes, and names the rest", async t => {
+  const shop = await aShop(t, { backup: { ...NAS, to: 'cluster' }, dbNode: '!= n1' })
+  const { cluster } = shop
+  shop.write('one')
+  await shop.stack('backup')
+  shop.write('two')
+  t.match(await cluster.skein('volume', 'backup', 'app_db', '--every', '0s'), {
+    exit: 1,
+    output: 'skein stack backup app --to cluster --every 0s',
+  })
+  const homeId = cluster.store.view(tx => tx.resolve('volume', 'app_db').copies[0]?.nodeId) ?? ''
+  cluster.agent(homeId).cut()
+  await cluster.run(3 * MINUTE)
+  const { output } = await cluster.skein('volume', 'restore', 'app_db', '--force')
+  t.match(output, 'volume app_db.1:/wal is also being restored')
+  t.match(output, /not restored.*: app_path-uploads.*skein stack restore app/)
+  await cluster.run(MINUTE)
+  t.same(shop.read().toSorted(), ['one', 'one', 'two'])
+})
+
 t.test("a volume's own schedule runs beside the stack's, also while a node is down", async t => {
   const db = { 'x-skein': { backup: { to: NAS.to, every: '1m', keep: 3, mode: 'live' } } }
   const shop = await aShop(t, { backup: { ...NAS, keep: 7 }, db })

@@ -52,7 +52,12 @@ import { commandService } from './command.ts'
 import { requestBackup } from './request.ts'
 import { diskWarnings, passwordWarnings } from './warnings.ts'
 import { withStorableRetention } from '../../../data/volumes/backup/retention.ts'
-import { requestedDestination, scheduleWarnings, withRequested } from './destinations.ts'
+import {
+  requestedDestination,
+  requireOwnSchedule,
+  scheduleWarnings,
+  withRequested,
+} from './destinations.ts'
 import { volumePasswordWarnings } from '../../../access/backup-password.ts'
 import { requireOwnPassword } from '../../../data/volumes/backup/default-password.ts'
 import { equal } from '../../../../runtime/equal.ts'
@@ -82,6 +87,7 @@ export async function backupVolume(
     const stored = requestedDestination(volume, request)
     const user = userOf(tx, caller, run.nowMs)
     const { settings, isExtra } = authorizedSettings(tx, user, volume, stored, request)
+    requireOwnSchedule(volume, stored, settings)
     const opened = resolveRepository(tx, settings, displayName(volume))
     requireUsableSecret(tx, volume, stored, settings)
     requireOwnPassword(tx, volume, stored, settings)

@@ -2,11 +2,14 @@
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
+import { shellQuote } from '../../../../runtime/text.ts'
 import {
   backupsOf,
   defaultBackup,
+  destinationName,
   destinationNames,
   findDestination,
+  isStackOnly,
   requireDestination,
   withDestinations,
 } from '../../../../services/model/backup-destinations.ts'
@@ -22,7 +25,6 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { requireWorkingFailover } from '../../../workloads/failover/policy.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { failedPrecondition } from '../../sequence.ts'
-import { isStackOnly } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Returns the destination that a backup request applies to. A new destination starts with the
@@ -76,6 +78,16 @@ export function withRequested(
   )
   requireValidDestinations(tx, after)
   return after
+}
+
+/** @throws StatusError FailedPrecondition if a request ends a schedule that is the stack's */
+export function requireOwnSchedule(volume: Volume, stored: VolumeBackup, next: VolumeBackup): void {
+  const isEnded = stored.everyMs > 0 && next.everyMs === 0 && next.repository === stored.repository
+  if (!isEnded || !isStackOnly(stored)) return
+  const stack = stored.stackSet?.stack
+  throw failedPrecondition(
+    `the backup schedule of volume ${nameOf(volume)} belongs to stack ${stack}; to remove it, run: skein stack backup ${stack} --to ${shellQuote(destinationName(volume, stored))} --every 0s`,
+  )
 }
 
 /** Reports what a new destination means for the earlier ones. */

@@ -20,6 +20,9 @@ import { hasEnforcedLeases, isLostNode } from '../../../../services/model/node.t
 import type { ListedBackup } from './choose-data.ts'
 import { sourcesTogether } from './source.ts'
 import { restoreGroupObstacle, runningPeerWarnings } from '../../../data/volumes/restore/group.ts'
+import { stackMembers } from '../../../data/volumes/backup/stack-set.ts'
+import { destinationName } from '../../../../services/model/backup-destinations.ts'
+import { volumeTitle } from '../../../../services/model/volume-title.ts'
 import { otherCopyNodeIds } from '../../../data/volumes/other-copies.ts'
 
 export interface InPlaceRequest {
@@ -85,10 +88,24 @@ export function restoreInPlace(
     volume: stored,
     warnings: [
       ...selected.warnings,
+      ...(isForeign ? [] : stackWarning(tx, volumes)),
       ...peers,
       ...volumes.flatMap(each => otherCopyWarning(tx, each)),
     ],
   }
+}
+
+function stackWarning(tx: ReadTx, restored: readonly Volume[]): readonly string[] {
+  const [volume] = restored
+  if (!volume?.backup?.stackSet) return []
+  const { stack } = volume.backup.stackSet
+  const others = stackMembers(tx, stack, destinationName(volume, volume.backup))
+    .filter(({ id }) => !restored.some(each => each.id === id))
+    .map(each => volumeTitle(each, tx.list('service')))
+  if (others.length === 0) return []
+  return [
+    `other volumes of stack ${stack} are not restored, and may not match the restored data: ${others.join(', ')}; to restore all of them as of one instant, run: skein stack restore ${stack}`,
+  ]
 }
 
 function otherCopyWarning(tx: ReadTx, volume: Volume): readonly string[] {

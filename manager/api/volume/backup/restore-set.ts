@@ -10,6 +10,7 @@ import {
 } from '../../../data/volumes/backup/sources.ts'
 import { backupMode } from '../../../../services/model/backup-mode.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { volumeTitle } from '../../../../services/model/volume-title.ts'
 import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
 import type { RestorePlan } from '../../../data/volumes/restore/begin.ts'
 
@@ -99,7 +100,8 @@ export function selectBackups(
       : []),
     ...members,
   ]
-  const name = first && nameOf('volume', first.volume)
+  const titleOf = (volume: Volume): string => volumeTitle(volume, tx.list('service'))
+  const name = first && titleOf(first.volume)
   const consequence = isElsewhere
     ? 'its tasks will stay pending until it is also restored'
     : 'its data is unchanged'
@@ -109,12 +111,12 @@ export function selectBackups(
     warnings: [
       ...members.map(({ volume, isInSet }) =>
         isInSet
-          ? `volume ${nameOf('volume', volume)} is also being restored because it was backed up together with ${name}`
-          : `volume ${nameOf('volume', volume)} is also being restored, but its backup was taken at a different time than the backup of ${name}`,
+          ? `volume ${titleOf(volume)} is also being restored because it was backed up together with ${name}`
+          : `volume ${titleOf(volume)} is also being restored, but its backup was taken at a different time than the backup of ${name}`,
       ),
       ...left.map(
         volume =>
-          `volume ${nameOf('volume', volume)} is mounted together with ${name} but is not being restored; ${consequence}`,
+          `volume ${titleOf(volume)} is mounted together with ${name} but is not being restored; ${consequence}`,
       ),
     ],
     snapshotsFor: nodeId =>

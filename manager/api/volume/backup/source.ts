@@ -8,8 +8,11 @@ import {
   findDestination,
   narrowedTo,
 } from '../../../../services/model/backup-destinations.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { keptSlots } from '../../../data/volumes/anonymous.ts'
+import { mountedVolumes, serviceVolumes } from '../../../data/volumes/mounted.ts'
 import { homeNodeId } from '../../../data/volumes/restore/state.ts'
-import { volumesTogether } from '../../../data/volumes/together.ts'
+import { isOn, volumesTogether } from '../../../data/volumes/together.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /** Returns undefined if the request specifies a repository instead of one of the destinations. */
@@ -31,7 +34,33 @@ export function sourceVolume(
 /** Returns the source and the volumes mounted with it, at the same destination if they have it. */
 export function sourcesTogether(tx: ReadTx, source: Volume): readonly Volume[] {
   const [name = ''] = destinationNames(source)
-  return volumesTogether(tx, source, homeNodeId(source)).map(each =>
+  return withAnonymousVolumes(tx, source).map(each =>
     narrowedTo(each, findDestination(each, name) ?? defaultBackup(each)),
   )
+}
+
+/**
+ * Extends volumesTogether() by the anonymous volumes that have backups. Without them, a task that
+ * follows its named volumes to another node would start with empty ones.
+ */
+function withAnonymousVolumes(tx: ReadTx, source: Volume): readonly Volume[] {
+  const homeId = homeNodeId(source)
+  const slots = keptSlots(tx)
+    .filter(({ nodeId }) => nodeId === homeId)
+    .map(({ service, slot, volumes }) => {
+      const tasks = tx.tasksOfService(service.id).filter(task => task.slot === slot)
+      const named = tasks.flatMap(mountedVolumes).map(({ name }) => name)
+      const hasBackup = (name: string): boolean => Boolean(tx.byName('volume', name)[0]?.backup)
+      const anonymous = Object.values(volumes).filter(hasBackup)
+      return anonymous.length > 0 ? [...serviceVolumes(service.spec), ...named, ...anonymous] : []
+    })
+  const reached = new Map([[source.id, source]])
+  for (const volume of reached.values()) {
+    const ofSlots = slots
+      .filter(names => names.includes(nameOf(volume)))
+      .flatMap(names => names.flatMap(name => tx.byName('volume', name)))
+    for (const other of [...volumesTogether(tx, volume, homeId), ...ofSlots])
+      if (!reached.has(other.id) && isOn(other, homeId)) reached.set(other.id, other)
+  }
+  return [...reached.values()]
 }

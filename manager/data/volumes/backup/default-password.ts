@@ -5,7 +5,11 @@ import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import { hasCode, StatusError } from '../../../../runtime/errors.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import { REPOSITORY } from '../../../../services/fields/objects.ts'
-import { backupsOf, destinationName } from '../../../../services/model/backup-destinations.ts'
+import {
+  backupsOf,
+  destinationName,
+  isStackOnly,
+} from '../../../../services/model/backup-destinations.ts'
 import { lineageOf } from '../../../../services/model/backup-lineage.ts'
 import {
   DEFAULT_PASSWORD,
@@ -18,7 +22,7 @@ import {
   parseTargetReference,
 } from '../../../../services/model/backup-repository.ts'
 import { displayName, nameOf } from '../../../../services/model/object-names.ts'
-import { backupSubject, isStackOnly } from '../../../../services/model/stack-backup.ts'
+import { backupSubject } from '../../../../services/model/stack-backup.ts'
 import type { Finding } from '../../../../services/status/problem.ts'
 import { ROTATION } from '../../../access/backup-password.ts'
 import type { ReadTx } from '../../../state/store/types.ts'

@@ -5,11 +5,12 @@ import {
   backupsOf,
   destinationName,
   destinationNames,
+  isStackOnly,
   MAX_DESTINATIONS,
 } from '../../../../services/model/backup-destinations.ts'
 import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { backupSubject, isStackOnly } from '../../../../services/model/stack-backup.ts'
+import { backupSubject } from '../../../../services/model/stack-backup.ts'
 
 /** @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade */
 export function requireValidDestinations(tx: ReadTx, volume: Volume): void {

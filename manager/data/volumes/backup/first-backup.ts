@@ -4,7 +4,7 @@ import { TaskState, type Volume, type VolumeBackup } from '../../../../proto/ind
 import { observedState } from '../../../../services/model/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isStackOnly } from '../../../../services/model/stack-backup.ts'
+import { isStackOnly } from '../../../../services/model/backup-destinations.ts'
 import { homeNodeIds } from '../restore/state.ts'
 import { tasksUsing } from '../users.ts'
 import { waitingRequests } from './requests.ts'

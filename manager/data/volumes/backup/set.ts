@@ -14,14 +14,15 @@ import {
 } from '../../../../services/model/backup-repository.ts'
 import {
   backupsOf,
+  defaultBackup,
+  isStackOnly,
   mapBackups,
   narrowedTo,
-  defaultBackup,
 } from '../../../../services/model/backup-destinations.ts'
 import { hasPendingCleanup, isScheduleSuspended, homeNodeIds } from '../restore/state.ts'
 import { volumesTogether } from '../together.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { isStackOnly, isStackRun } from '../../../../services/model/stack-backup.ts'
+import { isStackRun } from '../../../../services/model/stack-backup.ts'
 import { otherStackMembers, withStackMode, withStackRun } from './stack-set.ts'
 
 /** A volume, narrowed to one destination or to the settings of its current run there. */

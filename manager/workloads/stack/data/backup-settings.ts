@@ -19,6 +19,7 @@ import { isRemote } from '../../../../services/model/volume-driver.ts'
 import {
   backupsOf,
   findDestination,
+  isStackOnly,
   mapBackups,
   narrowedTo,
   withDestinations,
@@ -34,7 +35,7 @@ import {
   requireValidDestinations,
 } from '../../../data/volumes/backup/destinations.ts'
 import { failoverBackup } from '../../failover/backups.ts'
-import { isStackOnly, withOwnSettings } from '../../../../services/model/stack-backup.ts'
+import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
 
 /**
  * Applies the settings to a volume that is narrowed to one destination. If they change, checks that
