@@ -54,13 +54,9 @@ export function fixedNodeSpec(spec: NodeSpec, { kind, labelKey, labelValue }: Fi
 
 /**
  * Performs a step. Moves and restores continue in the background.
- * @returns the manager's warnings
  * @throws StatusError
  */
-export async function performStep(
-  control: CallsOf<'Control'>,
-  step: FixStep,
-): Promise<readonly string[]> {
+export async function performStep(control: CallsOf<'Control'>, step: FixStep): Promise<unknown> {
   const { nodeId, volume: id, force } = step
   switch (step.kind) {
     case FixKind.FIX_ACTIVATE_NODE:
@@ -68,16 +64,14 @@ export async function performStep(
       const { node } = await control.getNode({ id: nodeId })
       if (!node?.spec) throw new StatusError('NotFound', `node ${step.nodeName} not found`)
       const specVersion = node.meta?.specVersion ?? 0
-      await control.updateNode({ id: nodeId, specVersion, spec: fixedNodeSpec(node.spec, step) })
-      return []
+      return control.updateNode({ id: nodeId, specVersion, spec: fixedNodeSpec(node.spec, step) })
     }
     case FixKind.FIX_MOVE_VOLUME:
-      return (await control.moveVolume({ id, toNode: nodeId })).warnings
+      return control.moveVolume({ id, toNode: nodeId })
     case FixKind.FIX_SETTLE_VOLUME:
-      await control.settleVolume({ id, nodeId })
-      return []
+      return control.settleVolume({ id, nodeId })
     case FixKind.FIX_RESTORE_VOLUME:
-      return (await control.restoreVolume({ id, force })).warnings
+      return control.restoreVolume({ id, force })
     case FixKind.FIX_UNKNOWN:
     default:
       throw unknownStep(step)

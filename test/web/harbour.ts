@@ -138,6 +138,7 @@ export class Harbour {
       },
       docker: async call => {
         if (call.path === '/images/json') return ok(IMAGES as never)
+        if (call.path.endsWith('/images/unused')) return ok({ images: [], warnings: [] })
         if (call.path.endsWith('/exec')) return created({ Id: 'e1' })
         if (call.path.endsWith('/json') && call.path.startsWith('/exec')) return ok({ ExitCode: 0 })
         if (!call.path.endsWith('/start')) return ok({})

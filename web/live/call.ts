@@ -14,6 +14,7 @@ import { StatusError } from '../../runtime/errors.ts'
 import { SESSION_HEADER } from '../../services/model/console-session.ts'
 import type { NetworkFinding } from '../../services/model/network-doctor.ts'
 import { sessionToken } from './session-token.ts'
+import { addWarnings, type WarningFields } from './warnings.ts'
 
 /** The control API. Byte fields in responses are base64 strings; see bytesOf(). */
 export const control = service('Control')
@@ -44,11 +45,15 @@ export function deploy(file: ComposeDeployRequest): Promise<DeployStackResponse>
   return apiRequest('POST', '/api/stack', file)
 }
 
-export function launchContainer(launch: ContainerLaunch): Promise<{ readonly warning: string }> {
+export function launchContainer(launch: ContainerLaunch): Promise<unknown> {
   return apiRequest('POST', '/api/containers', launch)
 }
 
-/** @throws StatusError */
+/**
+ * Shows the warnings in the response to a change. A query's or a dry run's warnings describe its
+ * result, so the caller shows them with that result.
+ * @throws StatusError
+ */
 export async function apiRequest<T>(method: string, path: string, body?: unknown): Promise<T> {
   const response = await apiResponse(path, {
     method,
@@ -57,7 +62,16 @@ export async function apiRequest<T>(method: string, path: string, body?: unknown
       body: JSON.stringify(body),
     }),
   })
-  return (await response.json().catch(() => ({}))) as T
+  const payload: unknown = await response.json().catch(() => ({}))
+  if (isChange(method, path, body)) addWarnings((payload ?? {}) as WarningFields)
+  return payload as T
+}
+
+const QUERY_CALL = /^\/api\/call\/\w+\/(get|list|plan|explain)[A-Z]/
+
+function isChange(method: string, path: string, body?: unknown): boolean {
+  const { dryRun } = (body ?? {}) as { readonly dryRun?: boolean }
+  return method !== 'GET' && !QUERY_CALL.test(path) && !dryRun
 }
 
 /** Like apiRequest(), for callers that need the headers or a stream. @throws StatusError */
@@ -67,6 +81,8 @@ export async function apiResponse(path: string, init: RequestInit = {}): Promise
   const response = await fetch(path, { ...init, headers }).catch(() => {
     throw new StatusError('Unavailable', 'the manager is not responding; try again')
   })
+  if (isChange(init.method ?? 'GET', path))
+    addWarnings({ warning: response.headers.get('skein-warning') })
   // The Docker API returns 304 if a container is already in the requested state.
   if (response.ok || response.status === 304) return response
   const payload = (await response.json().catch(() => ({}))) as Partial<ConsoleErrorResponse>

@@ -2,12 +2,14 @@
 // command.
 import type { LucideIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
-import { useEffect, useId, useRef, useState } from 'preact/hooks'
+import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { capitalize } from '../../services/model/enum-names.ts'
 import { useCall } from '../live/query.ts'
+import { clearWarnings } from '../live/warnings.ts'
 import { Alert } from './alert.tsx'
 import { Button } from './button.tsx'
 import { Command } from './command.tsx'
+import { resetDialogState } from './dialog-state.ts'
 import { showToast } from './toast.tsx'
 
 export interface ActionProps {
@@ -28,6 +30,7 @@ export interface ActionProps {
   readonly disabled?: boolean
 }
 
+/** Keep the dialog's input in useDialogState() or useDraft(), which are reset when it closes. */
 export function Action(props: ActionProps) {
   return <DialogButton {...props} dialog={close => <ConfirmDialog {...props} close={close} />} />
 }
@@ -84,9 +87,11 @@ export function ConfirmDialog({
   readonly close: () => void
 }) {
   const submit = useCall(async () => {
+    clearWarnings()
     showToast(await run())
     close()
   })
+  useLayoutEffect(() => resetDialogState, [])
   return (
     <Dialog title={title} close={close}>
       <form

@@ -69,9 +69,8 @@ export function SuggestedFix({ suggestion }: { readonly suggestion: Suggestion }
         isDangerous={wording.isDangerous}
         command={command}
         run={async () => {
-          const warnings: string[] = []
-          for (const step of steps) warnings.push(...(await performStep(control, step)))
-          return [wording.result, ...warnings].join('; ')
+          for (const step of steps) await performStep(control, step)
+          return wording.result
         }}
       >
         <p>{wording.effect}</p>

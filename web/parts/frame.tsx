@@ -6,6 +6,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { usePath } from '../live/location.ts'
 import { logOut, currentUser } from '../live/session.ts'
 import { cluster, isLoaded, connection, now, problemCount, version } from '../live/store.ts'
+import { clearWarnings } from '../live/warnings.ts'
 import { span } from '../model/time.ts'
 import { lazy } from './lazy.tsx'
 import { canOpenPage, NAVIGATION } from './navigation.ts'
@@ -136,8 +137,10 @@ function listenForKeys(open: (dialog: 'keys' | 'search') => void): () => void {
       NAVIGATION.flatMap(([, places]) => places.filter(canOpenPage)).find(
         ([, , letter]) => isFree && isSecond && letter === event.key,
       ) ?? []
-    if (path !== undefined) location.hash = path
-    else if (event.key === 'k' && isCommand) open('search')
+    if (path !== undefined) {
+      clearWarnings()
+      location.hash = path
+    } else if (event.key === 'k' && isCommand) open('search')
     else if (isFree && event.key === '/') open('search')
     else if (isFree && event.key === '?') open('keys')
     else return

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { useId, useState } from 'preact/hooks'
 import type { Binding } from './binding.ts'
+import { useDialogReset } from './dialog-state.ts'
 import { Select, type SelectOptions } from './select.tsx'
 import './inputs.css'
 
@@ -19,11 +20,12 @@ interface InputProps<T> extends Binding<T> {
 }
 
 /**
- * Holds the state of a form. Fields that the user has not edited follow `initial`, so the form
- * reflects changes that are made elsewhere.
+ * Holds a dialog's form until the dialog closes. Fields that the user has not edited follow
+ * `initial`, so the form reflects changes that are made elsewhere.
  */
 export function useDraft<T extends object>(initial: T): Draft<T> {
   const [edits, setEdits] = useState<Partial<T>>({})
+  useDialogReset(() => setEdits({}))
   const form = { ...initial, ...edits }
   const bindings = Object.entries(form).map(([name, value]) => {
     const change = (next: unknown): void => setEdits(before => ({ ...before, [name]: next }))

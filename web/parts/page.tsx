@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { Name } from './name.tsx'
+import { ActionWarnings } from './warnings.tsx'
 
 export interface PageProps {
   readonly title: string
@@ -41,6 +42,7 @@ export function Page({ title, above = [], lead, actions, children, isWide }: Pag
         </div>
         {actions && <div class="actions">{actions}</div>}
       </header>
+      <ActionWarnings />
       {children}
     </main>
   )

@@ -9,6 +9,7 @@ import { isWanted } from '../model/display-state.ts'
 import { type SearchResult, find } from '../model/search.ts'
 import { Dialog } from './action.tsx'
 import { canOpenPage, NAVIGATION } from './navigation.ts'
+import { clearWarnings } from '../live/warnings.ts'
 import './search.css'
 
 const SHOWN = 12
@@ -21,6 +22,7 @@ export function Search({ close }: { readonly close: () => void }) {
   const go = (one: SearchResult | undefined): void => {
     if (!one) return
     close()
+    clearWarnings()
     location.hash = one.path
   }
   const press = (event: KeyboardEvent): void => {

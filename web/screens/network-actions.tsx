@@ -13,7 +13,7 @@ import { StackChoice, stackLabel, stackLabels } from '../parts/stack-choice.tsx'
 
 export function CreateNetwork({ isPrimary = false }: { readonly isPrimary?: boolean }) {
   const encryptsByDefault = cluster.value?.spec?.encryptNetworks ?? false
-  const { form, fields, reset } = useDraft({
+  const { form, fields } = useDraft({
     name: '',
     stack: '',
     subnet: '',
@@ -54,7 +54,6 @@ export function CreateNetwork({ isPrimary = false }: { readonly isPrimary?: bool
       command={commandLine('skein network create', flags, name || 'NAME')}
       run={async () => {
         await control.createNetwork({ spec })
-        reset()
         return `${name}: created`
       }}
     >

@@ -143,7 +143,7 @@ function Create({
   readonly kind: Kind
   readonly isPrimary?: boolean
 }) {
-  const { form, fields, reset } = useDraft({ name: '', stack: '', text: '' })
+  const { form, fields } = useDraft({ name: '', stack: '', text: '' })
   const name = form.name.trim()
   return (
     <Action
@@ -165,7 +165,6 @@ function Create({
         }
         if (kind === 'secret') await control.createSecret({ spec })
         else await control.createConfig({ spec })
-        reset()
         return `${name}: created`
       }}
     >

@@ -58,7 +58,7 @@ export function Account() {
 }
 
 function ChangePassword({ done }: { readonly done: () => void }) {
-  const { form, fields, reset } = useDraft({ currentPassword: '', password: '' })
+  const { form, fields } = useDraft({ currentPassword: '', password: '' })
   return (
     <Action
       label="Change password…"
@@ -67,7 +67,6 @@ function ChangePassword({ done }: { readonly done: () => void }) {
       command="skein user passwd"
       run={async () => {
         await access.changePassword(form)
-        reset()
         done()
         return 'Password changed'
       }}

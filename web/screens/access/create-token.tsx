@@ -5,6 +5,7 @@ import { shellQuote } from '../../../runtime/text.ts'
 import { access } from '../../live/call.ts'
 import { listOf, repeatedFlag } from '../../model/roles.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { HOUR_MS } from '../../parts/period.tsx'
 import { SecretDialog } from '../../parts/secret-dialog.tsx'
 import { TextField } from '../../parts/text-field.tsx'
@@ -18,10 +19,10 @@ export function CreateToken({
   done,
   isPrimary = false,
 }: Partial<RoleDialogProps> & Pick<RoleDialogProps, 'done'> & { readonly isPrimary?: boolean }) {
-  const [text, setText] = useState('')
-  const [chosen, setChosen] = useState<readonly string[]>(roles ? ['deployer'] : [])
-  const [days, setDays] = useState('')
-  const [networksText, setNetworks] = useState('')
+  const [text, setText] = useDialogState('')
+  const [chosen, setChosen] = useDialogState<readonly string[]>(roles ? ['deployer'] : [])
+  const [days, setDays] = useDialogState('')
+  const [networksText, setNetworks] = useDialogState('')
   const [secret, setSecret] = useState('')
   const [name, hours, networks] = [text.trim(), 24 * Number(days), listOf(networksText)]
   const flags = [
@@ -35,7 +36,6 @@ export function CreateToken({
     const limits = { roles: chosen, networks, expiresAtMs }
     const spec = { annotations: { name }, kind: CredentialKind.TOKEN, ...limits }
     setSecret((await access.createCredential({ spec })).secret)
-    setText('')
     done()
     return `${name}: created`
   }

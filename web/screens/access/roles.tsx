@@ -54,7 +54,7 @@ export function Roles({ roles, done }: RoleDialogProps) {
 }
 
 function CreateRole({ done }: Done) {
-  const { form, fields, reset } = useDraft({ ...NEW_ROLE, name: '' })
+  const { form, fields } = useDraft({ ...NEW_ROLE, name: '' })
   const name = form.name.trim()
   return (
     <Action
@@ -65,7 +65,6 @@ function CreateRole({ done }: Done) {
       command={roleCommand('create', name || 'NAME', form)}
       run={async () => {
         await access.createRole({ spec: { annotations: { name }, ...grantOfDraft(form) } })
-        reset()
         done()
         return `${name}: created`
       }}

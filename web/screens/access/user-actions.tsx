@@ -1,12 +1,12 @@
 // Dialogs that create, change and remove a user.
 import { UserPlus } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { User } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { access } from '../../live/call.ts'
 import { repeatedFlag } from '../../model/roles.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { TextField } from '../../parts/text-field.tsx'
 import { Password, RoleChoice, type RoleDialogProps } from './fields.tsx'
 
@@ -15,9 +15,9 @@ export function CreateUser({
   done,
   isPrimary = false,
 }: RoleDialogProps & { readonly isPrimary?: boolean }) {
-  const [text, setText] = useState('')
-  const [chosen, setChosen] = useState<readonly string[]>([])
-  const [password, setPassword] = useState('')
+  const [text, setText] = useDialogState('')
+  const [chosen, setChosen] = useDialogState<readonly string[]>([])
+  const [password, setPassword] = useDialogState('')
   const name = text.trim()
   return (
     <Action
@@ -30,9 +30,6 @@ export function CreateUser({
       run={async () => {
         if (chosen.length === 0) throw new Error('select at least one role')
         await access.createUser({ spec: { annotations: { name }, roles: chosen }, password })
-        setText('')
-        setChosen([])
-        setPassword('')
         done()
         return `${name}: created`
       }}
@@ -46,8 +43,8 @@ export function CreateUser({
 
 export function UserActions({ user, roles, done }: RoleDialogProps & { readonly user: User }) {
   const name = nameOf(user)
-  const [chosen, setChosen] = useState<readonly string[]>(user.spec?.roles ?? [])
-  const [password, setPassword] = useState('')
+  const [chosen, setChosen] = useDialogState<readonly string[]>(user.spec?.roles ?? [])
+  const [password, setPassword] = useDialogState('')
   const base = { id: user.id, specVersion: user.meta?.specVersion ?? 0 }
   return (
     <div class="actions">
@@ -71,7 +68,6 @@ export function UserActions({ user, roles, done }: RoleDialogProps & { readonly 
         command={`skein user update --password ${shellQuote(name)}`}
         run={async () => {
           await access.updateUser({ id: user.id, password })
-          setPassword('')
           done()
           return `${name}: password changed`
         }}

@@ -23,7 +23,7 @@ const EMPTY_FORM = {
 }
 
 export function AddChannel() {
-  const { form, fields, reset } = useDraft(EMPTY_FORM)
+  const { form, fields } = useDraft(EMPTY_FORM)
   const [secret, setSecret] = useState('')
   const { type, allowHttp } = form
   const name = form.name.trim()
@@ -43,7 +43,6 @@ export function AddChannel() {
     const destination = { type, url: form.url.trim(), allowHttp }
     const spec = { annotations: { name }, ...destination, stacks, severity, deploys }
     setSecret((await control.createAlertChannel({ spec })).signingSecret)
-    reset()
     return `${name}: created`
   }
   return (

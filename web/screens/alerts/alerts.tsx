@@ -1,6 +1,5 @@
 // The alerts with their delivery state, the silences and the channels.
 import { BellOff } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { Alert as ClusterAlert, AlertSilence } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { control } from '../../live/call.ts'
@@ -8,6 +7,7 @@ import { may } from '../../live/permissions.ts'
 import { usePoll } from '../../live/poll.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { Alert } from '../../parts/alert.tsx'
 import { Deadline } from '../../parts/deadline.tsx'
 import { SelectInput, TextInput } from '../../parts/inputs.tsx'
@@ -119,8 +119,8 @@ function Silences({ silences }: { readonly silences: readonly AlertSilence[] }) 
 }
 
 function Silence({ name: initial }: { readonly name: string }) {
-  const [text, setText] = useState(initial)
-  const [hours, setHours] = useState('2')
+  const [text, setText] = useDialogState(initial)
+  const [hours, setHours] = useDialogState('2')
   const name = text.trim()
   const silence = async (): Promise<string> => {
     const durationMs = Number(hours) * HOUR_MS

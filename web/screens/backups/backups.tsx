@@ -33,7 +33,6 @@ import { destinationText, ScheduleBackups } from './schedule.tsx'
 import { backupUrgency, scheduleSummary, mostUrgentBackup } from './status.ts'
 import { CreateTarget, Targets } from './targets.tsx'
 import { useTargets } from './use-targets.ts'
-import { Warnings } from './warnings.tsx'
 import { BackUpNow, CancelBackup } from './destination-actions.tsx'
 
 function columns(
@@ -142,7 +141,6 @@ export function Backups() {
         </>
       }
     >
-      <Warnings />
       <Section title="Volumes">
         <Table
           label="Volume backups"

@@ -28,7 +28,6 @@ import {
   settingsRequest,
 } from './schedule-form.ts'
 import { scheduleSummary } from './status.ts'
-import { showWarnings } from './warnings.tsx'
 
 export function ClusterState() {
   const backup = cluster.value?.backup ?? null
@@ -102,7 +101,7 @@ function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
       command={custom.command(backupCommand(settings))}
       run={async () => {
         const request = settingsRequest(settings)
-        showWarnings('Cluster backup', await custom.save(() => control.backupCluster(request)))
+        await custom.save(() => control.backupCluster(request))
         reset()
         custom.reset()
         return 'Cluster backup started'

@@ -12,7 +12,6 @@ import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { useDraft } from '../../parts/inputs.tsx'
 import { destinationText, NewRepositoryInput } from './schedule.tsx'
 import { destinationFlag, volumeCommand, volumeRequest } from './schedule-form.ts'
-import { showWarnings } from './warnings.tsx'
 import { titleOf } from '../volumes/volume-parts.tsx'
 
 export interface DestinationProps {
@@ -119,7 +118,7 @@ export function RemoveDestination({ volume, backup }: DestinationProps) {
       command={commandLine('skein volume backup', { '--remove': destination }, name)}
       run={async () => {
         const request = { id: volume.id, destination }
-        showWarnings(`Volume ${titleOf(volume)}`, await control.removeBackupDestination(request))
+        await control.removeBackupDestination(request)
         return `${titleOf(volume)}: destination removed`
       }}
     >

@@ -10,7 +10,6 @@ import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { CheckInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { NodeChoice } from '../volumes/volume-actions.tsx'
 import { shortDuration } from './status.ts'
-import { showWarnings } from './warnings.tsx'
 import { titleOf } from '../volumes/volume-parts.tsx'
 
 export function failoverSummary({ failover }: Volume): string {
@@ -59,7 +58,7 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
               maxAgeMs: maxAge === '' ? 0 : durationOf('the maximum backup age', maxAge),
             }
           : null
-        showWarnings('Failover', await control.setVolumeFailover({ id: volume.id, policy }))
+        await control.setVolumeFailover({ id: volume.id, policy })
         reset()
         return `${titleOf(volume)}: automatic failover is ${policy ? 'on' : 'off'}`
       }}

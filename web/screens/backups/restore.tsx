@@ -19,16 +19,15 @@ import { now, tables } from '../../live/store.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { ago, exactTime } from '../../model/time.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import type { Binding } from '../../parts/binding.ts'
 import { CheckInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { NodeChoice } from '../volumes/volume-actions.tsx'
 import { secretOptions } from './repository-inputs.tsx'
 import { SHORT_SNAPSHOT } from './results.tsx'
 import { CUSTOM } from './schedule.tsx'
-import { showWarnings } from './warnings.tsx'
 import { hasMixedData } from '../../../services/model/backup-data.ts'
 import { destinationFlag } from './schedule-form.ts'
-import { useState } from 'preact/hooks'
 import { toStatusError } from '../../../runtime/errors.ts'
 import { titleOf } from '../volumes/volume-parts.tsx'
 
@@ -75,7 +74,7 @@ export function Restore({
     node: '',
     force: false,
   })
-  const [needsForce, setNeedsForce] = useState(false)
+  const [needsForce, setNeedsForce] = useDialogState(false)
   const repository = destinationFlag(volume, backup)
   const isInPlace = form.mode === 'replace'
   const as = isInPlace ? '' : form.as.trim()
@@ -99,14 +98,10 @@ export function Restore({
         // The managers would treat an empty name as a request to restore in place.
         if (!isInPlace && as === '') throw new Error('enter a name for the new volume')
         const request = { id: volume.id, name: as, snapshot: form.snapshot, node: form.node, force }
-        const response = await control
-          .restoreVolume({ ...request, repository })
-          .catch((error: unknown) => {
-            if (toStatusError(error).reason === 'needs-force') setNeedsForce(true)
-            throw error
-          })
-        showWarnings(`Restore of ${titleOf(volume)}`, response)
-        setNeedsForce(false)
+        await control.restoreVolume({ ...request, repository }).catch((error: unknown) => {
+          if (toStatusError(error).reason === 'needs-force') setNeedsForce(true)
+          throw error
+        })
         reset()
         return `${as || name}: restore started`
       }}

@@ -26,7 +26,6 @@ import {
   volumeRequest,
 } from './schedule-form.ts'
 import { withoutPassword } from './status.ts'
-import { showWarnings } from './warnings.tsx'
 import { titleOf } from '../volumes/volume-parts.tsx'
 
 /** Choices of destination that are not valid names for a backup target. */
@@ -103,10 +102,7 @@ export function ScheduleBackups({
       command={custom.command(volumeCommand(volume, backup, settings))}
       run={async () => {
         const request = volumeRequest(volume, backup, settings)
-        showWarnings(
-          `Volume ${titleOf(volume)}`,
-          await custom.save(() => control.backupVolume(request)),
-        )
+        await custom.save(() => control.backupVolume(request))
         reset()
         custom.reset()
         return `${titleOf(volume)}: backup started`

@@ -16,7 +16,6 @@ import { Section } from '../../parts/section.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { RepositoryInputs, useRepositoryDraft } from './repository-inputs.tsx'
 import { secretOfTarget } from './use-targets.ts'
-import { showWarnings } from './warnings.tsx'
 
 const COLUMNS: readonly Column<BackupTarget>[] = [
   { head: 'Name', cell: ({ name }) => name, sort: ({ name }) => name },
@@ -85,7 +84,7 @@ export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boole
       run={async () => {
         checkObjectName(name, 'backup target')
         const create = () => control.createBackupTarget({ name, repository, secret, stacks })
-        showWarnings(`Target ${name}`, await location.save(create))
+        await location.save(create)
         reset()
         location.reset()
         return `${name}: created`

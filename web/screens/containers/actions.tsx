@@ -1,8 +1,8 @@
 import { type LucideIcon, Pause, Play, RotateCw, Square, Trash2, Zap } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { ContainerView } from '../../model/containers.ts'
 import { count } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { type ContainerOperation, appliesTo, operationCommand } from './operations.ts'
 import { perform } from './perform.ts'
 
@@ -72,7 +72,7 @@ export function ContainerAction({
   readonly isPrimary?: boolean
   readonly onDone?: () => void
 }) {
-  const [withVolumes, setWithVolumes] = useState(false)
+  const [withVolumes, setWithVolumes] = useDialogState(false)
   const { verb, done, icon, effect } = WORDING[operation]
   const targets = views.filter(view => appliesTo(operation, view))
   // The dialog is still open when the last container reaches its new state.
@@ -89,7 +89,6 @@ export function ContainerAction({
       command={operationCommand(operation, shown, withVolumes)}
       run={async () => {
         await perform(operation, targets, withVolumes)
-        setWithVolumes(false)
         onDone?.()
         return `${subject}: ${done}`
       }}

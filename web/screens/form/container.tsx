@@ -147,8 +147,8 @@ function ContainerEditor({
         setLatest(current)
         if (!equal(current, base)) throw new Error('nothing was saved; merge the changes first')
         const { containerId: replaces, platform } = base
-        const { warning } = await launchContainer({ name, body, platform, replaces })
-        return saved(`Recreated ${name}${warning && `. Warning: ${warning}`}`, name)
+        await launchContainer({ name, body, platform, replaces })
+        return saved(`Recreated ${name}`, name)
       },
     }
   }

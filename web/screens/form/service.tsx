@@ -114,10 +114,7 @@ function ServiceEditor({ id, first }: { readonly id: string; readonly first: Spe
   )
 }
 
-function saved(
-  verb: string,
-  { service, warnings }: { readonly service: Service | null; readonly warnings: readonly string[] },
-): string {
-  showToast([`${verb} ${nameOf(service)}`, ...warnings].join('. Warning: '))
+function saved(verb: string, { service }: { readonly service: Service | null }): string {
+  showToast(`${verb} ${nameOf(service)}`)
   return `/services/${service?.id ?? ''}`
 }

@@ -18,6 +18,7 @@ import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
 import { plain } from '../../model/ansi.ts'
 import { Action, Dialog } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { Alert } from '../../parts/alert.tsx'
 import { Button } from '../../parts/button.tsx'
 import { Loading } from '../../parts/loading.tsx'
@@ -97,7 +98,7 @@ function AttemptAction({
 }: AttemptsProps & { readonly attempt: GitAttempt }) {
   const stack = linkedStack(status)
   const { number, commit, state } = attempt
-  const [ignoresErrors, setIgnoresErrors] = useState(false)
+  const [ignoresErrors, setIgnoresErrors] = useDialogState(false)
   if (state < GitState.GIT_ROLLING_OUT)
     return (
       <Action

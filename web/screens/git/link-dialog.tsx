@@ -27,7 +27,7 @@ export function SaveLink({
   readonly status?: GitLinkStatus
   readonly done: (stack: string) => void
 }) {
-  const { form, fields, reset } = useDraft(formOfLink(status?.link?.spec))
+  const { form, fields } = useDraft(formOfLink(status?.link?.spec))
   const [saved, setSaved] = useState<{ stack: string; response: LinkGitResponse }>()
   const stack = form.stack.trim()
   const save = async (): Promise<string> => {
@@ -35,8 +35,7 @@ export function SaveLink({
     if (!status && stack !== '' && (await readLinks(stack)).length > 0)
       throw new Error(`${stack} already has a link; edit it on the stack’s page`)
     const response = await control.linkGit(linkRequest(form, status?.link))
-    reset()
-    if (setupSteps(response, '').length + response.warnings.length === 0) done(stack)
+    if (setupSteps(response, '').length === 0) done(stack)
     else setSaved({ stack, response })
     return `${stack}: linked`
   }

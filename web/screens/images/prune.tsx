@@ -1,17 +1,17 @@
 import { Eraser } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { UnusedImages } from '../../../services/docker/images/unused.ts'
-import { apiRequest, apiResponse } from '../../live/call.ts'
+import { apiRequest } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { count, size } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { CheckInput } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { type PrunedImage, prunedImages } from './prune-preview.ts'
 
 export function PruneImages({ done }: { readonly done: () => void }) {
-  const [includesTagged, setIncludesTagged] = useState(true)
+  const [includesTagged, setIncludesTagged] = useDialogState(true)
   return (
     <Action
       label="Prune…"
@@ -20,15 +20,10 @@ export function PruneImages({ done }: { readonly done: () => void }) {
       command={includesTagged ? 'docker image prune --all' : 'docker image prune'}
       run={async () => {
         const filters = encodeURIComponent(JSON.stringify({ dangling: [String(!includesTagged)] }))
-        const response = await apiResponse(`/api/docker/images/prune?filters=${filters}`, {
-          method: 'POST',
-        })
-        const { SpaceReclaimed: bytes } = (await response.json()) as {
-          readonly SpaceReclaimed: number
-        }
+        const path = `/api/docker/images/prune?filters=${filters}`
+        const pruned = await apiRequest<{ readonly SpaceReclaimed: number }>('POST', path)
         done()
-        const skipped = response.headers.get('skein-warning')
-        return `${size(bytes)} reclaimed${skipped ? `. Some nodes were skipped: ${skipped}` : ''}`
+        return `${size(pruned.SpaceReclaimed)} reclaimed`
       }}
     >
       <p>Images that a container uses or that a rollback needs are kept.</p>

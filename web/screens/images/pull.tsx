@@ -124,7 +124,6 @@ export function PullImage({ isPrimary = false }: { readonly isPrimary?: boolean 
           pullPath(image, nodes),
           form.isPrivate ? authHeader(image, username, form.password) : {},
         )
-        fields.password.change('')
         return `${image}: pull started`
       }}
     >

@@ -1,6 +1,5 @@
 // The drain dialog. Its preview is the leader's dry run, as in `skein node drain --dry-run`.
 import { HardDriveUpload, LogOut } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import {
   type DrainStep,
   type Node,
@@ -16,6 +15,7 @@ import { useQuery } from '../../live/query.ts'
 import { nodeNameOf, nodes, taskTitle } from '../../live/store.ts'
 import type { DisplayState } from '../../model/display-state.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { Loading } from '../../parts/loading.tsx'
 import { Shape } from '../../parts/shape.tsx'
 import { drainWarnings } from './drain-model.ts'
@@ -28,7 +28,7 @@ export const drainCommand = (node: Node, flag: string): string =>
 export function DrainAction({ node, label }: { readonly node: Node; readonly label: string }) {
   const name = nodeName(node)
   const isDrained = node.spec?.availability === NodeAvailability.DRAIN
-  const [isChecked, setChecked] = useState(false)
+  const [isChecked, setChecked] = useDialogState(false)
   const moveData = isChecked || isDrained
   return (
     <Action

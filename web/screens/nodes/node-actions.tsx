@@ -1,5 +1,4 @@
 import { ArrowDown, ArrowUp, History, Play, Tag, Trash2 } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import { type Node, NodeAvailability, NodeRole, NodeState } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { specName } from '../../../services/model/object-names.ts'
@@ -7,6 +6,7 @@ import { control } from '../../live/call.ts'
 import { changeNode } from '../../live/edit.ts'
 import { eventsPath } from '../../model/moment.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { DrainAction } from './drain-dialog.tsx'
@@ -83,7 +83,7 @@ export function NodeActions({ node, name }: { readonly node: Node; readonly name
 
 function Labels({ node, name }: { readonly node: Node; readonly name: string }) {
   const before = labelsOf(node)
-  const [text, setText] = useState(before.join('\n'))
+  const [text, setText] = useDialogState(before.join('\n'))
   const after = text
     .split('\n')
     .map(line => line.trim())

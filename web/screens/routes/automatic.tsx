@@ -1,6 +1,5 @@
 // Where certificates come from: an ACME authority, and the cluster's own authority.
 import { Download, ShieldCheck } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { AcmeSettings, Cluster } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import {
@@ -13,6 +12,7 @@ import {
 import { control } from '../../live/call.ts'
 import { cluster } from '../../live/store.ts'
 import { Action } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { Button } from '../../parts/button.tsx'
 import { saveFile } from '../../parts/save-file.ts'
@@ -101,8 +101,8 @@ function EnableAcme({
   readonly cluster: Cluster
   readonly acme: AcmeSettings | null
 }) {
-  const [email, setEmail] = useState(acme?.email ?? '')
-  const [url, setUrl] = useState(acme?.directoryUrl ?? LETS_ENCRYPT)
+  const [email, setEmail] = useDialogState(acme?.email ?? '')
+  const [url, setUrl] = useDialogState(acme?.directoryUrl ?? LETS_ENCRYPT)
   const settings = withDirectory({ ...acme, email: email.trim() }, url.trim())
   const isNewAuthority = settings.directoryUrl !== acme?.directoryUrl
   const [name = url.trim() || 'URL'] = [...ACME_DIRECTORIES].find(([, each]) => each === url) ?? []

@@ -1,6 +1,5 @@
 // Dialogs that add a route to a service, and remove one.
 import { Plus } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import { PortProtocol, type RouteStatus } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
@@ -12,15 +11,16 @@ import { may } from '../../live/permissions.ts'
 import { services, tables } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { LinkButton } from '../../parts/button.tsx'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
 import { Select } from '../../parts/select.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 
 export function AddRoute({ isPrimary = false }: { readonly isPrimary?: boolean }) {
-  const [id, setId] = useState('')
-  const [text, setText] = useState('')
-  const [typedPort, setPort] = useState<string>()
+  const [id, setId] = useDialogState('')
+  const [text, setText] = useDialogState('')
+  const [typedPort, setPort] = useDialogState<string | undefined>(undefined)
   const choices = services.value
     .flatMap(view => tables.service.value.get(view.id) ?? [])
     .filter(each => each.spec && !isJob(each.spec) && may('deploy', stackOf(each)))
@@ -40,7 +40,6 @@ export function AddRoute({ isPrimary = false }: { readonly isPrimary?: boolean }
       run={async () => {
         if (!service?.spec) throw new Error('select a service')
         await setRoutes(service, [...service.spec.routes, { host, port }])
-        setText('')
         return `${host}: routed to ${name}`
       }}
     >

@@ -1,5 +1,4 @@
 import { Pause as PauseIcon, Play, RotateCw, Scaling, Trash2 } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import { shellQuote } from '../../../runtime/text.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
@@ -8,12 +7,13 @@ import { scale } from '../../live/edit.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { count } from '../../model/text.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
 import { desiredReplicas } from '../../../services/model/service.ts'
 
 export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
   const scalable = views.filter(({ mode }) => mode === 'replicated')
-  const [typed, setReplicas] = useState<number>()
+  const [typed, setReplicas] = useDialogState<number | undefined>(undefined)
   const { spec, scaling } = scalable[0]?.service ?? {}
   const replicas = typed ?? (spec && desiredReplicas(spec, scaling)) ?? 1
   if (scalable.length === 0) return null
@@ -26,7 +26,6 @@ export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
       command={`skein service scale ${scalable.map(({ name }) => `${shellQuote(name)}=${replicas}`).join(' ')}`}
       run={async () => {
         for (const { service } of scalable) await scale(service, replicas)
-        setReplicas(undefined)
         return `${names}: ${count(replicas, 'task')}`
       }}
     >

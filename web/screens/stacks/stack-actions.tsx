@@ -80,8 +80,8 @@ function StopStack({ name }: Pick<StackView, 'name'>) {
       icon={Square}
       command={`skein stack stop ${shellQuote(name)}`}
       run={async () => {
-        const { warnings } = await control.stopStack({ name })
-        return [`${name}: stopping`, ...warnings].join('. Warning: ')
+        await control.stopStack({ name })
+        return `${name}: stopping`
       }}
     >
       <p>

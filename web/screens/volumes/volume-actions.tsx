@@ -1,5 +1,4 @@
 import { Plus } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import { NodeState, type Volume } from '../../../proto/index.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
@@ -11,6 +10,7 @@ import { nodeNameOf, nodes, tables } from '../../live/store.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
+import { useDialogState } from '../../parts/dialog-state.ts'
 import type { Binding } from '../../parts/binding.ts'
 import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { StackChoice, stackLabel, stackLabels } from '../../parts/stack-choice.tsx'
@@ -48,7 +48,7 @@ const KINDS = [
 ] as const
 
 export function CreateVolume({ isPrimary = false }: { readonly isPrimary?: boolean }) {
-  const { form, fields, reset } = useDraft<VolumeForm>({
+  const { form, fields } = useDraft<VolumeForm>({
     name: '',
     stack: '',
     kind: 'local',
@@ -79,7 +79,6 @@ export function CreateVolume({ isPrimary = false }: { readonly isPrimary?: boole
         await control.createVolume({
           spec: { annotations: { name, labels: stackLabels(form.stack) }, driver, options },
         })
-        reset()
         return `${name}: created`
       }}
     >
@@ -111,7 +110,7 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
   const name = nameOf(volume)
   const present = [...new Set(volume.copies.map(({ nodeId }) => nodeId))]
   const [sources, destinations] = [present.map(nodeNameOf), readyNodes(present)]
-  const { form, fields, reset } = useDraft({
+  const { form, fields } = useDraft({
     from: sources[0] ?? '',
     to: destinations[0] ?? '',
     keepSource: false,
@@ -130,14 +129,13 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
         name,
       )}
       run={async () => {
-        const { warnings } = await control.moveVolume({
+        await control.moveVolume({
           id: volume.id,
           toNode: to,
           fromNode: from,
           keepSource,
         })
-        reset()
-        return [`${titleOf(volume)}: moving to ${to}`, ...warnings].join('; ')
+        return `${titleOf(volume)}: moving to ${to}`
       }}
     >
       <p>
@@ -203,7 +201,7 @@ export function RemoveVolume({
   readonly done?: () => void
 }) {
   const name = nameOf(volume)
-  const [force, setForce] = useState(false)
+  const [force, setForce] = useDialogState(false)
   const isUnreachable = volume.copies.some(
     ({ nodeId }) => !isEngineUp(tables.node.value.get(nodeId)),
   )

@@ -20,7 +20,6 @@ import { AgeBadge, Outcome, SHORT_SNAPSHOT, Snapshots } from '../backups/results
 import { destinationText, ScheduleBackups } from '../backups/schedule.tsx'
 import { scheduleSummary, shortDuration } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
-import { Warnings } from '../backups/warnings.tsx'
 import { MoveVolume, RemoveVolume } from './volume-actions.tsx'
 import {
   DetailErrors,
@@ -88,7 +87,6 @@ function ExistingVolume({ volume }: VolumeProps) {
   const isRestored = !move && lastMove?.restored === true && lastMove.error === ''
   return (
     <Page title={titleOf(volume)} above={ABOVE} actions={mayChange(volume) && actions}>
-      <Warnings />
       <Section title="Details">
         <DetailErrors details={details} />
         <Facts

@@ -16,7 +16,6 @@ import { AgeBadge, Outcome } from '../backups/results.tsx'
 import { ScheduleBackups } from '../backups/schedule.tsx'
 import { backupOutcome, mostUrgentBackup } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
-import { Warnings } from '../backups/warnings.tsx'
 import { CreateVolume, MoveVolume, RemoveVolume } from './volume-actions.tsx'
 import {
   DetailErrors,
@@ -147,7 +146,6 @@ export function Volumes() {
         </Allowed>
       }
     >
-      <Warnings />
       <DetailErrors details={details} />
       <Table
         label="Volumes"
