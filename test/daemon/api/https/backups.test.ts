@@ -142,7 +142,7 @@ t.test('a role restores only its own volumes in place', async t => {
     await t.rejects(shop.restore({ name: '', repository }), DENIED)
     await t.rejects(shop.request('listVolumeBackups', { id: 'shop_data', repository }), DENIED)
   }
-  await t.rejects(shop.restore({ name: '', repository: 'cluster' }), INVALID)
+  await t.rejects(shop.restore({ name: '', repository: 'cluster' }), { code: 'NotFound' })
   t.equal(volumeOf('shop_data').move, null)
   await shop.restore({ name: '' })
   t.match(volumeOf('shop_data').move, { fromNodeId: 'm1', restore: { repository: 'nightly/shop' } })
