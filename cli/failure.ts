@@ -135,7 +135,10 @@ export function toFailure(thrown: unknown): Failure {
   if (thrown.code === 'Cancelled') {
     return new Failure('interrupted', { exit: Exit.INTERRUPTED, cause: thrown })
   }
-  const remedy = REMEDY[thrown.code]
+  const remedy =
+    thrown.reason === 'stale-plan'
+      ? 'run the command again to see the new plan'
+      : REMEDY[thrown.code]
   const reasons = thrown.message.split('\n')
   const isList = reasons.length > 1
   return new Failure(isList ? `found ${reasons.length} errors` : thrown.message, {

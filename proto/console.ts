@@ -240,6 +240,8 @@ export interface ComposeDeployRequest {
   readonly force?: boolean
   /** If true, the deploy does not take the checkpoint that the file asks for. */
   readonly skipCheckpoint?: boolean
+  /** The token of the plan that the user has confirmed. */
+  readonly planToken?: string
 }
 
 /** The body of `POST /api/containers`. */
@@ -260,12 +262,14 @@ export interface StackFiles {
   readonly written: { readonly text: string; readonly variables: string } | null
   /** If `written` is null, completes "The file is generated because …". */
   readonly reason: string
+  /** The version of the stack that the files describe. Empty if the leader is too old to say. */
+  readonly stackVersion: string
 }
 
 /** The console API's error response. */
 export interface ConsoleErrorResponse {
   readonly code: Code
-  readonly reason?: 'needs-force'
+  readonly reason?: 'needs-force' | 'stale-plan'
   readonly message: string
 }
 

@@ -67,6 +67,7 @@ export const REASONS = [
   'no-leader',
   'not-down',
   'not-locked',
+  'stale-plan',
   ...TASK_FAILURES,
   'in-use',
   'other-platform',

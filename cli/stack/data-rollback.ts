@@ -20,7 +20,7 @@ import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
-import { confirm } from '../output/confirm.ts'
+import { confirm, confirmedPlan } from '../output/confirm.ts'
 import { withDisplay } from '../output/progress.ts'
 import { linesText } from '../output/table.ts'
 import { type OperationState, waitForOperation } from '../wait/operation.ts'
@@ -55,7 +55,7 @@ export async function rollBackWithData(
 
   const left = countdown(context, flags)
   const confirmed = { ...request, withData: true, checkpointId, revision }
-  const begun = await api.control.rollBackStack(confirmed)
+  const begun = await api.control.rollBackStack({ ...confirmed, ...confirmedPlan(preview, flags) })
   const setAsideId = begun.checkpoint?.setAsideId
   if (!setAsideId) throw unsupported()
   if (flags.detach)

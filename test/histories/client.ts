@@ -23,11 +23,12 @@ interface ClientMachine {
   readonly clock: Clock
   readonly interrupt?: AbortSignal
   readonly showProgram?: ShowProgram | undefined
+  readonly ask?: (() => Promise<string>) | undefined
 }
 
 export async function runCli(
   argv: readonly string[],
-  { disk, api, clock, interrupt, showProgram }: ClientMachine,
+  { disk, api, clock, interrupt, showProgram, ask }: ClientMachine,
 ): Promise<CommandResult> {
   let output = ''
   const sink = { write: (text: string) => void (output += text), isTty: false, columns: 200 }
@@ -50,7 +51,7 @@ export async function runCli(
     writePrivateFile: async () => undefined,
     runProgram: missing,
     showProgram: showProgram ?? missing,
-    ask: async () => undefined,
+    ask: ask ?? (async () => undefined),
     connect: async () => api,
   })
   return { exit, output }

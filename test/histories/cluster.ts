@@ -44,6 +44,8 @@ export class SimulatedCluster extends World {
   credentialId = ''
   /** Simulates the programs on the client. By default, none is installed. */
   showProgram: ShowProgram | undefined
+  /** Answers the CLI's prompts. By default, the client has no terminal. */
+  ask: (() => Promise<string>) | undefined
   readonly #time = new VirtualTime(this.clock)
 
   static async start(options: ClusterOptions = {}): Promise<SimulatedCluster> {
@@ -86,8 +88,8 @@ export class SimulatedCluster extends World {
 
   /** Runs a command. Files must be given by absolute paths below `root`. */
   async skein(...argv: readonly string[]): Promise<CommandResult> {
-    const { clientDisk: disk, api, interrupt, showProgram } = this
-    const machine = { disk, api, interrupt, showProgram, clock: this.#time.clientClock() }
+    const { clientDisk: disk, api, interrupt, showProgram, ask } = this
+    const machine = { disk, api, interrupt, showProgram, ask, clock: this.#time.clientClock() }
     const { exit, output } = await this.#time.during(runCli(argv, machine))
     return { exit, output: output.replaceAll(this.root, '/srv') }
   }

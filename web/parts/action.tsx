@@ -4,6 +4,7 @@ import type { LucideIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { capitalize } from '../../services/model/enum-names.ts'
+import { STALE_PLAN } from '../live/plan.ts'
 import { useCall } from '../live/query.ts'
 import { clearWarnings } from '../live/warnings.ts'
 import { Alert } from './alert.tsx'
@@ -92,6 +93,9 @@ export function ConfirmDialog({
     close()
   })
   useLayoutEffect(() => resetDialogState, [])
+  const error = submit.isBusy ? '' : capitalize(submit.error)
+  // The new plan is read from the top, and may be longer than the dialog.
+  const isStale = error === STALE_PLAN
   return (
     <Dialog title={title} close={close}>
       <form
@@ -100,9 +104,10 @@ export function ConfirmDialog({
           submit.run()
         }}
       >
+        {isStale && <Alert text={error} />}
         {children}
         {command !== undefined && <Command line={command} />}
-        <Alert text={submit.isBusy ? '' : capitalize(submit.error)} />
+        {!isStale && <Alert text={error} />}
         <div class="buttons">
           <button
             type="submit"

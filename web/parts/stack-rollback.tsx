@@ -6,7 +6,7 @@ import { restoreSummary } from '../../services/format/checkpoint.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { capitalize } from '../../services/model/enum-names.ts'
 import { control } from '../live/call.ts'
-import { useQuery } from '../live/query.ts'
+import { usePlan } from '../live/plan.ts'
 import { ConfirmDialog, DialogButton } from './action.tsx'
 import { Alert } from './alert.tsx'
 import { Loading } from './loading.tsx'
@@ -38,7 +38,7 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
   const checkpointId = checkpoint?.id ?? ''
   const [withData, setWithData] = useState(isAdvised || !isDataOptional)
   const request = withData ? { name, withData, checkpointId } : { name, revision }
-  const { data, error, isBusy } = useQuery(
+  const { data, error, isBusy, confirm } = usePlan(
     () => control.rollBackStack({ ...request, dryRun: true }),
     [withData, checkpointId],
   )
@@ -55,7 +55,7 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
       isIncomplete={!plan}
       close={close}
       run={async () => {
-        await control.rollBackStack(request)
+        await confirm(planToken => control.rollBackStack({ ...request, planToken }))
         // The stack's page follows the rollback.
         location.hash = `/stacks/${name}`
         return `${name}: rolling back${withData ? ' with data' : ` to revision ${revision}`}`

@@ -10,7 +10,7 @@ import { canonicalCidr } from '../../../services/net/ranges.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
-import { confirm } from '../../output/confirm.ts'
+import { confirm, confirmedPlan } from '../../output/confirm.ts'
 import { expiryExit, poll, waitLimitMs } from '../../wait/poll.ts'
 import { getNetwork } from '../get.ts'
 import { changeService } from '../service/change.ts'
@@ -42,7 +42,7 @@ export async function renumber(
     throw new Failure(
       `network ${name} is not the current ingress network, so its subnet cannot be changed; recreate the network instead`,
     )
-  await api.control.renumberIngress({ subnet, dryRun: true })
+  const plan = await api.control.renumberIngress({ subnet, dryRun: true })
   const command = `skein network update ${name} --subnet ${subnet}`
   const old = network.subnet === canonicalCidr(subnet) ? await retiringNetwork(api) : network
   const { services, staying: skipped } = await planRestarts(api, old, flags)
@@ -54,7 +54,10 @@ export async function renumber(
       )
     if (flags.yes !== true) await confirm(context, command)
   }
-  await api.control.renumberIngress({ subnet })
+  await api.control.renumberIngress({
+    subnet,
+    ...(services.length > 0 && confirmedPlan(plan, flags)),
+  })
   const left = countdown(context, flags)
   for (const { id } of services) {
     const { service } = await changeService(api, id, ({ spec }) => ({

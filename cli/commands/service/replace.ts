@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { printWarnings } from '../../backup/settings.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
+import { confirmedPlan } from '../../output/confirm.ts'
 
 interface ReplaceFlags {
   readonly yes?: boolean
@@ -29,7 +30,12 @@ export function command(context: CommandContext): Command {
       printWarnings(context, plan.warnings)
       if (flags.dryRun === true) return
       if (flags.yes !== true) await confirm(context, name)
-      const { toNode } = await control.replaceSlot({ id, slot: plan.slot, dryRun: false })
+      const { toNode } = await control.replaceSlot({
+        id,
+        slot: plan.slot,
+        dryRun: false,
+        ...confirmedPlan(plan, flags),
+      })
       context.stdout.write(`${name} will start empty on ${toNode || 'another node'}\n`)
     })
 }

@@ -8,7 +8,7 @@ import { addSourceOptions, sourceOf, type StackSourceFlags } from '../../backup/
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
-import { confirm } from '../../output/confirm.ts'
+import { confirm, confirmedPlan } from '../../output/confirm.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { setAsideText, summaryText } from '../../stack/data-rollback.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
@@ -88,7 +88,13 @@ async function restoreStack(
   if (flags.dryRun) return
   if (!flags.yes) await confirm(context, commandFor(name, backup.id, flags))
   // A newer backup may have been made since the plan was shown.
-  const begun = await api.control.restoreStack({ ...source, snapshot: backup.id, force, discard })
+  const begun = await api.control.restoreStack({
+    ...source,
+    snapshot: backup.id,
+    force,
+    discard,
+    ...confirmedPlan(preview, flags),
+  })
   printWarnings(
     context,
     begun.warnings.filter(each => !preview.warnings.includes(each)),

@@ -1,9 +1,8 @@
 import type { StackFiles } from '../../../proto/console.ts'
-import type { Config, Secret } from '../../../proto/index.ts'
+import type { Config, Secret, StackSource } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { readExportedStack } from '../../../services/compose/write/stack-objects.ts'
 import { HIDDEN } from '../../../services/fields/field.ts'
-import type { Control } from '../docker/backend.ts'
 import type { DocumentContext } from './documents/queue.ts'
 
 /**
@@ -14,6 +13,8 @@ export async function exportStack(
   { control, run }: DocumentContext,
   stack: string,
 ): Promise<StackFiles> {
+  // The version is read first, so that it is never newer than the files.
+  const { source, stackVersion = '' } = await control.getStackSource({ name: stack })
   const objects = await readExportedStack(control, stack)
   const isOwn = ({ spec }: Config | Secret): boolean =>
     spec?.annotations?.labels[STACK_LABEL] === stack
@@ -23,12 +24,11 @@ export async function exportStack(
     configs: objects.configs.filter(isOwn),
     volumes: objects.volumes.filter(({ policyStack }) => policyStack === stack),
   })
-  return { text, ...(await writtenFile(control, stack)) }
+  return { text, stackVersion, ...writtenFile(source) }
 }
 
-async function writtenFile(control: Control, name: string): Promise<Omit<StackFiles, 'text'>> {
-  const response = await control.getStackSource({ name })
-  const { text = '', variables = '', omission = '' } = response.source?.content ?? {}
+function writtenFile(source: StackSource | null): Pick<StackFiles, 'written' | 'reason'> {
+  const { text = '', variables = '', omission = '' } = source?.content ?? {}
   if (text === HIDDEN)
     return { written: null, reason: 'reading the original requires the "secrets" permission' }
   if (text !== '') return { written: { text, variables }, reason: '' }

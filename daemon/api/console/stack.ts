@@ -22,6 +22,7 @@ export async function deployText(
   const { plan, fileWarnings } = await run('planText', input, planQueries(control))
   const response = await applyPlan(plan, control, {
     dryRun: input.dryRun,
+    planToken: input.planToken,
     checkpoint: request =>
       takeCheckpoint(control, request, { clock, signal }).then(
         ({ checkpoint }) => checkpoint.id,
@@ -51,6 +52,7 @@ function parseDeployRequest(body: unknown): ComposeDeployRequest {
     keepImages: given['keepImages'] === true,
     ignoreMigrationErrors: given['ignoreMigrationErrors'] === true,
     skipCheckpoint: given['skipCheckpoint'] === true,
+    planToken: text('planToken'),
     // Default to a dry run unless the request explicitly disables it.
     dryRun: given['dryRun'] !== false,
   }

@@ -64,7 +64,7 @@ export function errorWithCode(thrown: unknown): HttpResponse {
   const json = {
     code,
     message,
-    ...(reason === 'needs-force' && { reason }),
+    ...((reason === 'needs-force' || reason === 'stale-plan') && { reason }),
   } satisfies ConsoleErrorResponse
   return { status: httpStatus(code), json, headers: UNCACHED }
 }

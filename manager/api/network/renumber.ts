@@ -4,11 +4,15 @@ import {
   type Network,
   type NetworkSpec,
   type RenumberIngressRequest,
+  type RenumberIngressResponse,
   v1,
 } from '../../../proto/index.ts'
 import { objectError, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { displayName } from '../../../services/model/object-names.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { isDesired } from '../../../services/model/task.ts'
+import { isPaused, isUpdating } from '../../../services/model/update.ts'
 import { formatCidr, parseCidr } from '../../../services/net/ip.ts'
 import { isEncrypting } from '../../../services/net/encryption.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
@@ -20,23 +24,27 @@ import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { checkSubnets, normalizeNetworkSpec } from '../../workloads/admission/network.ts'
 import type { ControlDeps } from '../deps.ts'
+import { checkedPlanToken, type PlanFacts } from '../../../services/model/plan-token.ts'
 
 export async function renumberIngress(
   deps: ControlDeps,
   request: RenumberIngressRequest,
-): Promise<object> {
+): Promise<RenumberIngressResponse> {
   const subnet = formatCidr(parseCidr(request.subnet))
   const id = newId(deps.random)
-  await deps.store.update(tx => {
+  return deps.store.update(tx => {
     const old = ingressNetwork(tx)
     if (!old?.spec?.annotations)
       throw new StatusError(
         'NotFound',
         `the cluster has no ingress network; to create one, run: skein network create --ingress --subnet ${subnet} NAME`,
       )
-    if (old.subnet === subnet) return
+    const leaving = old.subnet === subnet ? retiringNetwork(tx) : old
+    const facts = [subnet, leaving && restartFacts(tx, leaving)]
+    const response = { planToken: checkedPlanToken(request, `network ${displayName(old)}`, facts) }
+    if (old.subnet === subnet) return response
     const spec = replacementSpec(tx, old, old.spec, subnet)
-    if (request.dryRun) return
+    if (request.dryRun) return response
     const annotations = { ...old.spec.annotations, name: `ingress-old-${old.id.slice(0, 6)}` }
     tx.update(
       'network',
@@ -46,8 +54,17 @@ export async function renumberIngress(
     tx.create('network', { ...make(v1.Network, { id }), spec })
     if (!allocateNetwork(tx, id))
       throw new StatusError('FailedPrecondition', tx.get('network', id)?.blockedBy ?? '')
+    return response
   })
-  return {}
+}
+
+/** The client restarts the services on the network, except for those that are in an update. */
+function restartFacts(tx: ReadTx, { id }: Network): PlanFacts {
+  const tasks = tasksOnNetwork(tx.list('task'), id).filter(isDesired)
+  const restarted = [...new Set(tasks.map(({ serviceId }) => serviceId))]
+    .flatMap(serviceId => tx.get('service', serviceId) ?? [])
+    .filter(each => each.spec && !isJob(each.spec) && !isPaused(each) && !isUpdating(each))
+  return [id, restarted.map(service => service.id).toSorted()]
 }
 
 /** @throws StatusError if the ingress network cannot move to the subnet now */

@@ -18,6 +18,7 @@ import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
 import { type DrainPlan, planNodeDrain } from '../../workloads/drain/plan.ts'
 import { permissionObstacle, isMovingElsewhere } from '../../workloads/drain/volumes.ts'
 import type { ControlDeps } from '../deps.ts'
+import { checkedPlanToken, digestOf, type PlanFacts } from '../../../services/model/plan-token.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
 /** Reports what draining a node would do, without changing anything. */
@@ -26,9 +27,11 @@ export async function planDrain(
   request: PlanDrainRequest,
 ): Promise<PlanDrainResponse> {
   const outside = await outsideUsersFor(deps, request)
-  return deps.store.view(
-    tx => planFor(deps, tx, tx.resolve('node', request.id), request, outside).response,
-  )
+  return deps.store.view(tx => {
+    const node = tx.resolve('node', request.id)
+    const { response } = planFor(deps, tx, node, request, outside)
+    return { ...response, planToken: digestOf(drainFacts(node, response)) }
+  })
 }
 
 /**
@@ -50,6 +53,7 @@ export async function drainNode(
       return { plan: null }
     }
     const { response: plan, groups, drainedNode } = planFor(deps, tx, node, request, outside)
+    checkedPlanToken(request, `node ${nodeName(node)}`, drainFacts(node, plan))
     beginMoves(tx, groups, { id, fromNodeId: node.id, startedAtMs })
     const volumeIds = groups.flatMap(({ volumes }) => volumes.map(volume => volume.id))
     const queuedIds = groups
@@ -68,6 +72,13 @@ export async function drainNode(
     redirectOtherDrains(deps, tx, node, id)
     return { plan }
   })
+}
+
+/** A task's ID changes when it restarts, and its next node is only a prediction. */
+function drainFacts({ id }: Node, { steps, volumes }: PlanDrainResponse): PlanFacts {
+  const tasks = steps.map(({ name, action, blocked }) => `${name} ${action === 'stay'} ${blocked}`)
+  const data = volumes.map(({ name, toNodeId, obstacle }) => [name, toNodeId, obstacle !== ''])
+  return [id, [...new Set(tasks)], data]
 }
 
 function beginMoves(

@@ -24,6 +24,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
 import { followerOf } from '../../workloads/scheduler/data-groups/followers.ts'
 import type { ControlDeps } from '../deps.ts'
+import { checkedPlanToken } from '../../../services/model/plan-token.ts'
 import { failedPrecondition } from '../sequence.ts'
 
 /**
@@ -49,7 +50,7 @@ export function replaceSlot(
     requireFeature(tx, 'dataIds')
     requireReplaceable(tx, lost)
     const [nodeId, nowMs] = [newHome(deps, tx, lost), deps.clock.now()]
-    const response = {
+    const plan = {
       name: taskName(task),
       slot: task.slot,
       fromNode: lostNodeName(deps, tx, lost.nodeId),
@@ -61,6 +62,8 @@ export function replaceSlot(
       ],
       warnings: [...volumes, ...pathBackups(tx, lost)].flatMap(each => backupNote(tx, each, lost)),
     }
+    const facts = [service.id, plan.slot, lost.nodeId, plan.data]
+    const response = { ...plan, planToken: checkedPlanToken(request, plan.name, facts) }
     if (request.dryRun) return response
     if (tx.get('node', lost.nodeId)) tx.require('node', lost.nodeId)
     abandonData(tx, lost, { nodeId, dataId, nowMs })

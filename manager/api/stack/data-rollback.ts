@@ -4,6 +4,7 @@ import {
   type CancelRollbackRequest,
   type CancelRollbackResponse,
   type Checkpoint,
+  type CheckpointPlan,
   type DeployStackResponse,
   type RollBackStackRequest,
   v1,
@@ -29,8 +30,10 @@ import { resumeStack } from '../../workloads/stack/undo/finish.ts'
 import { withStackStop } from '../../workloads/stack/undo/steps.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
+import { checkedPlanToken } from '../../../services/model/plan-token.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { requireStack } from './checkpoints.ts'
+import { dataFacts, deployFacts, stackVersion } from './plan-facts.ts'
 import { rollBackStack } from './stack.ts'
 
 /** Shorter than the time after which a follower gives up on a forwarded call. */
@@ -49,19 +52,30 @@ export async function rollBackWithData(
 ): Promise<DeployStackResponse> {
   const { name, dryRun } = request
   const message = requireValidMessage(request.message)
-  const { chosen, plan } = deps.store.view(tx => {
+  const { chosen, plan, version } = deps.store.view(tx => {
     const stack = requireStack(tx, name)
     const chosen = chooseCheckpoint(tx, stack, request)
     requireRestorePermission(deps, tx, name, chosen)
-    return { chosen, plan: restorePlan(tx, stack, chosen, request) }
+    return {
+      chosen,
+      plan: restorePlan(tx, stack, chosen, request),
+      version: stackVersion(tx, name),
+    }
   })
   const { revision } = plan
+  const preview = { ...request, revision, dryRun: true, planToken: '' }
   const code = revision
-    ? await rollBackStack(deps, { ...request, revision, dryRun: true }, caller, chosen.id)
+    ? await rollBackStack(deps, preview, caller, chosen.id)
     : make(v1.DeployStackResponse, { marksSteps: true })
+  const tokenOf = (ofStack: string, data: CheckpointPlan): string =>
+    checkedPlanToken(request, `stack ${name}`, [
+      [ofStack, deployFacts(code)],
+      [chosen.id, revision, dataFacts(data)],
+    ])
+  const planToken = tokenOf(version, plan)
   await verifyCopies(deps, name, chosen)
   const steps = deps.store.view(tx => withStackStop(tx, code.steps))
-  if (dryRun) return { ...code, steps, checkpoint: plan }
+  if (dryRun) return { ...code, steps, checkpoint: plan, planToken }
   const stop = `stack ${name}: all services stop while the data is restored`
   const isFatal = request.failOnInterruption && plan.stopsTasks
   const marked = [...(isFatal ? [stop] : []), ...markedStepTexts(steps, request)]
@@ -71,6 +85,8 @@ export async function rollBackWithData(
   await deps.store.update(tx => {
     const stack = requireStack(tx, name)
     const checkpoint = chooseCheckpoint(tx, stack, { revision, checkpointId: chosen.id })
+    // Verifying the copies can take seconds.
+    tokenOf(stackVersion(tx, name), restorePlan(tx, stack, checkpoint, request))
     recordOutcomes(tx, name, nowMs)
     recordAsFound(tx, stack, { nowMs, author })
     const credentialId = caller.person?.credentialId ?? ''
@@ -78,7 +94,7 @@ export async function rollBackWithData(
     beginRollback(tx, stack, checkpoint, { ...about, setAsideId, revision })
     pauseLink(tx, name, 'the stack was rolled back', nowMs)
   })
-  return { ...code, steps, revision: 0, checkpoint: { ...plan, setAsideId } }
+  return { ...code, steps, revision: 0, checkpoint: { ...plan, setAsideId }, planToken }
 }
 
 export async function cancelRollback(

@@ -2,6 +2,7 @@ import { make } from '../../../proto/codec.ts'
 import {
   type DeployStackRequest,
   type DeployStackResponse,
+  type GetStackSourceResponse,
   type PinStackRevisionRequest,
   type RemoveStackResponse,
   type Revision,
@@ -10,7 +11,6 @@ import {
   type ServiceSpec,
   type Stack,
   type StackPart,
-  type StackSource,
   type StackStep,
   type StackSummary,
   v1,
@@ -56,7 +56,9 @@ import { spansNodes, splitAdvice } from '../../workloads/scheduler/data-groups/a
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
 import { requireBundles } from '../service/bundles.ts'
 import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
+import { checkedPlanToken } from '../../../services/model/plan-token.ts'
 import { inDryRun } from './dry-run.ts'
+import { deployFacts, stackVersion } from './plan-facts.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { stackData } from '../../workloads/checkpoints/coverage.ts'
 import { rollbackSettingsWarnings } from '../../data/volumes/used-with.ts'
@@ -164,12 +166,14 @@ export async function rollBackStack(
 
 async function applyStack(
   deps: ControlDeps,
-  { name, dryRun, ...fatal }: Pick<DeployStackRequest, 'name' | 'dryRun'> & FatalMarks,
+  request: Pick<DeployStackRequest, 'name' | 'dryRun' | 'planToken'> & FatalMarks,
   caller: Caller,
   specs: readonly ServiceSpec[],
   declaredIn: (tx: Tx) => DeclaredStack,
 ): Promise<DeployStackResponse> {
-  const deploy = (tx: Tx): StackDeployResult => {
+  const { name, dryRun } = request
+  const deploy = (tx: Tx): StackDeployResult & { planToken: string; stackVersion: string } => {
+    const version = stackVersion(tx, name)
     const link = callingLink(tx, caller, name, deps.clock.now())
     // The output of a Git deploy can be read without the "secrets" permission.
     const revealsValues = link === undefined && deps.permits?.('secrets', name) !== false
@@ -177,7 +181,8 @@ async function applyStack(
     const { nowMs, isRollback } = declared
     recordOutcomes(tx, name, nowMs)
     const result = deployInto(tx, declared, declaredSettings(caller, nowMs))
-    if (!dryRun) requireUnmarked(result.steps, fatal)
+    const planToken = checkedPlanToken(request, `stack ${name}`, [version, deployFacts(result)])
+    if (!dryRun) requireUnmarked(result.steps, request)
     if (link) recordAttemptDeploy(tx, link, result.revision, nowMs)
     const notices = isRollback
       ? pauseLink(tx, name, 'the stack was rolled back', nowMs)
@@ -186,7 +191,8 @@ async function applyStack(
         : [...renewPause(tx, name, nowMs), ...overwriteWarnings(tx, name)]
     // After a dry run, the store no longer has the new specs.
     const ofServices = warningsOf(tx, result.services, clusterWarnings)
-    return { ...result, warnings: [...result.warnings, ...notices, ...ofServices] }
+    const warnings = [...result.warnings, ...notices, ...ofServices]
+    return { ...result, warnings, planToken, stackVersion: version }
   }
   await requireBundles(deps, name, specs, dryRun)
   if (!dryRun) await releaseBeforeDeploy(deps, specs, deploy)
@@ -269,8 +275,11 @@ export async function listStackRevisions(
 export async function getStackSource(
   { store }: ControlDeps,
   { name }: { readonly name: string },
-): Promise<{ source: StackSource | null }> {
-  return store.view(tx => ({ source: tx.get('source', byName(tx, name)?.sourceId ?? '') ?? null }))
+): Promise<GetStackSourceResponse> {
+  return store.view(tx => ({
+    source: tx.get('source', byName(tx, name)?.sourceId ?? '') ?? null,
+    stackVersion: stackVersion(tx, name),
+  }))
 }
 
 /** @throws StatusError NotFound if the revision does not exist or has been pruned */

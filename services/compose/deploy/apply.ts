@@ -21,6 +21,8 @@ import { StatusError } from '../../../runtime/errors.ts'
 
 export interface ApplyOptions {
   readonly dryRun: boolean
+  /** The token of the plan that the user has confirmed. The first dry run checks it too. */
+  readonly planToken?: string | undefined
   /** Calls takeCheckpoint() with the client's progress and advice, and returns the ID. */
   readonly checkpoint: (request: CheckpointStackRequest) => Promise<string>
 }
@@ -33,14 +35,20 @@ export interface ApplyOptions {
 export async function applyPlan(
   plan: DeployPlan,
   control: Pick<CallsOf<'Control'>, 'deployStack' | 'listServices'>,
-  { dryRun, checkpoint }: ApplyOptions,
+  { dryRun, planToken, checkpoint }: ApplyOptions,
 ): Promise<DeployStackResponse> {
   const { work, bundles } = plan
   const builtImages = Object.fromEntries((await work?.build(dryRun)) ?? [])
   const resolved = await withResolvedImages(plan, control, Object.keys(builtImages))
   const remarkIds = plan.remarks.map(({ id }) => id)
   const pendingBuilds = dryRun ? unbuiltServices(plan, builtImages) : []
-  const request = withinRequestLimit({ ...resolved, builtImages, remarkIds, pendingBuilds })
+  const request = withinRequestLimit({
+    ...resolved,
+    builtImages,
+    remarkIds,
+    pendingBuilds,
+    ...(planToken && { planToken }),
+  })
   const send = (
     isDryRun: boolean,
     more: Partial<DeployStackRequest> = {},

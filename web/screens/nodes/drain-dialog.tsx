@@ -1,5 +1,6 @@
 // The drain dialog. Its preview is the leader's dry run, as in `skein node drain --dry-run`.
 import { HardDriveUpload, LogOut } from 'lucide-preact'
+import { useState } from 'preact/hooks'
 import {
   type DrainStep,
   type Node,
@@ -11,11 +12,10 @@ import { nodeReference } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
-import { useQuery } from '../../live/query.ts'
+import { type PlanState, usePlan } from '../../live/plan.ts'
 import { nodeNameOf, nodes, taskTitle } from '../../live/store.ts'
 import type { DisplayState } from '../../model/display-state.ts'
-import { Action } from '../../parts/action.tsx'
-import { useDialogState } from '../../parts/dialog-state.ts'
+import { ConfirmDialog, DialogButton } from '../../parts/action.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Shape } from '../../parts/shape.tsx'
 import { drainWarnings } from './drain-model.ts'
@@ -24,45 +24,71 @@ import { becomesVolumeNote } from '../../../services/model/bound-volume.ts'
 export const drainCommand = (node: Node, flag: string): string =>
   `skein node drain ${flag && `${flag} `}${shellQuote(nodeReference(node, nodes.value))}`
 
+interface DrainProps {
+  readonly node: Node
+  readonly label: string
+}
+
+const isDrained = ({ spec }: Node): boolean => spec?.availability === NodeAvailability.DRAIN
+
 /** Drains the node. If the node is already drained, it only moves the remaining data. */
-export function DrainAction({ node, label }: { readonly node: Node; readonly label: string }) {
-  const name = nodeName(node)
-  const isDrained = node.spec?.availability === NodeAvailability.DRAIN
-  const [isChecked, setChecked] = useDialogState(false)
-  const moveData = isChecked || isDrained
+export function DrainAction({ node, label }: DrainProps) {
   return (
-    <Action
+    <DialogButton
       label={label}
-      icon={isDrained ? HardDriveUpload : LogOut}
-      isPrimary={!isDrained}
+      icon={isDrained(node) ? HardDriveUpload : LogOut}
+      isPrimary={!isDrained(node)}
       disabled={node.drain?.failed === false}
-      title={isDrained ? `Move the data off ${name}` : `Drain ${name}`}
+      dialog={close => <DrainDialog node={node} label={label} close={close} />}
+    />
+  )
+}
+
+function DrainDialog({ node, label, close }: DrainProps & { readonly close: () => void }) {
+  const { id } = node
+  const name = nodeName(node)
+  const [isChecked, setChecked] = useState(false)
+  const moveData = isChecked || isDrained(node)
+  const preview = usePlan(
+    async () => ({ ...(await control.planDrain({ id, moveData })), moveData }),
+    [id, moveData],
+  )
+  return (
+    <ConfirmDialog
+      label={label}
+      title={isDrained(node) ? `Move the data off ${name}` : `Drain ${name}`}
       command={drainCommand(node, moveData ? '--move-data' : '')}
+      isIncomplete={preview.error === '' && preview.plan?.moveData !== moveData}
+      close={close}
       run={async () => {
-        const { plan } = await control.drainNode({ id: node.id, moveData })
+        const { plan } = await preview.confirm(planToken =>
+          control.drainNode({ id, moveData, planToken }),
+        )
         return `${name}: ${moveData && plan?.volumes.length ? 'moving the data' : 'draining'}`
       }}
     >
-      <Preview node={node} moveData={moveData} setMoveData={isDrained ? undefined : setChecked} />
-    </Action>
+      <Preview
+        node={node}
+        preview={preview}
+        moveData={moveData}
+        setMoveData={isDrained(node) ? undefined : setChecked}
+      />
+    </ConfirmDialog>
   )
 }
 
 function Preview({
   node,
+  preview: { data, plan, error },
   moveData,
   setMoveData,
 }: {
   readonly node: Node
+  readonly preview: PlanState<PlanDrainResponse & { readonly moveData: boolean }>
   readonly moveData: boolean
   readonly setMoveData: ((moveData: boolean) => void) | undefined
 }) {
-  const { id } = node
-  const { data, error } = useQuery(
-    async () => ({ moveData, plan: await control.planDrain({ id, moveData }) }),
-    [id, moveData],
-  )
-  const isOffered = setMoveData && (moveData || (data?.plan.volumes.length ?? 0) > 0)
+  const isOffered = setMoveData && (moveData || (data?.volumes.length ?? 0) > 0)
   return (
     <>
       {isOffered && (
@@ -79,8 +105,8 @@ function Preview({
       )}
       {error !== '' ? (
         <p class="error">The preview is unavailable: {error}</p>
-      ) : data?.moveData === moveData ? (
-        <Plan node={node} plan={data.plan} moveData={moveData} />
+      ) : plan?.moveData === moveData ? (
+        <Plan node={node} plan={plan} moveData={moveData} />
       ) : (
         <Loading what="the preview" />
       )}

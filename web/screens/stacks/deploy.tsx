@@ -5,6 +5,8 @@ import type { DeployStackResponse } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { deploy } from '../../live/call.ts'
+import { isStalePlan, STALE_PLAN } from '../../live/plan.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Button } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Loading } from '../../parts/loading.tsx'
@@ -22,12 +24,14 @@ export function Deploy({
   isNew,
   goTo,
   leave,
+  reload,
 }: {
   readonly edit: StackEdit
   readonly change: (changes: Partial<StackEdit>) => void
   readonly isNew: boolean
   readonly goTo: (line: number, column: number) => void
   readonly leave: (path: string) => void
+  readonly reload: () => void
 }) {
   const [planned, setPlanned] = useState<{ edit: StackEdit; plan: DeployStackResponse }>()
   const [error, setError] = useState('')
@@ -36,11 +40,19 @@ export function Deploy({
   const [maySkip, setMaySkip] = useState(false)
   // A plan is valid only for the edit that it was made for.
   const plan = planned?.edit === edit ? planned.plan : undefined
-  const submit = async (dryRun: boolean): Promise<void> => {
+  const [isReplanned, setReplanned] = useState(false)
+  // The user may agree to overwrite one version of the stack, but no later one.
+  const [overwritten, setOverwritten] = useState('')
+  const version = plan?.stackVersion
+  const isOutdated = !!version && !!edit.stackVersion && version !== edit.stackVersion
+  const mayDeploy = !!plan && (!isOutdated || overwritten === version)
+  const submit = async (dryRun: boolean, wasStale = false): Promise<void> => {
     setBusy(true)
+    setReplanned(wasStale)
     setError('')
     try {
-      const response = await deploy({ ...edit, name: edit.name.trim(), dryRun })
+      const planToken = (!dryRun && plan?.planToken) || ''
+      const response = await deploy({ ...edit, name: edit.name.trim(), dryRun, planToken })
       if (takesCheckpoint(response.checkpoint)) setMaySkip(true)
       if (dryRun) return setPlanned({ edit, plan: response })
       const name = response.services[0]?.spec?.annotations?.labels[STACK_LABEL] ?? edit.name
@@ -48,7 +60,8 @@ export function Deploy({
       leave(`/stacks/${name}`)
     } catch (thrown) {
       setPlanned(undefined)
-      setError(messageOf(thrown))
+      if (isStalePlan(thrown)) await submit(true, true)
+      else setError(messageOf(thrown))
     } finally {
       setBusy(false)
     }
@@ -115,7 +128,7 @@ export function Deploy({
           <Button
             icon={Rocket}
             isPrimary={!!plan}
-            disabled={isBusy || !plan}
+            disabled={isBusy || !mayDeploy}
             onClick={() => void submit(false)}
           >
             Deploy
@@ -131,6 +144,26 @@ export function Deploy({
             The stack {nameOf(plan.stack)} already exists. Deploying updates it, and replaces its
             compose file and variables.
           </p>
+        )}
+        {plan && isReplanned && <Alert text={STALE_PLAN} />}
+        {isOutdated && (
+          <div class="notice wait beside" role="status">
+            <p>
+              <b>The stack has changed since you loaded this file.</b> Deploying the file undoes any
+              changes that it does not contain.
+            </p>
+            <label class="check">
+              <input
+                type="checkbox"
+                checked={mayDeploy}
+                onChange={() => setOverwritten(mayDeploy ? '' : version)}
+              />
+              Overwrite those changes
+            </label>
+            <div class="buttons">
+              <Button onClick={reload}>Load the current file</Button>
+            </div>
+          </div>
         )}
         {plan && <Plan plan={plan} />}
         <Command line={deployCommand(edit)} />

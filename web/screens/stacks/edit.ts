@@ -11,6 +11,8 @@ export interface StackEdit {
   readonly text: string
   readonly variables: string
   readonly prune: boolean
+  /** The version of the stack that the text was loaded from. */
+  readonly stackVersion?: string
   readonly force?: boolean
   readonly ignoreMigrationErrors?: boolean
   readonly skipCheckpoint?: boolean
@@ -24,14 +26,15 @@ const TEXT_FIELDS = ['name', 'text', 'variables'] as const
 /** Encodes the fields that the user changed, or returns '' if there are none. */
 export function draftOf(edit: StackEdit, saved: StackEdit): string {
   const changed = TEXT_FIELDS.filter(key => edit[key] !== saved[key]).map(key => [key, edit[key]])
-  return changed.length === 0 ? '' : JSON.stringify(Object.fromEntries(changed))
+  if (changed.length === 0) return ''
+  return JSON.stringify({ ...Object.fromEntries(changed), stackVersion: edit.stackVersion })
 }
 
 /** Applies the result of draftOf(). */
 export function withDraft(saved: StackEdit, draft: string): StackEdit {
   const fields = tryParseJson(draft)
   if (!isObject(fields)) return saved
-  const texts = TEXT_FIELDS.filter(key => typeof fields[key] === 'string')
+  const texts = [...TEXT_FIELDS, 'stackVersion'].filter(key => typeof fields[key] === 'string')
   return { ...saved, ...Object.fromEntries(texts.map(key => [key, fields[key]])) }
 }
 

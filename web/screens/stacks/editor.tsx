@@ -51,20 +51,25 @@ export function Editor({ stack }: { readonly stack?: string }) {
   )
 }
 
+const loadFiles = (stack: string): Promise<StackFiles> =>
+  get(`/api/stack/${encodeURIComponent(stack)}`)
+
 function StoredForm({ stack }: { readonly stack: string }) {
-  const { data, error } = useQuery(() => get(`/api/stack/${encodeURIComponent(stack)}`), [stack])
-  if (data) return <Form stack={stack} files={data} />
+  const { data, error } = useQuery(() => loadFiles(stack), [stack])
+  if (data) return <Form stack={stack} first={data} />
   if (error === '') return <Loading what="the compose file" />
   return <Alert text={capitalize(error)} />
 }
 
 function savedEdit(name: string, files: StackFiles | undefined, isGenerated: boolean): StackEdit {
   const generated = { text: files?.text ?? EXAMPLE, variables: '' }
-  return { name, prune: false, ...((!isGenerated && files?.written) || generated) }
+  const stackVersion = files?.stackVersion ?? ''
+  return { name, prune: false, stackVersion, ...((!isGenerated && files?.written) || generated) }
 }
 
 /** The state of the form, with the operations that could discard it. */
-function useEdit(stack: string, files: StackFiles | undefined) {
+function useEdit(stack: string, first: StackFiles | undefined) {
+  const [files, setFiles] = useState(first)
   const [isGenerated, setGenerated] = useKeptState('isGenerated', () => false)
   const saved = savedEdit(stack, files, isGenerated)
   const [edit, setEdit] = useKeptState('edit', () => withDraft(saved, draft.text))
@@ -77,6 +82,7 @@ function useEdit(stack: string, files: StackFiles | undefined) {
   }, [edit])
   const change = (changes: Partial<StackEdit>): void => setEdit(now => ({ ...now, ...changes }))
   return {
+    files,
     edit,
     change,
     isGenerated,
@@ -86,6 +92,16 @@ function useEdit(stack: string, files: StackFiles | undefined) {
       if (isDirty && !(await confirmDiscard('The other file replaces them.'))) return
       setGenerated(generated)
       setEdit(savedEdit(stack, files, generated))
+    },
+    reload: async (): Promise<void> => {
+      if (isDirty && !(await confirmDiscard('The current file replaces them.'))) return
+      try {
+        const current = await loadFiles(stack)
+        setFiles(current)
+        setEdit(savedEdit(stack, current, isGenerated))
+      } catch (error) {
+        setUploadError(capitalize(messageOf(error)))
+      }
     },
     upload: async (chosen: readonly File[], target?: UploadedPart): Promise<void> => {
       setUploadError('')
@@ -102,8 +118,11 @@ function useEdit(stack: string, files: StackFiles | undefined) {
   }
 }
 
-function Form({ stack, files }: { readonly stack: string; readonly files?: StackFiles }) {
-  const { edit, change, isGenerated, uploadError, leave, choose, upload } = useEdit(stack, files)
+function Form({ stack, first }: { readonly stack: string; readonly first?: StackFiles }) {
+  const { files, edit, change, isGenerated, uploadError, leave, choose, reload, upload } = useEdit(
+    stack,
+    first,
+  )
   const [isRevealed, setRevealed] = useState(false)
   const isCovered = !isRevealed && hasPrivateKey(savedEdit(stack, files, isGenerated).text)
   const { place, goTo: moveCursor } = useYamlEditor(edit.text, text => change({ text }), !isCovered)
@@ -143,7 +162,14 @@ function Form({ stack, files }: { readonly stack: string; readonly files?: Stack
           <p class="soft hint">You can also drop a compose file and its .env on this page.</p>
         </Section>
         <div class="beside">
-          <Deploy edit={edit} change={change} isNew={!files} goTo={goTo} leave={leave} />
+          <Deploy
+            edit={edit}
+            change={change}
+            isNew={!files}
+            goTo={goTo}
+            leave={leave}
+            reload={() => void reload()}
+          />
           <Variables
             text={edit.variables}
             change={variables => change({ variables })}

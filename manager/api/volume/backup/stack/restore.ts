@@ -19,8 +19,10 @@ import { restoreSettingsWarnings } from '../../../../data/volumes/used-with.ts'
 import { backedUpData } from '../../../../workloads/stack/backup/data.ts'
 import { setAsideObstacle } from '../../../../workloads/stack/undo/begin.ts'
 import type { ControlDeps } from '../../../deps.ts'
+import { checkedPlanToken } from '../../../../../services/model/plan-token.ts'
 import { failedPrecondition } from '../../../sequence.ts'
 import { inDryRun } from '../../../stack/dry-run.ts'
+import { dataFacts, stackVersion } from '../../../stack/plan-facts.ts'
 import { authorizeRestore } from '../access.ts'
 import { wrongOwners } from '../check-selected.ts'
 import { restoredData } from '../choose-data.ts'
@@ -52,6 +54,7 @@ export async function restoreStack(
   const [id, nowMs] = [newId(deps.random), deps.clock.now()]
   const begin = (tx: Tx): RestoreStackResponse => {
     const stack = requireStack(tx, name)
+    const version = stackVersion(tx, name)
     const obstacle = discard ? '' : setAsideObstacle(stack)
     if (obstacle !== '') throw failedPrecondition(`cannot restore stack ${name}: ${obstacle}`)
     const members = storedVolumes(tx, name, new Set(backups.keys()))
@@ -79,11 +82,15 @@ export async function restoreStack(
     const changes = begun.flatMap(each =>
       restoreSettingsWarnings(tx, each, backups.get(each.id)?.revision, mayView),
     )
+    const described = describeRestore(tx, stack, members, {
+      takenAtMs: set.atMs,
+      setAsideId: discard ? '' : id,
+    })
+    const lost = [...nodeIds].filter(([from, to]) => from !== to).map(([from]) => from)
+    const facts = [version, set.id, discard, dataFacts(described.plan), lost.toSorted()]
     return {
-      ...describeRestore(tx, stack, members, {
-        takenAtMs: set.atMs,
-        setAsideId: discard ? '' : id,
-      }),
+      ...described,
+      planToken: checkedPlanToken(request, `stack ${name}`, facts),
       volumes: begun,
       backup: set,
       warnings: [...new Set([...notes, ...all, ...changes])],
