@@ -158,7 +158,7 @@ function Form({ stack, first }: { readonly stack: string; readonly first?: Stack
               <pre>{maskedFile(edit.text)}</pre>
             </>
           )}
-          {!isCovered && <div ref={place} class="code" />}
+          {!isCovered && <div ref={place} class="editor-code" />}
           <p class="soft hint">You can also drop a compose file and its .env on this page.</p>
         </Section>
         <div class="beside">
