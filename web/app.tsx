@@ -3,6 +3,7 @@ import { Redirect, Route, Router, Switch } from 'wouter-preact'
 import { usePath } from './live/location.ts'
 import { loadProblems } from './live/problems.ts'
 import { repeat } from './live/repeat.ts'
+import { useRoutedPath } from './live/routed-path.ts'
 import { currentUser } from './live/session.ts'
 import { isLoaded, connection, tables } from './live/store.ts'
 import { Frame } from './parts/frame.tsx'
@@ -92,6 +93,7 @@ function TaskOrContainer({ id }: { readonly id: string }) {
 
 function Pages() {
   const [place] = usePath()
+  const routed = useRoutedPath(place)
   useEffect(() => repeat(loadProblems), [])
   useEffect(() => scrollTo(0, 0), [place])
   if (!isLoaded.value)
@@ -102,26 +104,27 @@ function Pages() {
         <Loading what="the cluster’s state" />
       </Page>
     )
+  // A fixed path must not be one that the name of an object can produce, such as `/stacks/new`.
   return (
-    <Switch>
+    <Switch location={routed}>
       <Route path="/" component={Overview} />
       <Route path="/map" component={MapPage} />
+      <Route path="/new/services" component={NewService} />
+      <Route path="/new/containers" component={NewContainer} />
+      <Route path="/new/stacks">
+        <Editor />
+      </Route>
       <Route path="/services" component={Services} />
-      <Route path="/services/new" component={NewService} />
       <Route path="/services/:id/edit">{({ id }) => <EditService key={id} id={id} />}</Route>
       <Route path="/services/:id">{({ id }) => <ServicePage key={id} id={id} />}</Route>
       <Route path="/tasks/:id">{({ id }) => <TaskOrContainer key={id} id={id} />}</Route>
       <Route path="/containers" component={Containers} />
-      <Route path="/containers/new" component={NewContainer} />
       <Route path="/containers/:id/edit">
         {({ id }) => <EditContainer key={id} reference={id} />}
       </Route>
       <Route path="/containers/:id">{({ id }) => <ContainerPage key={id} reference={id} />}</Route>
       <Route path="/projects/:name">{({ name }) => <ProjectPage key={name} name={name} />}</Route>
       <Route path="/stacks" component={Stacks} />
-      <Route path="/stacks/new">
-        <Editor />
-      </Route>
       <Route path="/stacks/:name/edit">{({ name }) => <Editor key={name} stack={name} />}</Route>
       <Route path="/stacks/:name">{({ name }) => <StackPage key={name} name={name} />}</Route>
       <Route path="/routes" component={RoutesPage} />

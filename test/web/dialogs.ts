@@ -23,7 +23,7 @@ export const OTHER_DIALOGS: readonly (readonly [name: string, path: string, step
   ['config', '/secrets', user => user.page.getByRole('button', { name: 'shop_rates' }).click()],
   [
     'unsaved',
-    '/services/new',
+    '/new/services',
     async user => {
       await user.fill({ Image: 'nginx' })
       await user.follow('Services')
@@ -68,7 +68,7 @@ async function search({ page, dialog }: ConsoleUser, query: string): Promise<voi
 export function pagesWithDialogs(harbour: Harbour): readonly string[] {
   const paths = pagesOf(harbour).map(([path]) => path)
   const added = ['/nodes/h4', '/nodes/h5', '/nodes/h6', '/volumes/ledger', '/volumes/media']
-  return [...paths.filter(path => !/^\/(shell|logs)|\/(new|edit)$/.test(path)), ...added]
+  return [...paths.filter(path => !/^\/(shell|logs|new)|\/edit$/.test(path)), ...added]
 }
 
 /** A button that opens a dialog. Buttons that differ only in their table row have the same name. */

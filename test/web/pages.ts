@@ -9,7 +9,7 @@ export type ConsolePage = readonly [path: string, text: string, name?: string]
 const CONTAINER_PAGES: readonly ConsolePage[] = [
   ['/containers', 'crash-looping'],
   ['/containers/grafana', 'ADMIN_PASSWORD='],
-  ['/containers/new', 'Environment'],
+  ['/new/containers', 'Environment'],
   ['/containers/grafana/edit', 'Environment'],
   ['/projects/blog', 'blog-db-1'],
 ]
@@ -25,7 +25,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/', 'infra_train'],
     ['/map', 'shop_api.1'],
     ['/services', 'shop_web'],
-    ['/services/new', 'Environment'],
+    ['/new/services', 'Environment'],
     ['/services/shop_api/edit', 'Environment'],
     ['/services/infra_train', 'Suggested fixes'],
     ['/services/shop_web', 'Roll back…'],
@@ -38,7 +38,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/services/till_cash', 'Running without failures for'],
     [`/tasks/${taskOf('shop_db')}`, 'Container', 'task'],
     ['/stacks', 'infra'],
-    ['/stacks/new', 'Compose file'],
+    ['/new/stacks', 'Compose file'],
     ['/stacks/till', 'registry.example/cash:1 → registry.example/cash:2'],
     ['/stacks/shop', 'Volumes and backups'],
     ['/stacks/shop/edit', 'Values are masked'],

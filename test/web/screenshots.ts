@@ -70,7 +70,7 @@ async function captureAll(browser: Browser): Promise<void> {
   await addContainers(typical)
   const pages = pagesOf(typical).map(([path, , name]) => ({ path, name }))
   // The other clusters lack the typical cluster's objects, so they show only lists and forms.
-  const general = pages.filter(({ path }) => /^\/\w*(\/new)?$/.test(path))
+  const general = pages.filter(({ path }) => /^(\/new)?\/\w*$/.test(path))
   const objects = ['/services/stack0_part0', '/stacks/stack0', '/nodes/h1'].map(path => ({ path }))
   const large = [...general, ...objects]
   await capture(browser, typical, variantsOf('typical', pages))

@@ -67,7 +67,7 @@ t.test('a stored file is masked until revealed, and its edit survives a login', 
 })
 
 t.test('every form is restored after a login', async t => {
-  for (const path of ['services/new', 'containers/new', 'containers/grafana/edit']) {
+  for (const path of ['new/services', 'new/containers', 'containers/grafana/edit']) {
     await page.goto(`http://${host}/#/${path}`)
     await image.fill('kept:2')
     await user.sees('kept:2')

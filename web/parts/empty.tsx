@@ -36,10 +36,10 @@ export function Empty({
 export function NoServices({ children }: { readonly children: ComponentChildren }) {
   const actions = (
     <>
-      <LinkButton href="#/services/new" icon={Plus}>
+      <LinkButton href="#/new/services" icon={Plus}>
         Create service
       </LinkButton>
-      <LinkButton href="#/stacks/new" icon={Layers}>
+      <LinkButton href="#/new/stacks" icon={Layers}>
         Deploy a stack
       </LinkButton>
     </>

@@ -159,6 +159,7 @@ function skip(event: Event): void {
 }
 
 function isAt(place: string, path: string): boolean {
+  if (place.startsWith('/new/')) return place === `/new${path}`
   if (place.startsWith('/projects/')) return path === '/stacks'
   if (/^\/(tasks|shell\/service)\//.test(place)) return path === '/services'
   return path === '/' ? place === '/' : place === path || place.startsWith(`${path}/`)

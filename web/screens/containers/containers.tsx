@@ -49,7 +49,7 @@ export function Containers() {
 function Create({ isPrimary }: { readonly isPrimary?: boolean }) {
   return (
     <Allowed right="deploy" stacks="any">
-      <LinkButton href="#/containers/new" icon={Plus} isPrimary={isPrimary}>
+      <LinkButton href="#/new/containers" icon={Plus} isPrimary={isPrimary}>
         Create container
       </LinkButton>
     </Allowed>

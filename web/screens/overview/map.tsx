@@ -38,7 +38,7 @@ export function MapPage() {
       lead="What runs where, and how full each node is"
       actions={
         <Allowed right="deploy" stacks="any">
-          <LinkButton href="#/services/new" icon={Plus} isPrimary>
+          <LinkButton href="#/new/services" icon={Plus} isPrimary>
             Create service
           </LinkButton>
         </Allowed>

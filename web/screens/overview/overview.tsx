@@ -27,10 +27,10 @@ export function Overview() {
       lead={`${count(nodes.value.length, 'node')} · ${count(running, 'task')} running`}
       actions={
         <Allowed right="deploy" stacks="any">
-          <LinkButton href="#/services/new" icon={Plus} isPrimary>
+          <LinkButton href="#/new/services" icon={Plus} isPrimary>
             Create service
           </LinkButton>
-          <LinkButton href="#/stacks/new" icon={Layers}>
+          <LinkButton href="#/new/stacks" icon={Layers}>
             Deploy a stack
           </LinkButton>
         </Allowed>

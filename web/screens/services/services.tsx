@@ -116,7 +116,7 @@ export function Services() {
       }
       actions={
         <Allowed right="deploy" stacks="any">
-          <LinkButton href="#/services/new" icon={Plus} isPrimary>
+          <LinkButton href="#/new/services" icon={Plus} isPrimary>
             Create service
           </LinkButton>
         </Allowed>

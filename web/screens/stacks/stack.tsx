@@ -89,7 +89,7 @@ export function StackPage({ name }: { readonly name: string }) {
         <Empty
           icon={Layers}
           actions={
-            <LinkButton href="#/stacks/new" icon={Layers}>
+            <LinkButton href="#/new/stacks" icon={Layers}>
               Deploy a stack
             </LinkButton>
           }

@@ -51,7 +51,7 @@ const GIT: Column<StackRow> = {
 }
 
 const DEPLOY_FILE = (
-  <LinkButton href="#/stacks/new" icon={Layers}>
+  <LinkButton href="#/new/stacks" icon={Layers}>
     Deploy a stack
   </LinkButton>
 )
@@ -66,7 +66,7 @@ export function Stacks() {
       actions={
         <Allowed right="deploy" stacks="any">
           <DeployFromGit />
-          <LinkButton href="#/stacks/new" icon={Plus} isPrimary>
+          <LinkButton href="#/new/stacks" icon={Plus} isPrimary>
             Deploy a stack
           </LinkButton>
         </Allowed>
