@@ -1,16 +1,14 @@
 import { sanitizeLine } from '../../runtime/text.ts'
 import { nameOf } from '../../services/model/object-names.ts'
-import { volumeTitle } from '../../services/model/volume-title.ts'
+import { isAnonymousVolumeName, volumeTitle } from '../../services/model/volume-title.ts'
 import type { Api } from '../connection.ts'
-
-const HASH = /^[\da-f]{64}$/
 
 /** Returns what to print for each of these names that belongs to an anonymous volume. */
 export async function anonymousVolumeTitles(
   { control }: Api,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, string>> {
-  const hashes = new Set(names.filter(name => HASH.test(name)))
+  const hashes = new Set(names.filter(isAnonymousVolumeName))
   if (hashes.size === 0) return new Map()
   const [{ volumes }, { services }] = await Promise.all([
     control.listVolumes({}),

@@ -1,11 +1,10 @@
 import { useState } from 'preact/hooks'
 import type { Problem } from '../../proto/index.ts'
 import { type ProblemLine, problemKey, problemLines } from '../../services/status/lines.ts'
-import { tables } from '../live/store.ts'
+import { titled } from '../live/volume-titles.ts'
 import { eventsPath } from '../model/moment.ts'
 import { problemHref, problemLook } from '../model/problems.ts'
 import { clock } from '../model/time.ts'
-import { volumeTitle } from '../../services/model/volume-title.ts'
 import { lazy } from './lazy.tsx'
 import { Shape } from './shape.tsx'
 import './problems.css'
@@ -14,11 +13,6 @@ const ProblemFixes = lazy(() => import('./problem-fixes.tsx').then(part => part.
 
 /** The number of problems that are listed until the user asks for all of them. */
 const FIRST_PROBLEMS = 8
-
-function subjectOf({ kind, id, name }: Problem): string {
-  const volume = kind === 'volume' && tables.volume.value.get(id)
-  return volume ? volumeTitle(volume, tables.service.value.values()) : name
-}
 
 /** @param hasFixes whether to look up fixes, which takes a request for each problem */
 function ProblemItem({
@@ -36,7 +30,7 @@ function ProblemItem({
         <Shape look={look} />
       </span>
       <p>
-        <a href={problemHref(problem)}>{subjectOf(problem)}</a> {message}
+        <a href={problemHref(problem)}>{titled(problem.name)}</a> {titled(message)}
         {output.length > 0 && <samp>{output.join('\n')}</samp>}
         {effects.length > 0 && (
           <small>
@@ -44,8 +38,8 @@ function ProblemItem({
             {effects.map((each, at) => (
               <span key={problemKey(each)}>
                 {at > 0 ? ', ' : ' '}
-                <a href={problemHref(each)} title={each.message}>
-                  {subjectOf(each)}
+                <a href={problemHref(each)} title={titled(each.message)}>
+                  {titled(each.name)}
                 </a>
               </span>
             ))}

@@ -1,10 +1,11 @@
 import { type LucideIcon, Pause, Play, RotateCw, Square, Trash2, Zap } from 'lucide-preact'
+import { useQuery } from '../../live/query.ts'
 import type { ContainerView } from '../../model/containers.ts'
 import { count } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
 import { useDialogState } from '../../parts/dialog-state.ts'
 import { type ContainerOperation, appliesTo, operationCommand } from './operations.ts'
-import { perform } from './perform.ts'
+import { inheritedVolumesOf, perform } from './perform.ts'
 
 interface Wording {
   readonly verb: string
@@ -78,6 +79,11 @@ export function ContainerAction({
   // The dialog is still open when the last container reaches its new state.
   const shown = targets.length > 0 ? targets : views
   const subject = shown.length === 1 ? (shown[0]?.name ?? '') : count(shown.length, 'container')
+  const { data: inherited = [] } = useQuery(
+    async () => (withVolumes ? (await Promise.all(shown.map(inheritedVolumesOf))).flat() : []),
+    [withVolumes, shown.map(({ id }) => id).join()],
+  )
+  const removal = inherited.length > 0 ? ` && docker volume rm ${inherited.join(' ')}` : ''
   return (
     <Action
       label={`${verb}…`}
@@ -86,7 +92,7 @@ export function ContainerAction({
       isPrimary={isPrimary}
       isDangerous={operation === 'rm' || operation === 'kill'}
       disabled={targets.length === 0}
-      command={operationCommand(operation, shown, withVolumes)}
+      command={operationCommand(operation, shown, withVolumes) + removal}
       run={async () => {
         await perform(operation, targets, withVolumes)
         onDone?.()

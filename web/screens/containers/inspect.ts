@@ -19,6 +19,7 @@ export interface InspectedContainer {
   readonly Config: {
     readonly Env?: readonly string[] | null
     readonly User?: string
+    readonly Labels?: Readonly<Record<string, string>> | null
   }
   readonly HostConfig: {
     readonly RestartPolicy?: { readonly Name: string; readonly MaximumRetryCount?: number }

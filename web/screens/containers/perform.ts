@@ -1,10 +1,12 @@
 // Performs operations on containers and Compose projects through the Docker API.
-import { StatusError, messageOf } from '../../../runtime/errors.ts'
+import { StatusError, ignoreCodes, messageOf } from '../../../runtime/errors.ts'
 import { COMPOSE_LABEL } from '../../../services/model/compose-project.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
 import { named } from '../../live/store.ts'
 import type { ComposeProjectView, ContainerView } from '../../model/containers.ts'
+import { inheritedVolumes } from './inherited-volumes.ts'
+import type { InspectedContainer } from './inspect.ts'
 import {
   type ContainerOperation,
   appliesTo,
@@ -36,7 +38,9 @@ export async function perform(
       const request =
         view.task.containerId === ''
           ? control.removeContainer({ id: view.id, force: true })
-          : apiRequest(...operationRequest(operation, view, withVolumes))
+          : operation === 'rm' && withVolumes
+            ? removeWithVolumes(view)
+            : apiRequest(...operationRequest(operation, view))
       await request.catch((error: unknown) =>
         failures.push(`container ${view.name}: ${messageOf(error)}`),
       )
@@ -44,6 +48,27 @@ export async function perform(
   }
   await Promise.all(Array.from({ length: CONCURRENCY }, work))
   if (failures.length > 0) throw new StatusError('Unknown', failures.join('; '))
+}
+
+/** As with `docker rm --volumes`, a volume that something else uses is kept. */
+async function removeWithVolumes(view: ContainerView): Promise<void> {
+  const inherited = await inheritedVolumesOf(view)
+  await apiRequest(...operationRequest('rm', view, true))
+  for (const name of inherited)
+    await apiRequest('DELETE', `/api/docker/volumes/${encodeURIComponent(name)}`).catch(
+      ignoreCodes('NotFound', 'AlreadyExists'),
+    )
+}
+
+/** The volumes of a lost node cannot be removed. */
+export async function inheritedVolumesOf({
+  task,
+  look,
+}: ContainerView): Promise<readonly string[]> {
+  if (task.containerId === '' || look === 'lost') return []
+  const path = `/api/docker/containers/${task.containerId}/json`
+  const { Config, Mounts } = await apiRequest<InspectedContainer>('GET', path)
+  return inheritedVolumes(Config.Labels ?? {}, Mounts ?? [])
 }
 
 /** Performs a `docker compose` command, in the order given by the services' `depends_on`. */

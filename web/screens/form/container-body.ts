@@ -5,6 +5,8 @@ import { clientBody } from '../../../services/docker/containers/client-body.ts'
 import { currentEndpoints } from '../../../services/docker/containers/replacement.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { stacksOfLabels } from '../../../services/model/compose-project.ts'
+import { isAnonymousVolumeName } from '../../../services/model/volume-title.ts'
+import { INHERITED_VOLUMES_LABEL, inheritedVolumes } from '../containers/inherited-volumes.ts'
 import { stackLabels } from './command-line.ts'
 
 export const listIn = <T>(object: Json, key: string): readonly T[] => (object[key] ?? []) as T[]
@@ -70,15 +72,25 @@ function withAnonymousVolumes(body: Json, mounted: readonly Json[]): Json {
   }
   const binds = listIn<string>(host, 'Binds').filter(bind => bind.includes(':'))
   for (const bind of binds) take(bind.split(':')[1])
+  const unnamed: Json[] = []
   const mounts = listIn<Json>(host, 'Mounts').map(mount => {
     const volume = take(mount['Target'])
-    return volume && !mount['Source'] ? { ...mount, Source: volume['Name'] } : mount
+    if (!volume || mount['Source']) return mount
+    unnamed.push(volume)
+    return { ...mount, Source: volume['Name'] }
   })
   const anonymous = [...volumes.values()].map(
     ({ Name, Destination, RW }) => `${String(Name)}:${String(Destination)}${RW ? '' : ':ro'}`,
   )
+  // The volumes that come from another container (`--volumes-from`) can have real names.
+  const added = [...unnamed, ...volumes.values()]
+    .map(({ Name }) => String(Name))
+    .filter(isAnonymousVolumeName)
+  const inherited = [...inheritedVolumes(labelsOf(body), mounted), ...added].toSorted().join()
+  const { [INHERITED_VOLUMES_LABEL]: _, ...labels } = labelsOf(body)
   return {
     ...body,
+    Labels: { ...labels, ...(inherited && { [INHERITED_VOLUMES_LABEL]: inherited }) },
     Volumes: {},
     HostConfig: { ...host, Binds: [...binds, ...anonymous], Mounts: mounts },
   }

@@ -14,6 +14,7 @@ import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { type PlanState, usePlan } from '../../live/plan.ts'
 import { nodeNameOf, nodes, taskTitle } from '../../live/store.ts'
+import { titled } from '../../live/volume-titles.ts'
 import type { DisplayState } from '../../model/display-state.ts'
 import { ConfirmDialog, DialogButton } from '../../parts/action.tsx'
 import { Loading } from '../../parts/loading.tsx'
@@ -128,7 +129,7 @@ function Plan({
     <>
       {[...drainWarnings(plan, nodeName(node), moveData), ...plan.warnings].map(warning => (
         <p key={warning} class="notice wait">
-          {warning}
+          {titled(warning)}
         </p>
       ))}
       {!may('view') && <p class="soft">Only the stacks that you may view are listed.</p>}
@@ -140,13 +141,13 @@ function Plan({
             <li key={volumeId}>
               <Shape look={toNodeId !== '' ? 'running' : obstacle ? 'failed' : 'waiting'} />
               <p>
-                Volume <b>{name}</b>{' '}
+                Volume <b>{titled(name)}</b>{' '}
                 {toNodeId !== ''
                   ? `moves to ${nodeNameOf(toNodeId)}`
                   : obstacle
-                    ? `cannot be moved: ${obstacle}`
+                    ? `cannot be moved: ${titled(obstacle)}`
                     : 'stays on this node'}
-                {staysBecause && `: ${staysBecause}`}
+                {staysBecause && `: ${titled(staysBecause)}`}
                 {directory && `: ${becomesVolumeNote(directory)}`}
               </p>
             </li>
@@ -157,7 +158,7 @@ function Plan({
               <li key={step.taskId}>
                 <Shape look={lookOf(step)} />
                 <p>
-                  <b>{taskTitle({ name: step.name, nodeId: node.id })}</b> {step.text}
+                  <b>{taskTitle({ name: step.name, nodeId: node.id })}</b> {titled(step.text)}
                 </p>
               </li>
             ))}

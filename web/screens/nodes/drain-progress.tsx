@@ -6,6 +6,7 @@ import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
 import { named, nodeNameOf, tasksByNode, taskTitle } from '../../live/store.ts'
+import { titled } from '../../live/volume-titles.ts'
 import { type DisplayState, isWanted } from '../../model/display-state.ts'
 import { size } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
@@ -76,7 +77,7 @@ function progressText(task: ConsoleTaskRow): string {
     each => each.serviceId === task.serviceId && each.slot === task.slot && isWanted(each),
   )
   const text = [task, ...replacements].find(each => each.waitsFor)?.waitsFor ?? task.note
-  return text === '' ? 'is being replaced' : `cannot move yet: ${text}`
+  return text === '' ? 'is being replaced' : `cannot move yet: ${titled(text)}`
 }
 
 function Volumes({
@@ -102,7 +103,7 @@ function Volumes({
           <li key={id}>
             <Shape look={look} />
             <p>
-              Volume <b>{specName(spec)}</b> {text}
+              Volume <b>{titled(specName(spec))}</b> {titled(text)}
             </p>
           </li>
         )

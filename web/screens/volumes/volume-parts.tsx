@@ -2,12 +2,14 @@
 import { Fragment } from 'preact'
 import type { Volume, VolumeUsers } from '../../../proto/index.ts'
 import { type VolumeDiskUsage, volumeSizesOf } from '../../../services/docker/volume-sizes.ts'
+import { capitalize } from '../../../services/model/enum-names.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { usePoll } from '../../live/poll.ts'
 import { type QueryState, useQuery } from '../../live/query.ts'
 import { nodeNameOf, services, tables } from '../../live/store.ts'
+import { titled } from '../../live/volume-titles.ts'
 import { size } from '../../model/text.ts'
 import { volumeTitle } from '../../../services/model/volume-title.ts'
 import { NameLink } from '../../parts/name.tsx'
@@ -78,10 +80,14 @@ export function VolumeUsedBy({ volume, details: { users } }: DetailProps) {
   return <UsedBy services={own?.services ?? []} containers={own?.containers ?? []} />
 }
 
-export function VolumeSize({ volume, details: { sizes } }: DetailProps) {
-  const bytes = sizes.data?.get(nameOf(volume))
+/** The size of set-aside data is recorded, so it is known even if no engine has measured it. */
+export const sizeOf = (volume: Volume, { sizes }: VolumeDetails): number | undefined =>
+  volume.setAside?.bytes ?? sizes.data?.get(nameOf(volume))
+
+export function VolumeSize({ volume, details }: DetailProps) {
+  const bytes = sizeOf(volume, details)
   if (bytes !== undefined) return <>{size(bytes)}</>
-  return <span class="soft">{sizes.isBusy ? '…' : '–'}</span>
+  return <span class="soft">{details.sizes.isBusy ? '…' : '–'}</span>
 }
 
 export const titleOf = (volume: Volume): string =>
@@ -98,7 +104,10 @@ export function VolumeLink({ volume }: { readonly volume: Volume }) {
       {title !== nameOf(volume) && (
         <div class="soft">Anonymous volume {nameOf(volume).slice(0, 12)}</div>
       )}
-      {original && <div class="soft">Previous data of {original}</div>}
+      {original && title === nameOf(volume) && (
+        <div class="soft">Previous data of {titled(original)}</div>
+      )}
+      {volume.setAside?.reason && <div class="soft">{capitalize(volume.setAside.reason)}</div>}
     </>
   )
 }

@@ -21,6 +21,7 @@ import { destinationText, ScheduleBackups } from '../backups/schedule.tsx'
 import { scheduleSummary, shortDuration } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
 import { MoveVolume, RemoveVolume } from './volume-actions.tsx'
+import { RestoreSetAside } from './restore-set-aside.tsx'
 import {
   DetailErrors,
   isUnused,
@@ -79,6 +80,7 @@ function ExistingVolume({ volume }: VolumeProps) {
         <ScheduleBackups volume={volume} backup={null} targets={targets} />
       )}
       <MoveVolume volume={volume} />
+      <RestoreSetAside volume={volume} />
       {isUnused(volume, details) && !move && (
         <RemoveVolume volume={volume} done={() => (location.hash = '/volumes')} />
       )}

@@ -1,6 +1,5 @@
 import { HardDrive } from 'lucide-preact'
 import type { BackupTarget, Volume } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
 import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
 import { needsBackups } from '../../../services/status/backups.ts'
 import { may } from '../../live/permissions.ts'
@@ -16,11 +15,13 @@ import { AgeBadge, Outcome } from '../backups/results.tsx'
 import { ScheduleBackups } from '../backups/schedule.tsx'
 import { backupOutcome, mostUrgentBackup } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
+import { RestoreSetAside } from './restore-set-aside.tsx'
 import { CreateVolume, MoveVolume, RemoveVolume } from './volume-actions.tsx'
 import {
   DetailErrors,
   isUnused,
   MoveStatus,
+  sizeOf,
   titleOf,
   useVolumeDetails,
   type VolumeDetails,
@@ -55,7 +56,7 @@ function columns(
     {
       head: 'Size',
       cell: volume => <VolumeSize volume={volume} details={details} />,
-      sort: volume => -(details.sizes.data?.get(nameOf(volume)) ?? -1),
+      sort: volume => -(sizeOf(volume, details) ?? -1),
       className: 'number',
       isExtra: true,
     },
@@ -102,6 +103,7 @@ function Actions({
         <ScheduleBackups volume={volume} targets={targets} />
       )}
       {mayRestore(volume) && <Restore volume={volume} />}
+      <RestoreSetAside volume={volume} />
       {isUnused(volume, details) && !volume.move && <RemoveVolume volume={volume} />}
     </div>
   )
