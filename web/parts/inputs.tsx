@@ -4,6 +4,7 @@ import { useId, useState } from 'preact/hooks'
 import type { Binding } from './binding.ts'
 import { useDialogReset } from './dialog-state.ts'
 import { Select, type SelectOptions } from './select.tsx'
+import { TextControl, type TextControlProps } from './text-control.tsx'
 import './inputs.css'
 
 export interface Draft<T> {
@@ -57,24 +58,15 @@ function Labelled({
 export function TextInput({
   label,
   hint,
-  change,
   isSecret,
   ...rest
-}: InputProps<string> & { readonly placeholder?: string; readonly isSecret?: boolean }) {
+}: InputProps<string> &
+  Pick<TextControlProps, 'placeholder' | 'acceptsLines'> & { readonly isSecret?: boolean }) {
   return (
     <Labelled
       label={label}
       hint={hint}
-      control={ids => (
-        <input
-          {...ids}
-          {...rest}
-          type={(isSecret ? 'password' : 'text') as 'text'}
-          autocomplete={isSecret ? 'new-password' : 'off'}
-          spellcheck={false}
-          onInput={event => change(event.currentTarget.value)}
-        />
-      )}
+      control={ids => <TextControl {...ids} {...rest} isMasked={isSecret} />}
     />
   )
 }

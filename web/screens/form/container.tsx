@@ -21,8 +21,9 @@ import { currentBody, labelsOf } from './container-body.ts'
 import { editContainer, mountWarnings } from './container-edit.ts'
 import { containerForm } from './container-form.ts'
 import { formContext, suggestedFields } from './context.ts'
-import { BLANK_FORM, filledRows, fullName, rebased } from './fields.ts'
+import { BLANK_FORM, filledRows, fullName } from './fields.ts'
 import { Conflict, Form, type FormOutcome } from './form.tsx'
+import { rebased } from './merge.ts'
 import { omittedSettings, runCommand } from './run-command.ts'
 
 const CONTAINERS = ['Containers', '#/containers'] as const
@@ -176,5 +177,5 @@ function ContainerEditor({
 
 function saved(message: string, name: string): string {
   showToast(message)
-  return name === 'new' ? '/containers' : `/containers/${encodeURIComponent(name)}`
+  return `/containers/${encodeURIComponent(name)}`
 }

@@ -43,6 +43,7 @@ export function EnvironmentRows({ isRevealed }: { readonly isRevealed: boolean }
             <Field
               label="Value"
               isCode
+              acceptsLines
               isMasked={!isRevealed}
               {...bind('value')}
               {...(isHiddenValue(row) && { value: '', placeholder: 'Hidden; type to replace' })}

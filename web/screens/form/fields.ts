@@ -111,19 +111,22 @@ export function isUntouchedRow<K extends FormListName>(
   return initial[list].some(other => equal(other, row))
 }
 
-/** Moves an edit onto a newer version. Fields and rows that the user did not change are updated. */
-export function rebased({ initial, form }: FormEdit, latest: WorkloadForm): WorkloadForm {
-  const texts = TEXT_NAMES.map(name => [name, changedText({ initial, form }, name) ?? latest[name]])
-  const lists = LIST_NAMES.map(list => {
-    const kept = latest[list].filter(
-      row => !isUntouchedRow(initial, list, row) || isUntouchedRow(form, list, row),
-    )
-    const own = filledRows(form, list).filter(
-      row => !isUntouchedRow(initial, list, row) && !isUntouchedRow(latest, list, row),
-    )
-    return [list, [...kept, ...own]]
-  })
-  return Object.fromEntries([...texts, ...lists]) as WorkloadForm
+const ROW_KEYS: { readonly [K in FormListName]: (row: FormRowOf<K>) => string } = {
+  env: ({ name }) => name.trim(),
+  ports: ({ hostIp, published, target, protocol }) =>
+    [hostIp, `${published.trim() || `automatic:${target.trim()}`}/${protocol}`]
+      .filter(Boolean)
+      .join(':'),
+  routes: ({ address }) => address.trim().toLowerCase(),
+  networks: ({ name }) => name.trim(),
+  mounts: ({ target }) => target.trim(),
+  secrets: ({ name, file }) => file.trim() || name,
+  constraints: ({ expression }) => expression.trim(),
+}
+
+/** Identifies a row. The user cannot add a second row with the same key to a list. */
+export function formRowKey<K extends FormListName>(list: K, row: FormRowOf<K>): string {
+  return ROW_KEYS[list](row)
 }
 
 /** The name in the cluster. As in a Compose file, `db` in the stack `shop` becomes `shop_db`. */

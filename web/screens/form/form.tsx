@@ -144,6 +144,7 @@ export function Conflict({
     <div class="notice wait" role="alert">
       <p>This {kind} has changed since you opened the form.</p>
       <Plan lines={describeEdit(edit, false)} />
+      <p>Where you both changed the same setting, the merge keeps your change.</p>
       <Button onClick={merge}>Merge with my changes</Button>
     </div>
   )

@@ -1,9 +1,10 @@
 // The form's controls. Each shows its own error, once the user has left it or has tried to save.
 import { Plus, X } from 'lucide-preact'
-import { type ComponentChildren, createContext, type LooseInputHTMLAttributes } from 'preact'
+import { type ComponentChildren, createContext } from 'preact'
 import { useContext, useState } from 'preact/hooks'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { Button } from '../../parts/button.tsx'
+import { TextControl, type TextControlProps } from '../../parts/text-control.tsx'
 import {
   BLANK_ROWS,
   type FormListName,
@@ -36,9 +37,10 @@ export function focusField(path: string): void {
   })
 }
 
-type FieldProps = Pick<LooseInputHTMLAttributes, 'placeholder' | 'inputMode' | 'readOnly'> & {
-  /** The ID of a datalist with suggestions. */
-  readonly list?: string
+type FieldProps = Pick<
+  TextControlProps,
+  'placeholder' | 'inputMode' | 'list' | 'isMasked' | 'acceptsLines' | 'onPaste'
+> & {
   readonly path: string
   readonly label: string
   readonly value: string
@@ -46,13 +48,11 @@ type FieldProps = Pick<LooseInputHTMLAttributes, 'placeholder' | 'inputMode' | '
   readonly hint?: string | undefined
   /** Makes the field a drop-down list. */
   readonly choices?: readonly (readonly [value: string, text: string])[]
-  readonly isMasked?: boolean
   readonly isCode?: boolean
-  readonly onPaste?: (event: ClipboardEvent) => void
 }
 
 export function Field(props: FieldProps) {
-  const { path, label, value, set, hint, choices, isMasked, isCode, ...input } = props
+  const { path, label, value, set, hint, choices, isCode, ...input } = props
   const { errors, isSubmitted } = useContext(Controls)
   const [isVisited, setVisited] = useState(false)
   const error = isSubmitted || (isVisited && value !== '') ? errors.get(path) : undefined
@@ -64,34 +64,21 @@ export function Field(props: FieldProps) {
     class: isCode ? 'code' : '',
     'aria-invalid': error !== undefined,
     'aria-describedby': note === undefined ? undefined : `${id}-note`,
-    onInput: ({ currentTarget }: { currentTarget: { value: string } }) => set(currentTarget.value),
     onBlur: () => setVisited(true),
   }
-  // A single-line input would drop the line breaks of a value as soon as the user edits it.
-  const hasLines = value.includes('\n')
   return (
     <div class="field">
       <label for={id}>{label}</label>
       {choices ? (
-        <select {...shared}>
+        <select {...shared} onInput={event => set(event.currentTarget.value)}>
           {choices.map(([choice, text]) => (
             <option key={choice} value={choice}>
               {text}
             </option>
           ))}
         </select>
-      ) : hasLines && !isMasked ? (
-        <textarea {...shared} rows={4} spellcheck={false} />
       ) : (
-        <input
-          {...shared}
-          {...input}
-          {...(hasLines && { readOnly: true, title: 'Reveal the values to edit this value' })}
-          type={(isMasked ? 'password' : 'text') as 'text'}
-          autocomplete={isMasked ? 'new-password' : 'off'}
-          autocapitalize="off"
-          spellcheck={false}
-        />
+        <TextControl {...shared} {...input} change={set} />
       )}
       {note !== undefined && (
         <small id={`${id}-note`} class={error === undefined ? 'soft' : 'error'}>

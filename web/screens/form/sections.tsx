@@ -63,7 +63,7 @@ export function General({ kind, isNew }: FormContext) {
           </>
         )}
         <TextField name="image" isCode placeholder="nginx:1.27" />
-        <TextField name="command" isCode placeholder="The image's default" />
+        <TextField name="command" isCode acceptsLines placeholder="The image's default" />
         {kind === 'container' && (
           <TextField name="restart" choices={including(RESTART_POLICIES, form.restart)} />
         )}
@@ -216,7 +216,7 @@ export function Runtime({ kind }: FormContext) {
         </div>
       </Card>
       <Card name="health" title="Health check" hint="Empty fields use the image's settings.">
-        <TextField name="healthCmd" isCode placeholder="curl -f http://localhost/" />
+        <TextField name="healthCmd" isCode acceptsLines placeholder="curl -f http://localhost/" />
         <div class="fields narrow">
           <TextField name="healthInterval" placeholder="30s" />
           <TextField name="healthTimeout" placeholder="30s" />

@@ -12,6 +12,7 @@ import {
   type FormEdit,
   type FormListName,
   type FormLists,
+  formRowKey,
   type FormRowOf,
   type FormTextName,
   fullName,
@@ -100,19 +101,16 @@ function checkRows({ initial, form }: FormEdit, context: FormContext, check: Che
         for (const field of Object.keys(BLANK_ROWS[list]))
           check(`${list}.${at}.${field}`, () => checks[field as keyof typeof checks]?.(row))
   }
-  const unique = <K extends FormListName>(
-    list: K,
-    row: FormRowOf<K>,
-    keyOf: (row: FormRowOf<K>) => string,
-  ): void => {
-    if (filledRows(form, list).filter(other => keyOf(other) === keyOf(row)).length > 1)
-      fail(`${keyOf(row)} is listed more than once`)
+  const unique = <K extends FormListName>(list: K, row: FormRowOf<K>): void => {
+    const key = formRowKey(list, row)
+    if (filledRows(form, list).filter(other => formRowKey(list, other) === key).length > 1)
+      fail(`${key} is listed more than once`)
   }
   each('env', {
     name: row => {
       if (/[\s=]/.test(required(row.name, 'enter a name')))
         fail('a name must not contain spaces or "="')
-      unique('env', row, ({ name }) => name.trim())
+      unique('env', row)
     },
     value: row => isHiddenValue(row) && fail('a hidden value cannot be renamed; enter it again'),
   })
@@ -120,18 +118,14 @@ function checkRows({ initial, form }: FormEdit, context: FormContext, check: Che
     target: ({ target }) => readPort(required(target, "enter the container's port")),
     published: row => {
       readPort(row.published)
-      unique('ports', row, ({ hostIp, published, target, protocol }) =>
-        [hostIp, `${published.trim() || `automatic:${target.trim()}`}/${protocol}`]
-          .filter(Boolean)
-          .join(':'),
-      )
+      unique('ports', row)
     },
   })
   each('routes', {
     address: row => {
       const problem = hostPatternProblem(routeAddress(row).host)
       if (problem !== undefined) fail(problem)
-      unique('routes', row, ({ address }) => address.trim().toLowerCase())
+      unique('routes', row)
     },
     port: ({ port }) => readPort(port),
   })
@@ -139,7 +133,7 @@ function checkRows({ initial, form }: FormEdit, context: FormContext, check: Che
     name: row => {
       const name = row.name.trim()
       if (!context.networks.has(name) && !isNetworkMode(name)) checkObjectName(name, 'network')
-      unique('networks', row, other => other.name.trim())
+      unique('networks', row)
     },
   })
   each('mounts', {
@@ -149,18 +143,18 @@ function checkRows({ initial, form }: FormEdit, context: FormContext, check: Che
       fail('enter a volume name, or a host path that starts with "/"'),
     target: row => {
       if (!row.target.trim().startsWith('/')) fail('enter a path that starts with "/"')
-      unique('mounts', row, ({ target }) => target.trim())
+      unique('mounts', row)
     },
   })
   each('secrets', {
     name: ({ name, stored }) =>
       name !== stored?.secretName && !context.secrets.has(name) && fail('select a secret'),
-    file: row => unique('secrets', row, ({ name, file }) => file.trim() || name),
+    file: row => unique('secrets', row),
   })
   each('constraints', {
     expression: row => {
       parseConstraint(row.expression)
-      unique('constraints', row, ({ expression }) => expression.trim())
+      unique('constraints', row)
     },
   })
 }

@@ -45,7 +45,7 @@ export function formOfLink(spec: GitLinkSpec | null | undefined): GitLinkForm {
 
 /** Splits a list whose items may contain spaces. */
 export function commaList(text: string): readonly string[] {
-  return text.split(',').flatMap(item => item.trim() || [])
+  return text.split(/[,\n]/).flatMap(item => item.trim() || [])
 }
 
 /** A `$` in a password must not silently remove a part of it. */

@@ -108,6 +108,7 @@ function MoreInputs({ form, fields, status }: LinkInputsProps) {
             <TextInput
               label="Host keys"
               hint="Keys or SHA256:… fingerprints. If empty, the server’s current keys are pinned."
+              acceptsLines
               {...fields.hostKeys}
             />
           ) : (
@@ -115,7 +116,13 @@ function MoreInputs({ form, fields, status }: LinkInputsProps) {
           )}
           <LinesInput label="CA certificates" hint="For a private CA, in PEM." {...fields.caPem} />
           <TextInput label="API URL" hint="If it differs from the usual one." {...fields.apiUrl} />
-          <TextInput label="Age key" hint="Decrypts SOPS files." isSecret {...fields.ageKey} />
+          <TextInput
+            label="Age key"
+            hint="Decrypts SOPS files."
+            isSecret
+            acceptsLines
+            {...fields.ageKey}
+          />
           <TextInput
             label="Signing token"
             hint="From GitLab’s webhook, if it generated one."

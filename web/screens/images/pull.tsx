@@ -152,7 +152,13 @@ export function PullImage({ isPrimary = false }: { readonly isPrimary?: boolean 
       {form.isPrivate && (
         <div class="input-pair">
           <TextInput label="User name" required {...fields.username} />
-          <TextInput label="Password or token" required isSecret {...fields.password} />
+          <TextInput
+            label="Password or token"
+            required
+            isSecret
+            acceptsLines
+            {...fields.password}
+          />
         </div>
       )}
     </Action>
