@@ -120,6 +120,22 @@ t.test('a restore keeps what it replaces, and the printed command brings it back
   t.equal((await app.listed()).length, 2)
 })
 
+t.test(
+  'a move does not wait for the data that a restore has replaced on its destination',
+  async t => {
+    const app = await backedUp(t)
+    const home = app.taskOf('app_db')?.nodeId
+    const other = app.cluster.nodes.find(({ id }) => id !== home)?.id
+    await app.succeed('stack stop app')
+    await app.succeed(`volume restore app_data --to ${other}`)
+    await app.succeed(`volume move app_data --to ${home} --timeout 2m`)
+    await app.succeed('stack start app')
+    t.equal(app.taskOf('app_db')?.nodeId, home)
+    t.equal(app.read(), 'old')
+    t.ok(app.values().includes('new'), 'the replaced data is still set aside')
+  },
+)
+
 t.test('a copy in the wrong direction can be undone, with the identity of the data', async t => {
   const app = await observed(t)
   const staging = { image: 'store:1', volumes: ['copy:/data'] }

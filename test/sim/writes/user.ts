@@ -202,11 +202,6 @@ export class User {
     cancel()
     cluster.interrupt = new AbortController().signal
     trace(`exit ${exit}\n${output.trimEnd().replaceAll(/^/gm, '    ')}`)
-    // A rollback removes the services that its revision lacks, and its plan shows them.
-    if (line.startsWith('stack rollback'))
-      this.#deps.oracle.release(service =>
-        new RegExp(`^ +- service +${service}\\b`, 'm').test(output),
-      )
     return exit === 0
   }
 

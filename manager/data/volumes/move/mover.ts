@@ -20,7 +20,7 @@ import {
 import { finalCheckOperation, needsFinalCheck, restartOperations } from './containers.ts'
 import { copyOperation, type MoveJob } from './copy.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
-import { hasWrongDataOn, isRestoreInPlace } from '../restore/state.ts'
+import { hasWrongDataOn, isRestoreInPlace, needsCleanupOn } from '../restore/state.ts'
 import { type RecordReplaced, type RecreateContainer, Restorer } from '../restore/restorer.ts'
 import { successorsOf } from './successors.ts'
 import { type CompanionVolumes, companionsOf, movingWith } from '../together.ts'
@@ -190,8 +190,6 @@ function inputFor(
     users,
     successors: successorsOf(tx, [volume, ...movingWith(tx, move)]),
     companions,
-    isLittered:
-      hasWrongDataOn(volume, move.fromNodeId) ||
-      volume.leftovers.some(({ nodeId }) => nodeId === move.toNodeId),
+    isLittered: hasWrongDataOn(volume, move.fromNodeId) || needsCleanupOn(volume, move.toNodeId),
   }
 }

@@ -61,6 +61,14 @@ export function blocksTasks({ kind }: VolumeLeftover): boolean {
   return kind === Kind.SUPERSEDED || kind === Kind.ROLLBACK
 }
 
+/**
+ * Whether the node has to clean up before it can receive the volume's data. Replaced data has
+ * another name, and its record waits for healthy tasks, which may in turn wait for that data.
+ */
+export function needsCleanupOn({ leftovers }: Volume, nodeId: string): boolean {
+  return leftovers.some(each => each.nodeId === nodeId && each.kind !== Kind.REPLACED)
+}
+
 /** Whether the node's local data for this volume is invalid and must not be used. */
 export function hasWrongDataOn(volume: Volume | undefined, nodeId: string): boolean {
   return volume?.leftovers.some(each => each.nodeId === nodeId && blocksTasks(each)) ?? false

@@ -18,7 +18,7 @@ import {
   type VolumeMoveFailure,
   SETTLING_RETRY_TIMEOUT_MS,
 } from '../move/step.ts'
-import { isOutOfService } from './state.ts'
+import { isOutOfService, needsCleanupOn } from './state.ts'
 import { tasksUsingAny } from '../users.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
@@ -73,10 +73,7 @@ export function nextRestoreStep(
       : 'another volume in the same restore was removed'
   if (error !== '') return { do: 'give up', error }
   if (!isSettling(move)) {
-    const hasLeftovers = members.some(each =>
-      each.volume.leftovers.some(({ nodeId }) => nodeId === each.move.toNodeId),
-    )
-    if (hasLeftovers) return { do: 'wait' }
+    if (members.some(each => needsCleanupOn(each.volume, each.move.toNodeId))) return { do: 'wait' }
     const unstaged = members.filter(({ job }) => job.isStaged !== true)
     if (unstaged.length > 0) return { do: 'stage', members: unstaged }
     const obstacle = move.force ? undefined : restoreGroupObstacle(tx, users, clock.now())
