@@ -37,6 +37,9 @@ export const REPOSITORY: FieldPolicy<string> = {
   hide: address => address.replace(/\/\/[^/]*@/, `//${HIDDEN}@`),
 }
 
+/** The digest covers the environment. */
+const DATA_KEY = secret('')
+
 const BACKUP_COMMAND: FieldPolicy<string> = { hide: SHELL_COMMAND.hide }
 
 const RETENTION = message<P.BackupRetention>(
@@ -158,7 +161,7 @@ export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint jobStatus blockedBy'),
   ...status('message runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling watch rollbackVersion retiring retirement identities'),
-  ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases movingPorts yieldedVersion'),
+  ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases yieldedVersion'),
   ...status('reservedStackNames dockerRequest filesChangedAtMs'),
   rollout: ROLLOUT,
   updateStatus: UPDATE_STATUS,
@@ -170,9 +173,13 @@ export const SERVICE = message<P.Service>({
   ),
   movingRoutes: list(
     message<P.MovingRoute>({
-      ...status('successorId handedOver lastVersion splitFromId dataKey'),
+      ...status('successorId handedOver lastVersion splitFromId'),
       ...each('route declared', ROUTE),
+      dataKey: DATA_KEY,
     }),
+  ),
+  movingPorts: list(
+    message<P.MovingPort>({ ...status('port successorId handedOver'), dataKey: DATA_KEY }),
   ),
   // They are derived from the environment.
   reservedNames: secret<readonly string[]>([]),

@@ -8,7 +8,7 @@ import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { takesRequests } from '../routes/in-force.ts'
 import { trafficHandoversOf } from '../routes/handovers.ts'
-import { dataKey, tasksWithOtherData } from '../routes/served-data.ts'
+import { tasksWithOtherData, tasksWithOtherMounts } from '../routes/served-data.ts'
 import { trafficSpec } from '../../../services/routes/working.ts'
 import { keptPorts, proxyPortAmong } from '../../allocator/ports.ts'
 
@@ -31,12 +31,12 @@ export function openMeshPorts(tx: ReadTx, service: Service): readonly Port[] {
   return [...withoutEarlyPorts(tx, service, own), ...kept]
 }
 
-/** A port that comes together with other data opens once the earlier revision no longer serves. */
+/** A port that comes together with other mounts opens once the earlier revision no longer serves. */
 function withoutEarlyPorts(tx: ReadTx, service: Service, ports: readonly Port[]): readonly Port[] {
   const spec = trafficSpec(service)
   if (ports.length === 0 || !(service.watch || isUpdating(service) || isPaused(service)))
     return ports
-  const earlier = tasksWithOtherData(tx, service, dataKey(spec?.task))
+  const earlier = tasksWithOtherMounts(tx, service, spec?.task)
   const declared = new Set(spec?.endpoint?.ports.map(portKey))
   const isEarly = (key: ReturnType<typeof portKey>): boolean =>
     declared.has(key) &&

@@ -16,10 +16,10 @@ import { effectiveService } from '../../../services/model/rollout.ts'
 import { withBackendOf, withRulesOf } from '../../../services/routes/working.ts'
 import { otherProtocolOf } from './in-force.ts'
 import { isWithinStack, pendingMoves, type RouteMove, routeMoves } from './moves.ts'
-import { dataKey, tasksWithOtherData } from './served-data.ts'
+import { tasksWithOtherData, tasksWithOtherMounts } from './served-data.ts'
 
 const AWAITS_DATA =
-  'it is moving to another service, and a running task has other data; finish or roll back the deploy'
+  'it is moving to another service, and a running task may use other data; finish or roll back the deploy'
 
 /** A route as one workload declares it. */
 interface Declaration {
@@ -106,8 +106,10 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
 function lacksData(tx: ReadTx, move: RouteMove): boolean {
   const { from, to, handedOver, isSplit } = move
   if (isSplit) return false
-  const [service, key] = handedOver ? [to, dataKey(to.spec?.task)] : [from, move.dataKey]
-  return tasksWithOtherData(tx, service, key).length > 0
+  const others = handedOver
+    ? tasksWithOtherMounts(tx, to, to.spec?.task)
+    : tasksWithOtherData(tx, from, move.dataKey)
+  return others.length > 0
 }
 
 /** A moving route keeps its access rules, and gets those of a successor in its stack. */

@@ -35,7 +35,7 @@ const PAGES = {
   closed: [
     503,
     'Route closed',
-    `This site is closed because of an error in its configuration. ${WHY}`,
+    `This site is closed because of its configuration, or an unfinished deploy. ${WHY}`,
   ],
   'bad-gateway': [
     502,

@@ -57,7 +57,7 @@ function markClosed(
   if (!effects || names.length === 0 || tasksWithOtherData(tx, from, key).length === 0) return
   const marks = names.map(name =>
     interruption(
-      `its new revision has other data, so ${name} is closed until ${nameOf(to)} serves it`,
+      `its new revision may use other data, so ${name} is closed until ${nameOf(to)} serves it`,
     ),
   )
   plan.add({ ...subject, effects: { ...effects, interrupts: true }, marks })

@@ -12,7 +12,11 @@ import { isDesired } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
-import { servedData, tasksWithOtherData } from '../../../nodes/routes/served-data.ts'
+import {
+  runsWithOtherData,
+  servedData,
+  tasksWithOtherData,
+} from '../../../nodes/routes/served-data.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { ServiceHandover } from '../model/holdings.ts'
@@ -85,7 +89,7 @@ export function advanceMovingPorts(tx: Tx, id: string, nowMs: number): void {
     const isPreferred = (): boolean =>
       serves(from) && tasksWithOtherData(tx, from, moving.dataKey).length === 0
         ? canServeInstead(tx, { from, to }, nowMs)
-        : servingTasks(tx, to).some(listens)
+        : servingTasks(tx, to).some(listens) && !runsWithOtherData(tx, to)
     const handedOver = moving.handedOver || (serves(to) && isPreferred())
     // A held rollout keeps the port allocated to both services, so the record must say who serves.
     return handedOver && !isAllocated ? [] : { ...moving, handedOver }

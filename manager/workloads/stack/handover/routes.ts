@@ -24,7 +24,11 @@ import {
   routeMoves,
   routeMoveText,
 } from '../../../nodes/routes/moves.ts'
-import { servedData, tasksWithOtherData } from '../../../nodes/routes/served-data.ts'
+import {
+  runsWithOtherData,
+  servedData,
+  tasksWithOtherData,
+} from '../../../nodes/routes/served-data.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { canServeInstead, servingTasks } from './readiness.ts'
 import { needsService } from '../../../gate/dependents.ts'
@@ -160,6 +164,7 @@ function isHandedOver(tx: ReadTx, move: RouteMove, nowMs: number): boolean {
     servingTasks(tx, service).some(({ routePorts }) => routePorts.length > 0) &&
     (service !== from || tasksWithOtherData(tx, from, move.dataKey).length === 0)
   if (move.isUndone) return false
+  if (!move.handedOver && !serves(from) && runsWithOtherData(tx, to)) return false
   // An old holder without a serving task may only be restarting, so the successor must listen.
   if (!serves(from) && serves(to) && servingTasks(tx, to).some(listens)) return true
   if (hasFailedRevision(to)) return false

@@ -8,6 +8,8 @@ import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
 
+t.setTimeout(300_000)
+
 const ENTRANCES = {
   port: (n: number) => ({ endpoint: { ports: [{ published: 8080 + n, target: 80 }] } }),
   route: (n: number) => ({ routes: [{ host: `${n}.test`, port: 80 }] }),
@@ -23,17 +25,23 @@ async function withVolumes(t: Test) {
   return site
 }
 
-for (const kind of ['port', 'route'] as const)
+const DATA = {
+  volume: (n: number) => ({ mounts: [{ type: MountType.VOLUME, source: `v${n}`, target: '/d' }] }),
+  database: (n: number) => ({ env: [`DATABASE_URL=postgres://db/${n}`] }),
+}
+const CASES = (['port', 'route'] as const).flatMap(kind =>
+  (['volume', 'database'] as const).map(data => [kind, data] as const),
+)
+
+for (const [kind, data] of CASES)
   for (const late of ['a', 'b'])
-    t.test(`services swap a ${kind} with its volume, and ${late} starts late`, async t => {
+    t.test(`services swap a ${kind} with its ${data}, and ${late} starts late`, async t => {
       const { control, deploy, run, served, entries, agent } = await withVolumes(t)
-      // The image tells which volume a task writes to.
+      // The image tells which data a task writes to.
       const holder = (name: string, n: number): ServiceSpecInit =>
         spec(name, `${name}${n}`, {
           ...ENTRANCES[kind](n),
-          task: {
-            container: { mounts: [{ type: MountType.VOLUME, source: `v${n}`, target: '/d' }] },
-          },
+          task: { container: DATA[data](n) },
         })
       await deploy(holder('a', 0), holder('b', 1))
       await run(70 * SECOND)
@@ -62,7 +70,7 @@ for (const kind of ['port', 'route'] as const)
           ['b1:80', 'a1:80'],
         ],
       )
-      t.match(JSON.stringify(plan.steps), /has other data.* until b serves it/)
+      t.match(JSON.stringify(plan.steps), /may use other data.* until b serves it/)
     })
 
 t.test('an old task of the successor does not serve a port that comes with a volume', async t => {
