@@ -80,9 +80,10 @@ export class PortWatch {
     const awaited = routedPorts(ports, container.exposedPorts)
     const missing = essentialClosed(awaited, [...routed, ...retargeted], listeners)
     if (missing.length === 0) this.#usableMs ??= nowMs
+    const furtherMs = this.#task.portWait?.anyPort ? 0 : FURTHER_PORTS_MS
     this.#isReady ||=
       awaited.every(port => listeners.ports.includes(port)) ||
-      nowMs - (this.#usableMs ?? nowMs) >= FURTHER_PORTS_MS ||
+      nowMs - (this.#usableMs ?? Infinity) >= furtherMs ||
       (ageMs >= limitMs && !required)
 
     const closed = this.#isReady

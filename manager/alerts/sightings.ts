@@ -13,6 +13,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'alert-channel-failing': 60_000,
   // A build or an image pull can keep a disk busy for a while.
   'manager-disk-slow': 120_000,
+  // An application may need minutes to start.
+  'port-closed': 180_000,
   // A commit is not tried again.
   'git-deploy-failed': 0,
   // Waiting for CI is normal, and a wait that times out becomes git-deploy-failed.

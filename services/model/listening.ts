@@ -8,11 +8,14 @@ import {
 } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
 import { publishedTargets } from '../routes/address.ts'
+import { isDesired, isJobTask, observedState } from './task.ts'
 import { watchConfig } from './working-revision.ts'
 
 const LIMIT_MS = 120_000
 /** How long ports that the spec does not declare may delay a task's readiness. */
 export const UNDECLARED_PORTS_MS = 30_000
+/** How long published ports that no earlier task has declared may delay a task's readiness. */
+export const UNTRIED_PORTS_MS = 10_000
 /** Among more UDP ports than this, consecutive ones are taken to open on demand, as for RTP. */
 const FIXED_UDP_PORTS_MAX = 8
 
@@ -70,6 +73,16 @@ export function listens(task: Task): boolean {
   if (task.routePorts.length > 0)
     return routed.length === task.routePorts.length && routed.every(isOpen)
   return published.length === 0 || published.some(isOpen)
+}
+
+/**
+ * Whether a running task listens on none of its published ports, including those for UDP. The state
+ * of a route covers a task that has routes.
+ */
+export function servesNoPublishedPort(task: Task): boolean {
+  if (!isDesired(task) || observedState(task) !== TaskState.RUNNING || isJobTask(task)) return false
+  const hasUdp = Boolean(task.status?.container?.sockets?.names.length)
+  return task.routePorts.length === 0 && !hasUdp && !listens(task)
 }
 
 /** Says which ports are closed in a task for which listens() is false. */

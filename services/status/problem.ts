@@ -40,6 +40,7 @@ export const PROBLEM_CODES = {
   'node-nat-missing': 'warning',
   'node-network-failing': 'warning',
   'port-unavailable': 'critical',
+  'port-closed': 'warning',
   'node-newer-containers': 'warning',
   'node-out-of-memory': 'warning',
   'node-certificate-expiring': 'critical',

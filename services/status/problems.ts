@@ -34,7 +34,7 @@ import { killedProcessFinding } from './memory.ts'
 import { outdatedFinding } from './outdated.ts'
 import { outdatedOptionsFinding } from './volume-options.ts'
 import { restoreFinding, withDataRollback, withUndo } from './checkpoints.ts'
-import { portFinding } from './ports.ts'
+import { closedPortFinding, portFinding } from './ports.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
 export interface StatusFacts {
@@ -118,6 +118,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       finding && data && !isReportedByLink && rollback,
       facts.newerFilesOf(service),
       portFinding(service, reporting),
+      !finding && closedPortFinding(service, state.tasksOfService(service.id), nodes, nowMs),
       sharedDatabaseFinding(
         service,
         state.tasksOfService(service.id),

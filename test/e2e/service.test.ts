@@ -204,14 +204,14 @@ t.test('every kind of failure reports its reason', { jobs: 5 }, async t => {
   t.test(
     'rejects a port that another service publishes, and explains when no node has a host port free',
     async t => {
-      t.equal((await create('p1', '--publish', '8080:80', IMAGE, ...SLEEP)).code, 0)
+      t.equal((await create('p1', '--publish', '8080:80', IMAGE, 'web', '80')).code, 0)
       const conflict = await create('p2', '--publish', '8080:80', IMAGE, ...SLEEP)
       t.equal(conflict.code, 1)
       t.match(conflict.stderr, /8080.*p1|p1.*8080/s)
       await cluster.run(h1, 'service', 'rm', 'p1')
 
       const mode = ['--publish', 'published=8081,target=80,mode=host']
-      const tooMany = await create('p3', '--replicas', '4', ...mode, IMAGE, ...SLEEP)
+      const tooMany = await create('p3', '--replicas', '4', ...mode, IMAGE, 'web', '80')
       t.equal(tooMany.code, 6, tooMany.stderr)
       t.match(await errorsOf('p3'), /port/)
       await cluster.run(h1, 'service', 'rm', 'p3')
@@ -316,7 +316,7 @@ t.test('secrets and configs are files that only the task can read', async t => {
 t.test("an application shares a VPN container's network and restarts with it", async t => {
   const vpn = ['--network', 'lan', '--publish', '8090:80', '--cap-add', 'NET_ADMIN']
   await cluster.run(h1, 'network', 'create', '--driver', 'overlay', 'lan')
-  t.equal((await create('vpn', ...vpn, IMAGE, ...SLEEP)).code, 0)
+  t.equal((await create('vpn', '--detach', ...vpn, IMAGE, ...SLEEP)).code, 0)
   const app = await create('app', '--network', 'service:vpn', IMAGE, 'web', '80')
   t.equal(app.code, 0, app.stderr)
   const answers = async (): Promise<boolean> =>

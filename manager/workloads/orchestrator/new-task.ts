@@ -8,7 +8,13 @@ import { monitorMs } from '../../../services/model/monitor.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/inherited-volumes.ts'
 import { SocketHistory } from './inherited-sockets.ts'
-import { portWaitOf, precedentOf, sidecarWait, takeoverWait } from './port-wait.ts'
+import {
+  portWaitOf,
+  precedentOf,
+  sidecarWait,
+  takeoverWait,
+  untriedPortsWait,
+} from './port-wait.ts'
 import { withLastNode } from '../../data/slot-data.ts'
 import type { ReconcileInput } from './plan.ts'
 
@@ -79,6 +85,8 @@ export class TaskBuilder {
     this.#sockets ??= new SocketHistory(input.tasks)
     if (input.mayAwaitPorts)
       portWait = this.#sockets.extend(portWait, blank, service, input.sidecars)
+    if (input.mayAwaitPorts && input.sidecars.length === 0)
+      portWait ??= untriedPortsWait(blank, this.#precedent.task)
     return withLastNode(
       withKeptVolumes(portWait ? { ...blank, portWait } : blank, service),
       input.tasks,

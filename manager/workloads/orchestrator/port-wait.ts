@@ -1,5 +1,5 @@
 // Decides which ports a new task must open before it is RUNNING. Many services publish ports that
-// they never open, so a published port is awaited only if earlier tasks have listened.
+// they never open, so a published port is awaited only briefly, unless earlier tasks have listened.
 import {
   type Port,
   PortProtocol,
@@ -14,6 +14,7 @@ import {
   listenLimitMs,
   publishedTcpPorts,
   routedPorts,
+  UNTRIED_PORTS_MS,
 } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
@@ -72,6 +73,17 @@ export function takeoverWait(
   const ports = precedent ? retargetedPorts(task, precedent) : []
   if (ports.length === 0) return null
   return { ports, retargeted: ports, limitMs: listenLimitMs(service), required: false }
+}
+
+/**
+ * Returns the wait for published ports that the precedent did not declare, such as those of a
+ * service's first task. Some may never open, as a debugger's port does not, so one is enough.
+ */
+export function untriedPortsWait(task: Task, precedent: Task | undefined): PortWait | null {
+  const tried = precedent ? declaredPorts(precedent) : []
+  const ports = publishedTcpPorts(task).filter(port => !tried.includes(port))
+  if (isJobTask(task) || ports.length === 0) return null
+  return { ports, retargeted: [], limitMs: UNTRIED_PORTS_MS, required: false, anyPort: true }
 }
 
 /** Returns the new targets of the published ports that have worked so far. */

@@ -122,6 +122,15 @@ t.test('a port that is no longer declared does not shorten the wait for its succ
   t.has(await after(2), { state: RUNNING, error: '' })
 })
 
+t.test('a first task runs as soon as one of its published ports is open', async t => {
+  const endpoint = { spec: { ports: [{ target: 22 }, { target: 80 }] } }
+  const portWait = { ports: [22, 80], limitMs: 10_000, anyPort: true }
+  const { app, after } = rig(t, { endpoint, portWait })
+  t.has(await after(2), { state: STARTING })
+  app.sockets = [PORT_80]
+  t.has(await after(0.5), { state: RUNNING, error: '' })
+})
+
 t.test('one of several published ports is enough after a while', async t => {
   const endpoint = { spec: { ports: [{ target: 22 }, { target: 80 }] } }
   const { app, after } = rig(t, {

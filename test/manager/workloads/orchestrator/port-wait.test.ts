@@ -66,7 +66,6 @@ t.test(
   async t => {
     const both = published(80, 81)
     const wait = { ports: [80], limitMs: 120_000, required: true, retargeted: [] }
-    t.equal(new Site().deploy('web:1', both), null)
     t.equal(listening(both).deploy('web:2', both), null)
     t.same(new Site().deploy('web:1', ROUTED), { ...wait, limitMs: 30_000, required: false })
     t.same(listening(both, 80).deploy('web:2', both), wait)
@@ -77,6 +76,16 @@ t.test(
     })
   },
 )
+
+t.test('a published port that no task has tried is awaited briefly, and only once', async t => {
+  const brief = { ports: [80], limitMs: 10_000, required: false, retargeted: [], anyPort: true }
+  t.same(new Site().deploy('web:1', published(80, 81)), { ...brief, ports: [80, 81] })
+  t.same(listening(published(81), 80).deploy('web:1', published(80)), brief, 'a corrected port')
+  t.same(listening({}).deploy('web:2', published(80)), brief, 'an added port')
+  t.equal(listening(published(80)).deploy('web:2', published(80)), null)
+  const udp = { endpoint: { ports: [{ target: 53, protocol: PortProtocol.UDP }] } }
+  t.equal(new Site().deploy('web:1', udp), null)
+})
 
 t.test('a changed port gets the usual time, even if the container is unchanged', async t => {
   const wait = listening(published(80), 80).deploy('web:1', published(88))
