@@ -127,7 +127,7 @@ export class Agent {
   /** The node description that was sent in the latest session's hello message. */
   #helloDescription: NodeDescription | undefined
   #send: ((message: AgentMessage) => void) | undefined
-  #acked = ''
+  #acked: number | undefined
   #onReleaseStored: (() => void) | undefined
 
   constructor(deps: AgentDeps) {
@@ -333,7 +333,7 @@ export class Agent {
 
   #opened(send: (message: AgentMessage) => void): void {
     this.#send = send
-    this.#acked = ''
+    this.#acked = undefined
     this.#worker.sessionOpened()
     this.#reporter.attach(send)
     // During an election, a manager may take seconds to process the hello message, and the node's
@@ -369,18 +369,13 @@ export class Agent {
     this.#deps.onNode?.(node)
   }
 
-  /**
-   * Notifies the managers when a newer table revision has been applied to the kernel and the proxy,
-   * or when the network problems have changed.
-   */
+  /** Notifies the managers when the kernel and the proxy have applied a newer table revision. */
   async #acknowledge(): Promise<void> {
     if (!this.#send) return
-    const { revision, problems, behind } = this.#worker.tables.applied()
-    if (revision !== undefined) {
-      const applied = { revision, problems }
-      const text = JSON.stringify(applied)
-      if (text !== this.#acked) this.#send({ message: 'applied', applied })
-      this.#acked = text
+    const { revision, behind } = this.#worker.tables.applied()
+    if (revision !== undefined && revision !== this.#acked) {
+      this.#send({ message: 'applied', applied: { revision } })
+      this.#acked = revision
     }
     this.#ackLoop.triggerIn(behind ? ACK_BUSY_MS : ACK_IDLE_MS)
   }

@@ -265,6 +265,7 @@ export class Manager {
       addresses: () => this.#leadingTerm().addresses,
       renewOneOff: (id: string) => this.#term?.oneOffs.renew(id),
       isServed: task => this.#term?.dispatcher.isServed(task) ?? false,
+      nodesLackingPorts: async ids => this.#term?.dispatcher.nodesLackingPorts(ids) ?? [],
       onServed: listener => this.#term?.dispatcher.onApplied(listener) ?? (() => undefined),
     }
   }

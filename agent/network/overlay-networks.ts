@@ -283,10 +283,13 @@ export class OverlayNetworks implements NodeNetworks {
     try {
       const result = await this.#pass.run(check ? withCheckedPeers(state, check) : state)
       const hasStepped = !equal(result.encryptionSteps, this.encryptionSteps())
+      const reported = this.#done?.result.portProblems ?? []
       this.#failure = undefined
       if (this.#done?.generation !== generation) this.#linkLoop.trigger()
       this.#done = { generation, result }
       if (hasStepped) this.#deps.problemsChanged?.()
+      // A deploy reads the node's problems as soon as the revision has been acknowledged.
+      if (!equal(result.portProblems, reported)) this.#logProblems()
       if (result.programmed) this.#appliedRevision = state.revision
       if (result.retry) this.#loop.triggerIn(RETRY_MS)
       // Notify waiters before deleting conntrack entries, because removed endpoints have already

@@ -38,10 +38,6 @@ export interface TableKeeperDeps extends TableJournalDeps {
   localAddress?(): string | undefined
 }
 
-export interface AppliedTables extends RevisionProgress {
-  readonly problems: readonly string[]
-}
-
 /**
  * Holds the node's endpoint tables, passes them to the kernel, the disk and the proxy, and tracks
  * which assignment revision has reached all three. The disk gets the managers' tables. The kernel
@@ -180,10 +176,10 @@ export class TableKeeper {
    * Returns the latest revision of this session that is programmed in the kernel, saved to disk and
    * in force in the proxy, and any network problems.
    */
-  applied(): AppliedTables {
-    const { revision, problems } = this.#deps.networks.applied()
+  applied(): RevisionProgress {
+    const { revision } = this.#deps.networks.applied()
     const own = this.#marks.progress(Math.min(revision, this.#journal.durableState))
-    return { ...(this.#feed ? slowerOf(own, this.#feed.progress()) : own), problems }
+    return this.#feed ? slowerOf(own, this.#feed.progress()) : own
   }
 
   /** Reconfigures the networks if the node's data-path address has changed. */

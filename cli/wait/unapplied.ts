@@ -1,13 +1,15 @@
 // Reports what the nodes could not apply, once the tasks of a change are running.
-import type { Service } from '../../proto/index.ts'
+import type { Node, Service } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
+import { namesText } from '../../services/format/counted.ts'
+import { servesNoPublishedPort, silenceText } from '../../services/model/listening.ts'
 import {
   networkProblemLines,
   nodeNetworkProblems,
   unavailablePorts,
 } from '../../services/model/network-problems.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { displayName, nodeName } from '../../services/model/object-names.ts'
 import { isRunnable } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
@@ -17,12 +19,16 @@ import { Failure, unlessMissing } from '../failure.ts'
 const ATTEMPTS = 8
 const RETRY_MS = 1_000
 const LINES_MAX = 5
+/** How long a busy node may take to apply a table, as in the task shutdown sequence. */
+const APPLY_MS = 30_000
+const FIRST_PAUSE_MS = 50
 
 /** The services run as specified, but a part of the change is not in effect. No rollback helps. */
 export class UnappliedFailure extends Failure {}
 
 /**
- * Warns of the network problems of the services' nodes.
+ * Waits until the nodes have applied the services' published ports. Warns of ports on which no task
+ * listens, and of the network problems of the services' nodes.
  * @returns a failure for each service with a published port that a node does not serve
  */
 export async function checkNodes(
@@ -30,7 +36,9 @@ export async function checkNodes(
   api: Api,
   services: readonly Service[],
 ): Promise<readonly UnappliedFailure[]> {
-  let { nodes } = await api.control.listNodes({})
+  const publishing = services.filter(({ spec }) => spec?.endpoint?.ports.length)
+  let nodes = await nodesWithPorts(context, api, publishing)
+  await warnOfClosedPorts(context, api, publishing)
   if (!nodes.some(({ description }) => description?.networkProblems.length)) return []
   // Ports are allocated after a change has been accepted.
   const found = await Promise.all(
@@ -46,8 +54,7 @@ export async function checkNodes(
     const ids = new Set(current.map(({ id }) => id))
     const { tasks } = await api.control.listTasks({})
     const own = tasks.filter(task => ids.has(task.serviceId) && isRunnable(task))
-    for (const line of networkProblemLines(nodes, own).slice(0, LINES_MAX))
-      context.stderr.write(`Warning: ${sanitizeLine(line)}\n`)
+    for (const line of networkProblemLines(nodes, own).slice(0, LINES_MAX)) warn(context, line)
   }
   return current.filter(isBlocked).map(service => {
     const why = unavailablePorts(service, nodes)
@@ -56,4 +63,50 @@ export async function checkNodes(
     const message = `service ${displayName(service)} is running, but not all nodes serve its published ports`
     return new UnappliedFailure(message, { why, next: ['skein net doctor'] })
   })
+}
+
+/** Lists the nodes once those that are connected have applied the ports, or the time is up. */
+async function nodesWithPorts(
+  context: CommandContext,
+  api: Api,
+  services: readonly Service[],
+): Promise<readonly Node[]> {
+  const { clock, interrupt } = context
+  const portsOf = services.map(({ id }) => id)
+  const endMs = clock.monotonic() + APPLY_MS
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS)) {
+    const { nodes, pendingNodeIds } = await api.control.listNodes({ portsOf })
+    if (pendingNodeIds.length === 0) return nodes
+    if (clock.monotonic() >= endMs) {
+      const ids = new Set(pendingNodeIds)
+      const names = nodes.filter(({ id }) => ids.has(id)).map(nodeName)
+      const subject =
+        names.length === 1 ? `node ${names[0]} has` : `nodes ${namesText(names.toSorted())} have`
+      const text = `${subject} not applied the published ports after ${APPLY_MS / 1_000} s`
+      warn(context, `${text}; check with: skein net doctor`)
+      return nodes
+    }
+    await sleep(clock, pauseMs, interrupt)
+  }
+}
+
+/** This is not a failure, because the application may be slow or open its port only on demand. */
+async function warnOfClosedPorts(
+  context: CommandContext,
+  api: Api,
+  services: readonly Service[],
+): Promise<void> {
+  const listings = await Promise.all(
+    services.map(({ id }) => unlessMissing(api.control.listTasks({ serviceId: id }))),
+  )
+  for (const [at, service] of services.entries()) {
+    const task = listings[at]?.tasks.find(servesNoPublishedPort)
+    if (!task) continue
+    const text = `service ${displayName(service)} does not serve its published ports yet`
+    warn(context, `${text}: ${silenceText(task)}`)
+  }
+}
+
+function warn({ stderr }: CommandContext, text: string): void {
+  stderr.write(`Warning: ${sanitizeLine(text)}\n`)
 }

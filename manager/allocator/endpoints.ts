@@ -69,7 +69,7 @@ export function servicesToAllocate(tx: ReadTx): readonly string[] {
 }
 
 /** Whether `service.endpoint` matches the spec. */
-function isEndpointAllocated(tx: ReadTx, service: Service): boolean {
+export function isEndpointAllocated(tx: ReadTx, service: Service): boolean {
   const { endpoint, watch } = service
   const spec = trafficSpec(service)
   if (!endpoint || !equal(endpoint.spec, spec?.endpoint ?? null)) return false

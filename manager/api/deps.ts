@@ -118,6 +118,8 @@ export interface ControlDeps {
    * change.
    */
   readonly onServed?: (listener: () => void) => () => void
+  /** See Dispatcher.nodesLackingPorts(). Undefined without control loops. */
+  readonly nodesLackingPorts?: (serviceIds: readonly string[]) => Promise<readonly string[]>
   /** Notes that the client of a one-off command is still there. Undefined without control loops. */
   readonly renewOneOff?: (id: string) => void
   /** Called for each watch that is closed because its client is too slow. */

@@ -77,7 +77,7 @@ export class ModelAgent {
       serveVolumeOrder(this.#cluster, this.id, message.stream)
     if (this.isLost || message.message !== 'assignments') return
     const { complete, revision, tasks, removedTasks } = message.assignments
-    this.#send({ applied: { revision, problems: [] } })
+    this.#send({ applied: { revision } })
     if (complete)
       this.#send({ report: { sequence: ++this.#sequence, tasks: [...this.#reports.values()] } })
     for (const [id, container] of this.containers)

@@ -37,6 +37,7 @@ export function simulatedApi(world: World, time: VirtualTime, options: ApiOption
     explain: (tx, task, mayView) => explain(task, tx, world.clock.now(), mayView),
     addresses: () => world.parts.addresses,
     isServed: task => world.dispatcher.isServed(task),
+    nodesLackingPorts: ids => world.dispatcher.nodesLackingPorts(ids),
     onServed: listener => world.dispatcher.onApplied(listener),
   })
   const authorized = withAuthorization('Control', handlers, { ...world.deps, ruleOf })

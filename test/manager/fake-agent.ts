@@ -127,7 +127,7 @@ export class FakeAgent {
 
   /** Acknowledges that the kernel has applied all received tables. */
   acknowledge(): void {
-    this.send({ applied: { revision: this.#revision, problems: [] } })
+    this.send({ applied: { revision: this.#revision } })
   }
 
   #beat(stream: Duplex<ManagerMessage, AgentMessage>): void {

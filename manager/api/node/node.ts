@@ -55,12 +55,17 @@ export async function getNode(
 
 export async function listNodes(
   deps: ControlDeps,
-  _request: object,
+  { portsOf }: { readonly portsOf: readonly string[] },
   caller: Caller,
-): Promise<{ nodes: readonly Node[]; self: string }> {
+): Promise<{ nodes: readonly Node[]; self: string; pendingNodeIds: readonly string[] }> {
+  const pendingNodeIds = portsOf.length > 0 ? ((await deps.nodesLackingPorts?.(portsOf)) ?? []) : []
   const leaderId = deps.raft?.status().leader
   const nodes = deps.store.view(tx => tx.list('node'))
-  return { nodes: nodes.map(node => withCurrentLeader(node, leaderId)), self: selfOf(deps, caller) }
+  return {
+    nodes: nodes.map(node => withCurrentLeader(node, leaderId)),
+    self: selfOf(deps, caller),
+    pendingNodeIds,
+  }
 }
 
 /**

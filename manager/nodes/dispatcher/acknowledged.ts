@@ -1,10 +1,14 @@
 // Uses the nodes' endpoint table acknowledgements to determine whether all nodes route traffic to a
 // task, and whether any node still does. A disconnected node is treated as not having acknowledged,
 // because its containers keep using the last tables that it received.
-import { type Node, NodeState, type Task } from '../../../proto/index.ts'
+import { type NetworkTable, type Node, NodeState, type Task } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
+import { isDesired, isServing } from '../../../services/model/task.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
+import { isEndpointAllocated } from '../../allocator/endpoints.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { openMeshPorts } from './open-ports.ts'
 import type { SessionRegistry } from './session-registry.ts'
 import type { DispatcherSession } from './session.ts'
 
@@ -28,6 +32,40 @@ export function senders(
     if (sender.isConnected && !areAll) break
   }
   return found
+}
+
+/** Returns the IDs of the connected nodes that have not applied the services' mesh ports yet. */
+export function nodesLackingPorts(
+  tx: ReadTx,
+  roster: SessionRegistry,
+  serviceIds: readonly string[],
+): readonly string[] {
+  const sessions = [...roster.sessions()].filter(({ open }) => open)
+  const services = serviceIds.flatMap(id => tx.get('service', id) ?? [])
+  // Ports are allocated after a change has been accepted.
+  if (services.some(each => each.blockedBy === '' && !isEndpointAllocated(tx, each)))
+    return sessions.map(({ nodeId }) => nodeId)
+  // The ingress table lists only the services that have an endpoint in it.
+  const isEndpoint = (task: Task): boolean =>
+    isDesired(task) &&
+    isServing(task) &&
+    task.networks.some(({ networkId }) => tx.get('network', networkId)?.spec?.ingress)
+  const wanted = services
+    .filter(({ id }) => tx.tasksOfService(id).some(isEndpoint))
+    .map(service => ({ id: service.id, ports: openMeshPorts(tx, service) }))
+    .filter(({ ports }) => ports.length > 0)
+  if (wanted.length === 0) return []
+  // Most nodes have the same version of the table.
+  const checked = new Map<NetworkTable, boolean>()
+  const hasPorts = (table: NetworkTable): boolean =>
+    checked.getOrInsertComputed(table, () =>
+      wanted.every(({ id, ports }) =>
+        equal(table.services.find(({ serviceId }) => serviceId === id)?.ports, ports),
+      ),
+    )
+  return sessions
+    .filter(session => !session.appliedIngressTables().some(hasPorts))
+    .map(({ nodeId }) => nodeId)
 }
 
 function* unacknowledgedNodes(

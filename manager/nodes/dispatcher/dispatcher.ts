@@ -19,7 +19,7 @@ import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import { readGauges } from '../../metrics/instruments.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
 import type { StoreChange, ReadTx, Store } from '../../state/store/types.ts'
-import { isServed, senders } from './acknowledged.ts'
+import { isServed, nodesLackingPorts, senders } from './acknowledged.ts'
 import { Assigner } from './assigner.ts'
 import { HealthLoop } from './health-loop.ts'
 import {
@@ -168,6 +168,17 @@ export class Dispatcher implements LeaderLoop {
   /** The nodes on the task's networks that may still send new connections to it. */
   sendersTo(task: Task, areAll = true): readonly TrafficSource[] {
     return this.#deps.store.view(tx => senders(tx, this.#roster, task, areAll))
+  }
+
+  /**
+   * Returns the IDs of the connected nodes that have not applied the services' published ports.
+   * Resolves once the problems that the other nodes have reported are in the store.
+   */
+  async nodesLackingPorts(serviceIds: readonly string[]): Promise<readonly string[]> {
+    const lacking = this.#deps.store.view(tx => nodesLackingPorts(tx, this.#roster, serviceIds))
+    const open = [...this.#roster.sessions()].filter(session => session.open)
+    await Promise.allSettled(open.flatMap(({ described }) => described ?? []))
+    return lacking
   }
 
   /**

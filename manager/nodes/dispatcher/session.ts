@@ -240,6 +240,16 @@ export class DispatcherSession {
     return this.#inTables(task, table => !isReadyIn(table, task.id))
   }
 
+  /** Returns the tables of the ingress networks in the versions that the node has applied. */
+  appliedIngressTables(): readonly NetworkTable[] {
+    const sent = [...(this.#sent?.networks ?? [])].filter(([, table]) => table.ingress)
+    return sent.flatMap(([id, table]) => {
+      const [first] = this.#versions.get(id) ?? []
+      if (!first) return table
+      return first.revision <= this.#applied ? first.table : []
+    })
+  }
+
   #inTables(task: Task, predicate: (table: NetworkTable) => boolean): boolean {
     if (!this.#sent) return false
     return task.networks.every(({ networkId }) => {

@@ -2,6 +2,7 @@
 // its networks are ready or reports why they are not.
 // Method: run a node's network layer against a model kernel and engine, in virtual time.
 import t from 'tap'
+import { Firewall } from '../../../agent/network/nft/firewall.ts'
 import { nameTables } from '../../../agent/network/dns/answer.ts'
 import { HostFactsReader, readHostFacts } from '../../../agent/network/kernel/facts.ts'
 import type { Commands } from '../../../agent/tools/commands.ts'
@@ -362,6 +363,18 @@ t.test(
     await w.networks.stop()
   },
 )
+
+t.test('reports a port that is in use no later than the revision that publishes it', async t => {
+  const w = new World()
+  w.listening.add('8080/tcp')
+  w.networks.update(aState([ingress()]))
+  const seen = w.networks.settled(1_000).then(() => w.networks.lastingProblems())
+  const slowCleanup = t.capture(Firewall.prototype, 'cut', () => sleep(w.clock, 500).then(() => []))
+  await w.pass(1_000)
+  t.equal(slowCleanup().length, 1)
+  t.match(await seen, { length: 1, 0: { port: '8080/tcp' } })
+  await w.networks.stop()
+})
 
 t.test('reports a port used by another program as a problem until the port is free', async t => {
   const w = new World()

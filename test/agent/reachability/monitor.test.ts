@@ -150,7 +150,7 @@ t.test('avoids an unreachable node within 3 s, and reports it only if it stays s
   t.strictSame([node.reach(), node.reported], [['unreachable'], []], 'a 10 s pause resets nothing')
   await node.run(5_000)
   t.strictSame([node.reach(), node.reported], [['lost'], [{ nodeId: 'n3', encrypted: false }]])
-  t.strictSame(node.keeper.applied(), { revision: 1, behind: false, problems: [] })
+  t.strictSame(node.keeper.applied(), { revision: 1, behind: false })
   node.dropped.clear()
   await node.run(1_500)
   t.strictSame([node.balanced(), node.reported], ['t1,t2,t3', []])

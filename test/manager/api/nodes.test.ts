@@ -43,7 +43,7 @@ t.test('nodes: the last manager and the quorum are protected', async t => {
   await t.rejects(control.updateNode({ id: 'w1', specVersion: 1, spec: changed }, caller), {
     code: 'Aborted',
   })
-  t.match(await control.listNodes({}, { ...caller, nodeId: 'w1' }), { self: 'w1' })
+  t.match(await control.listNodes({ portsOf: [] }, { ...caller, nodeId: 'w1' }), { self: 'w1' })
 })
 
 t.test('a worker of an earlier release is not promoted once the upgrade is finished', async t => {
@@ -130,7 +130,7 @@ t.test('a new leader is listed as such before that is stored', async t => {
   const { control, store } = await bench({ raft: { status: () => ({ leader: 1 }) } as never })
   const manager = make(v1.ManagerStatus, { raftId: 2, leader: true })
   await store.update(tx => tx.create('node', { ...aNode('m2', { manager: true }), manager }))
-  const { nodes } = await control.listNodes({}, caller)
+  const { nodes } = await control.listNodes({ portsOf: [] }, caller)
   t.same(
     nodes?.filter(node => node.manager?.leader).map(({ id }) => id),
     ['m1'],

@@ -33,7 +33,7 @@ class Kernel {
       const tables = this.#told
       w.clock.after(lagMs, () => {
         this.has = tables
-        agent.send({ applied: { revision, problems: [] } })
+        agent.send({ applied: { revision } })
       })
     }
   }
