@@ -42,16 +42,15 @@ export function fromServiceError(error: Error): StatusError {
   const facts = factsOf(key => metadata?.get(key)[0]?.toString())
   return new StatusError(
     codeFromGrpc(code ?? grpc.status.UNKNOWN),
-    rewordSizeError(details || error.message),
+    reword(details || error.message),
     { cause: error, ...facts },
   )
 }
 
-/**
- * Rewords the error that grpc-js returns when it rejects an oversized message before any handler
- * runs.
- */
-function rewordSizeError(text: string): string {
+/** Rewords the errors that grpc-js itself returns for a timeout and for an oversized message. */
+function reword(text: string): string {
+  const [, seconds] = /^Deadline exceeded after ([\d.]+)s/.exec(text) ?? []
+  if (seconds !== undefined) return `no response within ${Number(Number(seconds).toFixed(1))} s`
   const [, bytes, limit] = /^Received message larger than max \((\d+) vs (\d+)\)/.exec(text) ?? []
   if (bytes === undefined) return text
   return `message is too large: ${bytes} bytes (limit ${limit})`

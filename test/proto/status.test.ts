@@ -24,6 +24,12 @@ t.test('error details survive a forwarded call', async t => {
   t.equal(placed(received), 'compose.yaml:2:3: user: ü → x')
 })
 
+t.test("a timeout is reported without grpc-js's diagnostics", async t => {
+  const details = 'Deadline exceeded after 3.001s,name resolution: 0.004s,Waiting for LB pick'
+  const error = fromServiceError(Object.assign(new Error('failed'), { code: 4, details }))
+  t.match(error, { code: 'DeadlineExceeded', message: /^no response within 3 s$/ })
+})
+
 t.test('the reason survives an agent stream', async t => {
   const sent = new StatusError('Unavailable', 'x', { reason: 'holder-unreachable' })
   t.hasStrict(frameError(errorFrame(sent)), { code: sent.code, reason: sent.reason })
