@@ -50,6 +50,8 @@ export const problems = signal<readonly Problem[]>([])
 /** Why the problems may be outdated. Undefined until their first request has ended. */
 export const problemsError = signal<string | undefined>(undefined)
 export const problemCount = computed(() => problemLines(problems.value).length)
+/** Without a leader, the change stream stays open, but may miss what the other managers store. */
+export const isLeaderless = computed(() => problems.value.some(({ code }) => code === 'no-leader'))
 const problemsById = computed(() => Map.groupBy(problems.value, ({ id }) => id))
 
 /** Returns the objects of one kind, sorted by name. */

@@ -5,7 +5,15 @@ import { useEffect, useState } from 'preact/hooks'
 import { nameOf } from '../../services/model/object-names.ts'
 import { usePath } from '../live/location.ts'
 import { logOut, currentUser } from '../live/session.ts'
-import { cluster, isLoaded, connection, now, problemCount, version } from '../live/store.ts'
+import {
+  cluster,
+  isLeaderless,
+  isLoaded,
+  connection,
+  now,
+  problemCount,
+  version,
+} from '../live/store.ts'
 import { clearWarnings } from '../live/warnings.ts'
 import { span } from '../model/time.ts'
 import { lazy } from './lazy.tsx'
@@ -102,12 +110,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
       </header>
       {children}
       <Toast />
-      {connection.value.state === 'lost' && isLoaded.value && (
-        <div class="said lost" role="alert">
-          <p>The manager is not responding. Showing the last known state.</p>
-          <OtherManagers />
-        </div>
-      )}
+      <OutdatedNotice />
       {dialog === 'search' && <Search close={() => close('search')} />}
       {dialog === 'keys' && <Keys close={() => close('keys')} />}
     </>
@@ -165,8 +168,28 @@ function isAt(place: string, path: string): boolean {
   return path === '/' ? place === '/' : place === path || place.startsWith(`${path}/`)
 }
 
+function OutdatedNotice() {
+  const isLost = connection.value.state === 'lost'
+  if (!isLoaded.value || !(isLost || isLeaderless.value)) return null
+  return (
+    <div class="said lost" role="alert">
+      <p>
+        {isLost ? 'The manager is not responding.' : 'This manager cannot reach a leader.'} Showing
+        the last known state.
+      </p>
+      <OtherManagers wereProbed={isLost} />
+    </div>
+  )
+}
+
 function Connection() {
   const { state } = connection.value
+  if (state === 'live' && isLeaderless.value)
+    return (
+      <p class="connection" role="status">
+        <Shape look="waiting" /> No leader
+      </p>
+    )
   if (state === 'live')
     return (
       <p class="connection" title={`Transaction ${version.value}`}>

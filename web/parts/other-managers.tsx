@@ -3,10 +3,11 @@ import { handOver, otherConsoles } from '../live/failover.ts'
 import { nodes } from '../live/store.ts'
 
 /**
- * Links to the other managers while the automatic failover finds none. Browsers report an untrusted
- * certificate and an unreachable host as the same error, so the text names both causes.
+ * Links to the other managers. Browsers report an untrusted certificate and an unreachable host as
+ * the same error, so the text names both causes.
+ * @param wereProbed whether the automatic failover has tried them
  */
-export function OtherManagers() {
+export function OtherManagers({ wereProbed }: { readonly wereProbed: boolean }) {
   const others = otherConsoles(nodes.value)
   if (others.length === 0) return null
   const cause =
@@ -15,7 +16,8 @@ export function OtherManagers() {
       : 'They may be unreachable.'
   return (
     <p>
-      This browser could not connect to the other managers. {cause} Try opening{' '}
+      {wereProbed && `This browser could not connect to the other managers. ${cause} `}
+      Try opening{' '}
       {others.map(([node, console], at) => (
         <span key={node.id}>
           {at > 0 && ' or '}

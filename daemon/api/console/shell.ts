@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream'
 import type { CallsOf } from '../../../proto/handlers.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { onAbort } from '../../../runtime/abort.ts'
-import { messageOf, StatusError } from '../../../runtime/errors.ts'
+import { hasCode, messageOf, StatusError } from '../../../runtime/errors.ts'
 import type { HttpResponse } from '../http/response.ts'
 import { internalCall } from '../docker/call.ts'
 import { MAX_VERSION } from '../docker/wire/versions.ts'
@@ -153,7 +153,12 @@ async function relay(
   connect(client, input, resize)
   await start?.()
   await resize(size)
-  for await (const chunk of stream) await client.send(chunk)
+  try {
+    for await (const chunk of stream) await client.send(chunk)
+  } catch (error) {
+    if (!hasCode(error, 'Unavailable')) throw error
+    throw error.withMessage(`the managers lost their connection to the shell (${error.message})`)
+  }
 }
 
 function connect(
