@@ -68,7 +68,11 @@ const DEPENDENCIES: readonly TestDependency[] = [
   { files: /^test\/e2e\/checkpoints\//, packages: ['e2fsprogs', 'postgresql', 'xfsprogs'] },
   { files: /^test\/agent\/volumes\/restic\//, conda: 'restic', fetch: resticDirectories },
   { files: /^test\/(cli\/sops\.|e2e\/git\/)/, conda: 'sops', fetch: installSops },
-  { files: /\/(total-loss|restic\/(s3|password))\./, conda: 'rclone', fetch: rcloneWithS3 },
+  {
+    files: /\/(total-loss|console-nodes|restic\/(s3|password))\./,
+    conda: 'rclone',
+    fetch: rcloneWithS3,
+  },
   {
     files: /^test\/e2e\/(alerts|tutorial)/,
     conda: 'ntfy',

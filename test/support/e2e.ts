@@ -57,6 +57,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   operators: '10.80.34',
   console: '10.80.37',
   'console-work': '10.80.38',
+  'console-nodes': '10.80.39',
   upgrade: '10.80.36',
   image: '10.80.42',
   install: '10.80.45',
