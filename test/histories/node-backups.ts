@@ -30,7 +30,7 @@ export class SimulatedBackups {
   /** The backup requests that the node has received, oldest first. */
   readonly orders: VolumeOrder[] = []
   /** Called before each step. It may throw to fail the step. */
-  onStep: (step: 'backup' | 'stage' | 'swap') => void = () => undefined
+  onStep: (step: 'backup' | 'stage' | 'swap', volume: string) => void = () => undefined
   /** What the node reports about any backup that it is asked to measure. */
   space = { bytes: 1e6, sparse: false, freeBytes: 100e9, reserveBytes: 5e9 }
   readonly #clock: Clock
@@ -77,7 +77,7 @@ export class SimulatedBackups {
   }
 
   #backUp({ moveId: setId, volume, backup, backupSet }: VolumeOrder): readonly Report[] {
-    this.onStep('backup')
+    this.onStep('backup', volume)
     const members = backupSet?.members ?? [{ volume, order: backup }]
     for (const { order } of members)
       if (
@@ -111,7 +111,7 @@ export class SimulatedBackups {
       if (step === v1.RestoreOrder.Step.CREATE) this.#exchange(volume, moveId)
       return {}
     }
-    this.onStep(restore ? 'stage' : 'swap')
+    this.onStep(restore ? 'stage' : 'swap', volume)
     if (!restore) {
       if (this.#workspaces.get(moveId)?.isSwapped === false) this.#exchange(volume, moveId)
       return { setAside: this.#disk.volumes.has(setAsideName(volume, moveId)) }

@@ -141,20 +141,25 @@ export class User {
 
   /** The only restore that may delete data. No fault may delay it beyond the end of its command. */
   async restoreAndDiscard(): Promise<boolean> {
-    const { cluster, oracle } = this.#deps
+    const { cluster, containers, oracle } = this.#deps
     const volume = this.#pick(NAMED)
+    // The command also restores the other volumes of the same container.
+    const service = containers.writes.find(each => each.volume === volume)?.service
+    const isRestored = (name: string): boolean =>
+      containers.writes.some(each => each.service === service && each.volume === name)
     const replaced: string[] = []
     const hooks = cluster.nodes.map(node => {
       const { onStep } = node.backups
-      node.backups.onStep = step => {
-        if (step === 'swap') replaced.push(...writesIn({ node, volume }))
+      node.backups.onStep = (step, name) => {
+        if (step === 'swap' && (name === volume || isRestored(name)))
+          replaced.push(...writesIn({ node, volume: name }))
       }
       return () => (node.backups.onStep = onStep)
     })
-    const isRestored = await this.#run(`volume restore ${volume} --discard-replaced ${WAIT}`)
+    const hasSucceeded = await this.#run(`volume restore ${volume} --discard-replaced ${WAIT}`)
     for (const unhook of hooks) unhook()
     oracle.allowRemoval(replaced)
-    return isRestored
+    return hasSucceeded
   }
 
   /** The command removes replicas, whose anonymous volumes then remain as unused volumes. */
