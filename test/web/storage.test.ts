@@ -17,12 +17,12 @@ import {
   newRepositoryForm,
 } from '../../web/screens/backups/repository-form.ts'
 import {
-  backupCommand,
+  settingsCommand,
   intervalOptions,
   scheduleFormOf,
   settingsRequest,
   volumeSettings,
-  volumeFormOf,
+  ownerFormOf,
 } from '../../web/screens/backups/schedule-form.ts'
 import { backupAge, backupOutcome } from '../../web/screens/backups/status.ts'
 import { prunedImages } from '../../web/screens/images/prune-preview.ts'
@@ -30,6 +30,8 @@ import { volumeDriver } from '../../web/screens/volumes/volume-form.ts'
 
 const HOUR_MS = 3_600_000
 const aBackup = (fields: Partial<VolumeBackup>): VolumeBackup => make(v1.VolumeBackup, fields)
+
+const db = make(v1.Volume, { spec: { annotations: { name: 'db' } } })
 
 t.test('a backup turns amber when it is overdue and red when it is late', async t => {
   const hourly = aBackup({ everyMs: HOUR_MS, succeededAtMs: HOUR_MS })
@@ -79,19 +81,23 @@ t.test('the form leaves retention by age in place unless a number is entered', a
   const form = scheduleFormOf(stored)
   t.notOk('keep' in volumeSettings(form, {}, stored))
   t.equal(volumeSettings({ ...form, keep: '3' }, {}, stored).keep, 3)
-  const fresh = volumeFormOf(make(v1.Volume, {}), null)
+  const fresh = ownerFormOf(db, null)
   t.notOk('keep' in volumeSettings(fresh, { repository: 'cluster' }, null))
 })
 
 t.test('the command matches the schedule form', async t => {
   const form = { ...scheduleFormOf(null), mode: 'pause', before: 'pg_dump > /data/dump' } as const
   t.equal(
-    backupCommand(volumeSettings(form, { repository: 'cluster' }, null), 'db'),
+    settingsCommand(db, null, volumeSettings(form, { repository: 'cluster' }, null)),
     "skein volume backup --to cluster --every 24h --keep 14 --copies 1 --pause --before 'pg_dump > /data/dump' db",
   )
   const stored = aBackup({ repository: '/mnt/db', before: 'dump' })
   t.equal(
-    backupCommand(volumeSettings({ ...scheduleFormOf(stored), before: '' }, {}, stored), 'db'),
+    settingsCommand(
+      db,
+      null,
+      volumeSettings({ ...scheduleFormOf(stored), before: '' }, {}, stored),
+    ),
     'skein volume backup --every 0s --keep all --live --before= db',
   )
   t.throws(() => settingsRequest(volumeSettings({ ...form, keep: '-1' }, {}, null)), /whole number/)

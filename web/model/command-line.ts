@@ -1,7 +1,7 @@
 import { shellQuote } from '../../runtime/text.ts'
 
 /** A string or number is the flag's value, and `true` is a switch. Other values omit the flag. */
-type CommandFlags = Readonly<Record<string, string | number | boolean | undefined>>
+export type CommandFlags = Readonly<Record<string, string | number | boolean | undefined>>
 
 /** Builds a shell-quoted command line. Flags with an empty value are omitted. */
 export function commandLine(

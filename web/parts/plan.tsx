@@ -50,18 +50,18 @@ export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
           {line}
         </p>
       ))}
-      <Warnings texts={caused} />
+      <PlanWarnings texts={caused} />
       {standing.length > 0 && (
         <details>
           <summary>{standingCountText(standing.length)}</summary>
-          <Warnings texts={standing} />
+          <PlanWarnings texts={standing} />
         </details>
       )}
     </div>
   )
 }
 
-function Warnings({ texts }: { readonly texts: readonly string[] }) {
+export function PlanWarnings({ texts }: { readonly texts: readonly string[] }) {
   if (texts.length === 0) return null
   return (
     <ul class="notice wait" aria-label="Warnings">

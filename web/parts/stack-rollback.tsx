@@ -1,6 +1,6 @@
 // Rolls a stack back, with its data if it has a checkpoint.
 import { useState } from 'preact/hooks'
-import type { Checkpoint, CheckpointPlan } from '../../proto/index.ts'
+import type { Checkpoint } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { restoreSummary } from '../../services/format/checkpoint.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
@@ -11,6 +11,7 @@ import { ConfirmDialog, DialogButton } from './action.tsx'
 import { Alert } from './alert.tsx'
 import { Loading } from './loading.tsx'
 import { Plan } from './plan.tsx'
+import { RestorePlan } from './restore-plan.tsx'
 
 interface StackRollbackProps {
   readonly label: string
@@ -68,28 +69,10 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
         </label>
       )}
       {plan && <Plan plan={plan} />}
-      {withData && plan?.checkpoint && <RestorePlan name={name} plan={plan.checkpoint} />}
+      {withData && plan?.checkpoint && (
+        <RestorePlan summary={restoreSummary(name, plan.checkpoint, Date.now())} />
+      )}
       {isBusy ? <Loading what="the plan" /> : error && <Alert text={capitalize(error)} />}
     </ConfirmDialog>
-  )
-}
-
-function RestorePlan({ name, plan }: { readonly name: string; readonly plan: CheckpointPlan }) {
-  const { restores, discards, discarded, notes } = restoreSummary(name, plan, Date.now())
-  return (
-    <>
-      <p>{restores}</p>
-      <div class="notice wait">
-        <p>{discards}</p>
-        <ul aria-label="Discarded writes">
-          {discarded.map(text => (
-            <li key={text}>{text}</li>
-          ))}
-        </ul>
-      </div>
-      {notes.map(text => (
-        <p key={text}>{text}</p>
-      ))}
-    </>
   )
 }

@@ -18,6 +18,7 @@ import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import {
+  isNodeLost,
   MoveStatus,
   titleOf,
   useVolumeDetails,
@@ -27,10 +28,11 @@ import {
 } from '../volumes/volume-parts.tsx'
 import { ClusterState } from './cluster-state.tsx'
 import { FailOverNow, FailoverProblem, failoverSummary } from './failover.tsx'
-import { isNodeLost, mayRestore, Restore, RestoreLost } from './restore.tsx'
-import { AgeBadge, Outcome } from './results.tsx'
+import { mayRestore, Restore } from './restore.tsx'
+import { RestoreLost } from './restore-lost.tsx'
+import { AgeBadge, Outcome, VolumeSchedule } from './results.tsx'
 import { destinationText, ScheduleBackups } from './schedule.tsx'
-import { backupUrgency, scheduleSummary, mostUrgentBackup } from './status.ts'
+import { backupUrgency, mostUrgentBackup } from './status.ts'
 import { CreateTarget, Targets } from './targets.tsx'
 import { useTargets } from './use-targets.ts'
 import { BackUpNow, CancelBackup } from './destination-actions.tsx'
@@ -81,7 +83,7 @@ function Schedule({ volume }: { readonly volume: Volume }) {
     <>
       {backupsOf(volume).map(backup => (
         <div key={backup.repository}>
-          {scheduleSummary(backup)}
+          <VolumeSchedule backup={backup} />
           <div class="soft">{destinationText(backup.repository, nameOf(volume))}</div>
         </div>
       ))}
@@ -106,10 +108,10 @@ function Actions({
       {backup?.runId ? (
         <CancelBackup volume={volume} backup={backup} />
       ) : (
-        !isLost && <BackUpNow volume={volume} />
+        !isLost && <BackUpNow owner={volume} />
       )}
       {mayRestore(volume) && <Restore volume={volume} />}
-      <ScheduleBackups volume={volume} targets={targets} />
+      <ScheduleBackups owner={volume} targets={targets} />
     </div>
   )
 }

@@ -22,7 +22,7 @@ import {
 } from './schedule.tsx'
 import {
   type ScheduleDestination,
-  backupCommand,
+  clusterCommand,
   commonSettings,
   scheduleFormOf,
   settingsRequest,
@@ -98,7 +98,7 @@ function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
       label={backup ? 'Edit cluster schedule…' : 'Set up cluster backups…'}
       title="Backups of the cluster state"
       verb="Save and back up"
-      command={custom.command(backupCommand(settings))}
+      command={custom.command(clusterCommand(settings))}
       run={async () => {
         const request = settingsRequest(settings)
         await custom.save(() => control.backupCluster(request))
@@ -149,7 +149,7 @@ function RemoveClusterSchedule() {
       label="Remove schedule…"
       title="Stop the scheduled backups of the cluster state"
       isDangerous
-      command={backupCommand({ everyMs: 0 })}
+      command={clusterCommand({ everyMs: 0 })}
       run={async () => {
         await control.backupCluster(settingsRequest({ everyMs: 0 }))
         return 'Cluster backup schedule removed'

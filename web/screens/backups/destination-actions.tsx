@@ -1,7 +1,11 @@
-// Dialogs that start, cancel and end the backups of a volume to one of its destinations.
+// Dialogs that start, cancel and end the backups of a volume or stack to one destination.
 import { Archive } from 'lucide-preact'
 import type { Volume, VolumeBackup } from '../../../proto/index.ts'
-import { defaultBackup, destinationName } from '../../../services/model/backup-destinations.ts'
+import {
+  defaultBackup,
+  destinationName,
+  isStackOnly,
+} from '../../../services/model/backup-destinations.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -11,7 +15,14 @@ import { Action } from '../../parts/action.tsx'
 import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { useDraft } from '../../parts/inputs.tsx'
 import { destinationText, NewRepositoryInput } from './schedule.tsx'
-import { destinationFlag, volumeCommand, volumeRequest } from './schedule-form.ts'
+import { backUp, declaringStack, ownerName, ownerTitle, removeDestination } from './owner.ts'
+import {
+  destinationFlag,
+  isStack,
+  type Owner,
+  ownerCommand,
+  settingsCommand,
+} from './schedule-form.ts'
 import { titleOf } from '../volumes/volume-parts.tsx'
 
 export interface DestinationProps {
@@ -19,42 +30,45 @@ export interface DestinationProps {
   readonly backup: VolumeBackup
 }
 
+interface OwnerProps {
+  readonly owner: Owner
+  readonly backup: VolumeBackup
+}
+
 export function BackUpNow({
-  volume,
-  backup = defaultBackup(volume),
+  owner,
+  backup = defaultBackup(owner),
+  error = backup?.error ?? '',
   isPrimary = false,
 }: {
-  readonly volume: Volume
+  readonly owner: Owner
   readonly backup?: VolumeBackup | null
+  /** Why the last backup failed. */
+  readonly error?: string
   readonly isPrimary?: boolean
 }) {
-  const name = nameOf(volume)
-  const { form, fields, reset } = useDraft({ newRepository: false })
+  const { form, fields } = useDraft({ newRepository: false })
   const { newRepository } = form
   if (!backup) return null
+  const flags = { '--to': destinationFlag(owner, backup), '--new-repository': newRepository }
   return (
     <Action
       label="Back up…"
-      title={`Back up ${titleOf(volume)}`}
+      title={`Back up ${ownerTitle(owner)}`}
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
-      command={commandLine(
-        'skein volume backup',
-        { '--to': destinationFlag(volume, backup), '--new-repository': newRepository },
-        name,
-      )}
+      command={ownerCommand(owner, flags)}
       run={async () => {
-        await control.backupVolume({
-          id: volume.id,
-          settings: null,
-          update: { fields: [], newRepository, destination: destinationName(volume, backup) },
-        })
-        reset()
-        return `${titleOf(volume)}: backup started`
+        await backUp(owner, backup, null, { newRepository })
+        return `${ownerTitle(owner)}: backup started`
       }}
     >
-      <p>Destination: {destinationText(backup.repository, name)}. The schedule is not changed.</p>
-      <NewRepositoryInput error={backup.error} {...fields.newRepository} />
+      <p>
+        Destination: {destinationText(backup.repository, backup.repositoryName ?? ownerName(owner))}
+        . The schedule is not changed.
+        {isStackOnly(backup) && ` All volumes of stack ${backup.stackSet?.stack} are backed up.`}
+      </p>
+      <NewRepositoryInput error={error} {...fields.newRepository} />
     </Action>
   )
 }
@@ -87,39 +101,42 @@ export function CancelBackup({ volume, backup }: DestinationProps) {
   )
 }
 
-export function RemoveSchedule({ volume, backup }: DestinationProps) {
+export function RemoveSchedule({ owner, backup }: OwnerProps) {
+  if (isStackOnly(backup)) return null
   return (
     <Action
       label="Remove schedule…"
-      title={`Stop the scheduled backups of ${titleOf(volume)}`}
+      title={`Stop the scheduled backups of ${ownerTitle(owner)}`}
       isDangerous
-      command={volumeCommand(volume, backup, { everyMs: 0 })}
+      command={settingsCommand(owner, backup, { everyMs: 0 })}
       run={async () => {
-        await control.backupVolume(volumeRequest(volume, backup, { everyMs: 0 }))
-        return `${titleOf(volume)}: schedule removed`
+        await backUp(owner, backup, { everyMs: 0 })
+        return `${ownerTitle(owner)}: schedule removed`
       }}
     >
       <p>
-        The volume is backed up one last time, and after that only on request. You can still restore
-        its backups.
+        The {isStack(owner) ? 'stack' : 'volume'} is backed up one last time, and after that only on
+        request{backup.stackSet && ` and with stack ${backup.stackSet.stack}`}. You can still
+        restore its backups.
       </p>
-      {!backup.manual && <StackNotice stack={volume.policyStack} />}
+      <StackNotice stack={declaringStack(owner, backup)} />
     </Action>
   )
 }
 
-export function RemoveDestination({ volume, backup }: DestinationProps) {
-  const [name, destination] = [nameOf(volume), destinationName(volume, backup)]
+export function RemoveDestination({ owner, backup }: OwnerProps) {
+  const destination = destinationName(owner, backup)
+  // The volume keeps a destination for as long as its stack has it.
+  if (backup.stackSet) return <RemoveSchedule owner={owner} backup={backup} />
   return (
     <Action
       label="Remove destination…"
-      title={`Stop backing up ${titleOf(volume)} to ${destination}`}
+      title={`Stop backing up ${ownerTitle(owner)} to ${destination}`}
       isDangerous
-      command={commandLine('skein volume backup', { '--remove': destination }, name)}
+      command={ownerCommand(owner, { '--remove': destination })}
       run={async () => {
-        const request = { id: volume.id, destination }
-        await control.removeBackupDestination(request)
-        return `${titleOf(volume)}: destination removed`
+        await removeDestination(owner, destination)
+        return `${ownerTitle(owner)}: destination removed`
       }}
     >
       <p>

@@ -1,6 +1,7 @@
 // Shows the age and the result of the last backup, and lists the available backups.
 import type { ComponentChildren } from 'preact'
 import type { VolumeBackup, VolumeSnapshot } from '../../../proto/index.ts'
+import { isStackOnly } from '../../../services/model/backup-destinations.ts'
 import { backupWarning } from '../../../services/model/backup-mode.ts'
 import type { QueryState } from '../../live/query.ts'
 import { now } from '../../live/store.ts'
@@ -10,7 +11,7 @@ import { Loading } from '../../parts/loading.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { Ago } from '../../parts/time.tsx'
-import { backupAge, backupOutcome } from './status.ts'
+import { backupAge, backupOutcome, scheduleSummary } from './status.ts'
 
 export const SHORT_SNAPSHOT = 8
 
@@ -23,6 +24,22 @@ export function AgeBadge({ backup }: { readonly backup: VolumeBackup | null }) {
     >
       {text}
     </span>
+  )
+}
+
+/** Describes the schedule of a volume's destination, and says if it is the stack's. */
+export function VolumeSchedule({ backup }: { readonly backup: VolumeBackup }) {
+  const stack = backup.stackSet?.stack
+  return (
+    <>
+      {scheduleSummary(backup)}
+      {stack && (
+        <div class="soft">
+          {isStackOnly(backup) ? 'Set for all of' : 'Also backed up with'}{' '}
+          <a href={`#/stacks/${stack}`}>stack {stack}</a>
+        </div>
+      )}
+    </>
   )
 }
 
@@ -54,11 +71,24 @@ const COLUMNS: readonly Column<VolumeSnapshot>[] = [
   { head: 'ID', cell: ({ id }) => <code>{id.slice(0, SHORT_SNAPSHOT)}</code>, isExtra: true },
 ]
 
+export function snapshotFlaws({ torn, lacks }: VolumeSnapshot): readonly string[] {
+  return [...(torn ? ['may be inconsistent'] : []), ...(lacks ? [`lacks ${lacks}`] : [])]
+}
+
+const FLAWS: Column<VolumeSnapshot> = {
+  head: 'Warning',
+  cell: snapshot => snapshotFlaws(snapshot).join('; '),
+  className: 'words',
+}
+
 export function Snapshots({
   query: { data, error, isBusy, run },
   action,
 }: {
-  readonly query: QueryState<{ readonly backups: readonly VolumeSnapshot[] }>
+  readonly query: QueryState<{
+    readonly backups: readonly VolumeSnapshot[]
+    readonly warnings?: readonly string[]
+  }>
   readonly action?: ((snapshot: VolumeSnapshot) => ComponentChildren) | undefined
 }) {
   if (error !== '')
@@ -73,13 +103,25 @@ export function Snapshots({
       </div>
     )
   if (!data) return <Loading what="backups" />
-  const columns = action ? [...COLUMNS, actionsColumn(action)] : COLUMNS
+  const hasFlaws = data.backups.some(each => snapshotFlaws(each).length > 0)
+  const columns = [
+    ...COLUMNS,
+    ...(hasFlaws ? [FLAWS] : []),
+    ...(action ? [actionsColumn(action)] : []),
+  ]
   return (
-    <Table
-      label="Available backups"
-      columns={columns}
-      rows={data.backups}
-      empty="The repository contains no backups."
-    />
+    <>
+      <Table
+        label="Available backups"
+        columns={columns}
+        rows={data.backups}
+        empty="The repository contains no backups."
+      />
+      {[...new Set(data.warnings)].map(text => (
+        <p key={text} class="soft">
+          Warning: {text}
+        </p>
+      ))}
+    </>
   )
 }

@@ -3,9 +3,13 @@ import type { VolumeBackup, Volume } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
 import { parseDurationMs } from '../../../services/resource/parse.ts'
-import { defaultBackup, destinationName } from '../../../services/model/backup-destinations.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { commandLine } from '../../model/command-line.ts'
+import {
+  type BackupOwner,
+  defaultBackup,
+  destinationName,
+} from '../../../services/model/backup-destinations.ts'
+import { specName } from '../../../services/model/object-names.ts'
+import { type CommandFlags, commandLine } from '../../model/command-line.ts'
 import { shortDuration } from './status.ts'
 import { type BackupMode, backupMode, updatedFields } from '../../../services/model/backup-mode.ts'
 
@@ -36,7 +40,16 @@ export interface ScheduleDestination {
   readonly secret?: string
 }
 
-type Settings = Partial<
+/** A stack's name and backup settings. */
+export interface StackOwner extends BackupOwner {
+  readonly exclude: readonly string[]
+}
+
+export type Owner = Volume | StackOwner
+
+export const isStack = (owner: Owner): owner is StackOwner => 'exclude' in owner
+
+export type Settings = Partial<
   Pick<
     VolumeBackup,
     | 'repository'
@@ -66,10 +79,11 @@ export function scheduleFormOf(backup: VolumeBackup | null): ScheduleForm {
   }
 }
 
-/** A new destination starts with the consistency settings of the volume's default one. */
-export function volumeFormOf(volume: Volume, backup: VolumeBackup | null): ScheduleForm {
+/** A volume's new destination starts with the consistency settings of its default one. */
+export function ownerFormOf(owner: Owner, backup: VolumeBackup | null): ScheduleForm {
   if (backup) return scheduleFormOf(backup)
-  const { mode, before, beforeService } = scheduleFormOf(defaultBackup(volume))
+  if (isStack(owner)) return { ...scheduleFormOf(null), keep: '', mode: 'pause' }
+  const { mode, before, beforeService } = scheduleFormOf(defaultBackup(owner))
   return { ...scheduleFormOf(null), keep: '', mode, before, beforeService }
 }
 
@@ -136,36 +150,50 @@ export function settingsRequest(settings: Settings): {
   return { settings, update: { fields: updatedFields(settings) } }
 }
 
-/** @param backup the destination to change, or null to add one */
-export function volumeRequest(volume: Volume, backup: VolumeBackup | null, settings: Settings) {
-  const { update } = settingsRequest(settings)
-  const selected = backup && { destination: destinationName(volume, backup) }
-  return { id: volume.id, settings, update: { ...update, severalDestinations: true, ...selected } }
-}
-
-/** Returns the command that is equivalent to volumeRequest(). */
-export function volumeCommand(
-  volume: Volume,
+/**
+ * Returns the command that changes the settings of a volume or stack.
+ * @param backup the destination to change, or null to add one
+ */
+export function settingsCommand(
+  owner: Owner,
   backup: VolumeBackup | null,
   settings: Settings,
+  exclude: readonly string[] = [],
 ): string {
-  if (backup && settings.repository !== undefined)
-    return backupCommand(settings, nameOf(volume), destinationName(volume, backup))
-  const repository = destinationFlag(volume, backup)
-  return backupCommand({ ...settings, ...(repository && { repository }) }, nameOf(volume))
+  const isReplaced = backup && settings.repository !== undefined
+  const flags = {
+    ...settingsFlags(settings),
+    '--to':
+      settings.repository === undefined
+        ? destinationFlag(owner, backup)
+        : settings.repository || 'DESTINATION',
+    '--replace': isReplaced ? destinationName(owner, backup) : '',
+  }
+  return ownerCommand(owner, flags, ...exclude.flatMap(each => ['--exclude', each]))
+}
+
+export function ownerCommand(
+  owner: Owner,
+  flags: CommandFlags,
+  ...more: readonly string[]
+): string {
+  const command = `skein ${isStack(owner) ? 'stack' : 'volume'} backup`
+  return commandLine(command, flags, ...more, specName(owner.spec))
 }
 
 /** Returns the value for `--to` or `--from`, which is empty if there is nothing to choose. */
-export function destinationFlag(volume: Volume, backup: VolumeBackup | null): string {
-  return backup && volume.otherBackups.length > 0 ? destinationName(volume, backup) : ''
+export function destinationFlag(owner: Owner, backup: VolumeBackup | null): string {
+  return backup && owner.otherBackups.length > 0 ? destinationName(owner, backup) : ''
 }
 
-/** Returns the equivalent command for a volume or, if `volume` is omitted, the cluster state. */
-export function backupCommand(settings: Settings, volume?: string, replaced?: string): string {
+export function clusterCommand(settings: Settings): string {
+  return commandLine('skein cluster backup', settingsFlags(settings))
+}
+
+function settingsFlags(settings: Settings): CommandFlags {
   const { repository, everyMs, keep, copies, pause, stop, before, beforeService, secret } = settings
-  const flags = {
+  return {
     '--to': repository === '' ? 'DESTINATION' : repository,
-    '--replace': replaced,
     '--every': everyMs === undefined ? undefined : shortDuration(everyMs),
     '--keep': keep === 0 ? 'all' : Number.isNaN(keep) ? 'N' : keep,
     '--copies': copies,
@@ -179,7 +207,4 @@ export function backupCommand(settings: Settings, volume?: string, replaced?: st
     '--secret': secret,
     '--secret=': secret === '',
   }
-  return volume === undefined
-    ? commandLine('skein cluster backup', flags)
-    : commandLine('skein volume backup', flags, volume)
 }

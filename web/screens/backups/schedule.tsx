@@ -1,32 +1,41 @@
-// The dialog that adds or edits a backup destination of a volume.
+// The dialog that adds or edits a backup destination of a volume or stack.
 import { Archive } from 'lucide-preact'
-import type { BackupTarget, Volume, VolumeBackup } from '../../../proto/index.ts'
+import type { BackupTarget, VolumeBackup } from '../../../proto/index.ts'
 import { MAX_BACKUP_COPIES } from '../../../services/model/backup-holders.ts'
 import { CLUSTER_REPOSITORY, destinationOf } from '../../../services/model/backup-repository.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
 import { matches } from '../../../services/model/permissions.ts'
-import { defaultBackup, destinationNames } from '../../../services/model/backup-destinations.ts'
+import {
+  defaultBackup,
+  destinationNames,
+  isStackOnly,
+} from '../../../services/model/backup-destinations.ts'
 import { describeRetention } from '../../../services/model/retention.ts'
-import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { nodes } from '../../live/store.ts'
-import { stackOf } from '../../model/rights.ts'
 import { Action } from '../../parts/action.tsx'
 import type { Binding } from '../../parts/binding.ts'
 import { StackNotice } from '../../parts/deploy-notice.tsx'
-import { CheckInput, type Draft, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
+import {
+  CheckInput,
+  type Draft,
+  LinesInput,
+  SelectInput,
+  TextInput,
+  useDraft,
+} from '../../parts/inputs.tsx'
 import { RepositoryInputs, useRepositoryDraft } from './repository-inputs.tsx'
 import {
   type ScheduleDestination,
   intervalOptions,
   type ScheduleForm,
   volumeSettings,
-  volumeCommand,
-  volumeFormOf,
-  volumeRequest,
+  isStack,
+  type Owner,
+  ownerFormOf,
+  settingsCommand,
 } from './schedule-form.ts'
 import { withoutPassword } from './status.ts'
-import { titleOf } from '../volumes/volume-parts.tsx'
+import { backUp, declaringStack, ownerName, ownerStack, ownerTitle } from './owner.ts'
 
 /** Choices of destination that are not valid names for a backup target. */
 export const UNCHANGED = '(unchanged)'
@@ -49,14 +58,14 @@ export function destinationText(repository: string, name: string): string {
 }
 
 function destinationOptions(
-  volume: Volume,
+  owner: Owner,
   backup: VolumeBackup | null,
   targets: readonly BackupTarget[],
 ): readonly (readonly [string, string])[] {
-  const stack = stackOf(volume)
-  const used = destinationNames(volume)
+  const stack = ownerStack(owner)
+  const used = destinationNames(owner)
   const options: readonly (readonly [string, string] | false | null)[] = [
-    backup && [UNCHANGED, `${destinationText(backup.repository, nameOf(volume))} (current)`],
+    backup && [UNCHANGED, `${destinationText(backup.repository, ownerName(owner))} (current)`],
     ...targets
       .filter(({ stacks }) => stacks.some(pattern => matches(pattern, stack)))
       .map(({ name }) => [name, `Target ${name}`] as const),
@@ -69,21 +78,25 @@ function destinationOptions(
 }
 
 export function ScheduleBackups({
-  volume,
-  backup = defaultBackup(volume),
+  owner,
+  backup = defaultBackup(owner),
   targets,
   isPrimary = false,
 }: {
-  readonly volume: Volume
+  readonly owner: Owner
   /** The destination to edit, or null to add one. */
   readonly backup?: VolumeBackup | null
   readonly targets: readonly BackupTarget[]
   readonly isPrimary?: boolean
 }) {
-  const name = nameOf(volume)
-  const options = destinationOptions(volume, backup, targets)
-  const initial = volumeFormOf(volume, backup)
-  const { form, fields, reset } = useDraft({ ...initial, to: options[0]?.[0] ?? '', target: '' })
+  const name = ownerName(owner)
+  const options = destinationOptions(owner, backup, targets)
+  const initial = ownerFormOf(owner, backup)
+  const excluded = isStack(owner) ? owner.exclude.join('\n') : ''
+  const to = options[0]?.[0] ?? ''
+  const { form, fields } = useDraft({ ...initial, to, target: '', excluded })
+  // An empty list keeps the stored one, and an empty name clears it.
+  const exclude = form.excluded === excluded ? [] : form.excluded.trim().split(/\s*\n\s*/)
   const isCustom = form.to === CUSTOM
   const custom = useRepositoryDraft(`backup-${name.slice(0, 50)}`, isCustom)
   const destination: ScheduleDestination = isCustom
@@ -91,29 +104,28 @@ export function ScheduleBackups({
     : form.to === UNCHANGED
       ? {}
       : { repository: form.to === NAMED_TARGET ? form.target.trim() : form.to }
-  const settings = volumeSettings(form, destination, backup ?? defaultBackup(volume))
+  const settings = volumeSettings(form, destination, backup ?? defaultBackup(owner))
+  if (backup && isStackOnly(backup)) return null
   return (
     <Action
-      label={backup ? 'Edit schedule…' : volume.backup ? 'Add destination…' : 'Set up backups…'}
-      title={`Backups of ${titleOf(volume)}`}
+      label={backup ? 'Edit schedule…' : owner.backup ? 'Add destination…' : 'Set up backups…'}
+      title={`Backups of ${ownerTitle(owner)}`}
       verb="Save and back up"
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
-      command={custom.command(volumeCommand(volume, backup, settings))}
+      command={custom.command(settingsCommand(owner, backup, settings, exclude))}
       run={async () => {
-        const request = volumeRequest(volume, backup, settings)
-        await custom.save(() => control.backupVolume(request))
-        reset()
+        await custom.save(() => backUp(owner, backup, settings, { exclude }))
         custom.reset()
-        return `${titleOf(volume)}: backup started`
+        return `${ownerTitle(owner)}: backup started`
       }}
     >
-      {backup && !backup.manual && <StackNotice stack={volume.policyStack} />}
+      <StackNotice stack={declaringStack(owner, backup)} />
       <SelectInput label="Destination" required options={options} {...fields.to} />
       {backup && form.to !== UNCHANGED && (
         <p class="callout">
-          This replaces the current destination. To back up to both, use “Add destination” on the
-          volume’s page.
+          This replaces the current destination. To back up to both, use “Add destination” on the{' '}
+          {isStack(owner) ? 'stack' : 'volume'}’s page.
         </p>
       )}
       {form.to === NAMED_TARGET && (
@@ -147,7 +159,23 @@ export function ScheduleBackups({
               : 'all'
         }
       />
-      <ConsistencyInputs fields={fields} mayRunCommand={may('exec', stackOf(volume))} />
+      {isStack(owner) ? (
+        <>
+          <SelectInput
+            label="Containers during the backup"
+            hint="Only a pause or a stop makes the volumes agree with each other."
+            options={MODES.filter(([mode]) => mode !== 'auto' || mode === initial.mode)}
+            {...fields.mode}
+          />
+          <LinesInput
+            label="Data to leave out (optional)"
+            hint="One volume, ./PATH or SERVICE:/TARGET per line. It applies to all destinations."
+            {...fields.excluded}
+          />
+        </>
+      ) : (
+        <ConsistencyInputs fields={fields} mayRunCommand={may('exec', ownerStack(owner))} />
+      )}
     </Action>
   )
 }

@@ -3,6 +3,7 @@ import type { Volume, VolumeBackup } from '../../../proto/index.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { backupsByInterval } from '../../../services/model/backup-destinations.ts'
+import { pausesIfNeeded } from '../../../services/model/backup-mode.ts'
 import { describeRetention } from '../../../services/model/retention.ts'
 import { size } from '../../model/text.ts'
 import { ago } from '../../model/time.ts'
@@ -75,6 +76,13 @@ export function scheduleSummary(backup: VolumeBackup): string {
   const { everyMs } = backup
   if (everyMs === 0) return 'On request only'
   return `Every ${shortDuration(everyMs)}, keep ${describeRetention(backup) || 'all'}`
+}
+
+/** Says what a backup does with the containers. */
+export function modeSummary(backup: VolumeBackup): string {
+  if (backup.pause) return 'Paused briefly'
+  if (backup.stop) return 'Stopped and restarted'
+  return pausesIfNeeded(backup) ? 'Paused briefly if a file was modified' : 'Keep running'
 }
 
 /** Hides the password of a repository URL. */

@@ -113,7 +113,7 @@ function Contents({ name, services: own, isLinked, checkpoints }: ContentsProps)
   return (
     <>
       {routed.length > 0 && <Routes key={routed.join()} serviceIds={routed} />}
-      <StackVolumes stack={name} services={own.map(each => each.name)} />
+      <StackVolumes stack={name} services={own.map(each => each.name)} hasData={hasData} />
       {checkpoints && (hasData || checkpoints.list.checkpoints.length > 0) && (
         <Checkpoints {...checkpoints} />
       )}

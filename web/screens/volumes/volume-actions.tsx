@@ -240,7 +240,7 @@ function backupsAfterRemoval(volume: Volume): string {
     .filter(({ succeededAtMs }) => succeededAtMs > 0)
     .map(backup =>
       backup.repository === CLUSTER_REPOSITORY
-        ? `Its backups on other nodes are deleted after ${UNUSED_BACKUP_DAYS} days.`
+        ? `You can restore its backups on other nodes for ${UNUSED_BACKUP_DAYS} days, after which they are deleted.`
         : `Its backups in ${withoutPassword(backup.repository)} are kept.`,
     )
   return notes.join(' ') || 'It has no backup.'

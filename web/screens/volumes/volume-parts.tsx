@@ -1,6 +1,6 @@
 // The facts about a volume that several pages show.
 import { Fragment } from 'preact'
-import type { Volume, VolumeUsers } from '../../../proto/index.ts'
+import { NodeState, type Volume, type VolumeUsers } from '../../../proto/index.ts'
 import { type VolumeDiskUsage, volumeSizesOf } from '../../../services/docker/volume-sizes.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -88,6 +88,17 @@ export function VolumeSize({ volume, details }: DetailProps) {
   const bytes = sizeOf(volume, details)
   if (bytes !== undefined) return <>{size(bytes)}</>
   return <span class="soft">{details.sizes.isBusy ? '…' : '–'}</span>
+}
+
+/** Whether every node that has the volume's data is down or has been removed. */
+export function isNodeLost({ copies }: Volume): boolean {
+  const isLost = (nodeId: string): boolean => {
+    const node = tables.node.value.get(nodeId)
+    return !node || node.status?.state === NodeState.DOWN
+  }
+  const claimed = copies.filter(({ unclaimed }) => !unclaimed)
+  const homes = claimed.length > 0 ? claimed : copies
+  return homes.length > 0 && homes.every(({ nodeId }) => isLost(nodeId))
 }
 
 export const titleOf = (volume: Volume): string =>

@@ -8,6 +8,7 @@ import { useQuery } from '../../live/query.ts'
 import { nodeNameOf, tables } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { exactTime, span } from '../../model/time.ts'
+import { Allowed } from '../../parts/allowed.tsx'
 import { Facts } from '../../parts/facts.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
@@ -15,15 +16,23 @@ import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { backupsOf, MAX_DESTINATIONS } from '../../../services/model/backup-destinations.ts'
 import { Ago } from '../../parts/time.tsx'
 import { FailOverNow, FailoverPolicyAction, FailoverProblem } from '../backups/failover.tsx'
-import { isNodeLost, mayRestore, Restore } from '../backups/restore.tsx'
-import { AgeBadge, Outcome, SHORT_SNAPSHOT, Snapshots } from '../backups/results.tsx'
+import { mayRestore, Restore } from '../backups/restore.tsx'
+import { RestoreLost } from '../backups/restore-lost.tsx'
+import {
+  AgeBadge,
+  Outcome,
+  SHORT_SNAPSHOT,
+  Snapshots,
+  VolumeSchedule,
+} from '../backups/results.tsx'
 import { destinationText, ScheduleBackups } from '../backups/schedule.tsx'
-import { scheduleSummary, shortDuration } from '../backups/status.ts'
+import { modeSummary, shortDuration } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
 import { MoveVolume, RemoveVolume } from './volume-actions.tsx'
 import { RestoreSetAside } from './restore-set-aside.tsx'
 import {
   DetailErrors,
+  isNodeLost,
   isUnused,
   MoveStatus,
   titleOf,
@@ -40,7 +49,6 @@ import {
   RemoveSchedule,
 } from '../backups/destination-actions.tsx'
 import { destinationFlag } from '../backups/schedule-form.ts'
-import { pausesIfNeeded } from '../../../services/model/backup-mode.ts'
 
 const ABOVE = [['Volumes', '#/volumes']] as const
 
@@ -52,13 +60,19 @@ const mayChange = (volume: Volume): boolean => may('deploy', stackOf(volume))
 
 export function VolumePage({ name }: { readonly name: string }) {
   const volume = findByIdOrName([...tables.volume.value.values()], name)
-  if (volume) return <ExistingVolume volume={volume} />
+  return volume ? <ExistingVolume volume={volume} /> : <MissingVolume name={name} />
+}
+
+function MissingVolume({ name }: { readonly name: string }) {
+  const targets = useTargets().data ?? []
+  const actions = (
+    <Allowed right="deploy" stacks="any">
+      <RestoreLost targets={targets} name={name} />
+    </Allowed>
+  )
   return (
-    <Page title={name} above={ABOVE} lead="This volume does not exist.">
-      <p>
-        If it was backed up before it was removed, you can restore it on the{' '}
-        <a href="#/backups">Backups</a> page.
-      </p>
+    <Page title={name} above={ABOVE} lead="This volume does not exist." actions={actions}>
+      <p>If it was backed up before it was removed, you can restore it.</p>
     </Page>
   )
 }
@@ -72,12 +86,12 @@ function ExistingVolume({ volume }: VolumeProps) {
   const canAdd = backups.some(({ everyMs }) => everyMs > 0) && backups.length < MAX_DESTINATIONS
   const actions = (
     <>
-      {!hasSeveral && <BackUpNow volume={volume} isPrimary />}
+      {!hasSeveral && <BackUpNow owner={volume} isPrimary />}
       {copies.length > 0 && !hasSeveral && (
-        <ScheduleBackups volume={volume} targets={targets} isPrimary={!backup} />
+        <ScheduleBackups owner={volume} targets={targets} isPrimary={!backup} />
       )}
       {copies.length > 0 && canAdd && (
-        <ScheduleBackups volume={volume} backup={null} targets={targets} />
+        <ScheduleBackups owner={volume} backup={null} targets={targets} />
       )}
       <MoveVolume volume={volume} />
       <RestoreSetAside volume={volume} />
@@ -141,12 +155,12 @@ function BackupSettings({
     <>
       {backup.runId !== '' && <CancelBackup volume={volume} backup={backup} />}
       {destination === '' ? (
-        backup.everyMs > 0 && <RemoveSchedule volume={volume} backup={backup} />
+        backup.everyMs > 0 && <RemoveSchedule owner={volume} backup={backup} />
       ) : (
         <>
-          <BackUpNow volume={volume} backup={backup} />
-          <ScheduleBackups volume={volume} backup={backup} targets={targets} />
-          <RemoveDestination volume={volume} backup={backup} />
+          <BackUpNow owner={volume} backup={backup} />
+          <ScheduleBackups owner={volume} backup={backup} targets={targets} />
+          <RemoveDestination owner={volume} backup={backup} />
         </>
       )}
     </>
@@ -157,21 +171,11 @@ function BackupSettings({
         facts={[
           ['Last backup', <AgeBadge key="age" backup={backup} />],
           ['Last result', backup && <Outcome backup={backup} />],
-          ['Schedule', backup && scheduleSummary(backup)],
+          ['Schedule', backup && <VolumeSchedule backup={backup} />],
           ['Destination', backup && destinationText(backup.repository, nameOf(volume))],
           ['Copies on', backup?.holders.map(({ nodeId }) => nodeNameOf(nodeId)).join(', ')],
           ['Secret', backup?.secret],
-          [
-            'Containers',
-            backup &&
-              (backup.pause
-                ? 'Paused briefly'
-                : backup.stop
-                  ? 'Stopped and restarted'
-                  : pausesIfNeeded(backup)
-                    ? 'Paused briefly if a file was modified'
-                    : 'Keep running'),
-          ],
+          ['Containers', backup && modeSummary(backup)],
           ['Runs first', backup?.before && <code>{backup.before}</code>],
         ]}
       />
@@ -191,7 +195,7 @@ function AvailableBackups({ volume, backup }: DestinationProps) {
         query={query}
         action={
           mayRestore(volume, backup)
-            ? ({ id }) => <Restore volume={volume} backup={backup} snapshot={id} />
+            ? snapshot => <Restore volume={volume} backup={backup} selected={snapshot} />
             : undefined
         }
       />

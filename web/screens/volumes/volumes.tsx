@@ -13,6 +13,7 @@ import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { mayRestore, Restore } from '../backups/restore.tsx'
 import { AgeBadge, Outcome } from '../backups/results.tsx'
 import { ScheduleBackups } from '../backups/schedule.tsx'
+import { StackBackups } from '../backups/stack-backups.tsx'
 import { backupOutcome, mostUrgentBackup } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
 import { RestoreSetAside } from './restore-set-aside.tsx'
@@ -98,9 +99,9 @@ function Actions({
   return (
     <div class="actions">
       <MoveVolume volume={volume} />
-      <BackUpNow volume={volume} />
+      <BackUpNow owner={volume} />
       {!volume.backup && !volume.move && volume.copies.length > 0 && (
-        <ScheduleBackups volume={volume} targets={targets} />
+        <ScheduleBackups owner={volume} targets={targets} />
       )}
       {mayRestore(volume) && <Restore volume={volume} />}
       <RestoreSetAside volume={volume} />
@@ -113,25 +114,32 @@ function Actions({
 export function StackVolumes({
   stack,
   services,
+  hasData,
 }: {
   readonly stack: string
   readonly services: readonly string[]
+  /** Anonymous volumes and relative paths may not be listed as volumes yet. */
+  readonly hasData: boolean
 }) {
   const details = useVolumeDetails(false)
   const targets = useTargets().data ?? []
   const isMounted = ({ id }: Volume): boolean =>
     details.users.data?.get(id)?.services.some(name => services.includes(name)) ?? false
   const rows = named('volume').filter(volume => stackOf(volume) === stack || isMounted(volume))
-  if (rows.length === 0) return null
   return (
-    <Section title="Volumes and backups">
-      <DetailErrors details={details} />
-      <Table
-        label="Volumes and backups"
-        columns={columns(details, targets).filter(({ head }) => head !== 'Size')}
-        rows={rows}
-      />
-    </Section>
+    <>
+      {rows.length > 0 && (
+        <Section title="Volumes and backups">
+          <DetailErrors details={details} />
+          <Table
+            label="Volumes and backups"
+            columns={columns(details, targets).filter(({ head }) => head !== 'Size')}
+            rows={rows}
+          />
+        </Section>
+      )}
+      <StackBackups name={stack} targets={targets} hasData={hasData || rows.length > 0} />
+    </>
   )
 }
 
