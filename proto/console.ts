@@ -269,7 +269,7 @@ export interface StackFiles {
 /** The console API's error response. */
 export interface ConsoleErrorResponse {
   readonly code: Code
-  readonly reason?: 'needs-force' | 'stale-plan'
+  readonly reason?: 'needs-force' | 'stale-plan' | 'stale-version'
   readonly message: string
 }
 

@@ -68,6 +68,7 @@ export const REASONS = [
   'not-down',
   'not-locked',
   'stale-plan',
+  'stale-version',
   ...TASK_FAILURES,
   'in-use',
   'other-platform',

@@ -65,7 +65,9 @@ export async function updateRole(
     const affected = new PermissionSet([before.spec ?? spec, spec])
     requireGrantable(userOf(tx, caller, clock.now()), affected, `role ${name}`)
     if (request.specVersion !== 0 && request.specVersion !== before.meta?.specVersion)
-      throw new StatusError('Aborted', `role ${name} was modified concurrently; try again`)
+      throw new StatusError('Aborted', `role ${name} was modified concurrently; try again`, {
+        reason: 'stale-version',
+      })
     tx.update('role', { ...before, spec }, { spec: true })
     return { ...before, spec }
   })

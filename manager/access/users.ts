@@ -59,7 +59,9 @@ export async function updateUser(
     requireGrantableRoles(tx, grantor, before.spec?.roles ?? [])
     const specVersion = before.meta?.specVersion ?? 0
     if (request.specVersion !== 0 && request.specVersion !== specVersion)
-      throw new StatusError('Aborted', `user ${request.id} was modified concurrently; try again`)
+      throw new StatusError('Aborted', `user ${request.id} was modified concurrently; try again`, {
+        reason: 'stale-version',
+      })
     const { annotations = null } = before.spec ?? {}
     const spec = request.spec ? { ...request.spec, annotations } : before.spec
     checkRoles(tx, spec?.roles ?? [])
@@ -105,7 +107,9 @@ export async function changePassword(
   await store.update(tx => {
     const user = ownUser(tx)
     if (user.meta?.specVersion !== before.meta?.specVersion)
-      throw new StatusError('Aborted', `user ${name} was modified concurrently; try again`)
+      throw new StatusError('Aborted', `user ${name} was modified concurrently; try again`, {
+        reason: 'stale-version',
+      })
     tx.update('user', { ...user, password }, { spec: true })
     removeLogins(tx, user.id, v1.CredentialKind.SESSION, caller.person?.credentialId)
   })

@@ -13,6 +13,7 @@ export function checkSequence(kind: Kind, object: StoreObject, specVersion: numb
   throw new StatusError(
     'Aborted',
     `update out of sequence: ${describe(kind, object)} has changed since you read it (your version is ${specVersion}, the current version is ${now}); read it again and retry`,
+    { reason: 'stale-version' },
   )
 }
 

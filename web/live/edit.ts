@@ -2,6 +2,7 @@
 // received, and the manager rejects the update if that spec is outdated.
 import type { ConsoleServiceRow } from '../../proto/console.ts'
 import type { Node, NodeSpec, Service, ServiceSpec, WebRoute } from '../../proto/index.ts'
+import { toStatusError } from '../../runtime/errors.ts'
 import { control } from './call.ts'
 
 type Update = Pick<Service, 'id' | 'meta'> & { readonly spec: ServiceSpec | null }
@@ -54,4 +55,22 @@ export async function changeNode(
     specVersion: node.meta?.specVersion ?? 0,
     spec: { ...node.spec, ...edit(node.spec) },
   })
+}
+
+/**
+ * Awaits the update of an object that the page does not watch, and reloads the object even if the
+ * update was rejected, so that the dialog shows its edit on top of the current version.
+ */
+export async function reloading(saving: Promise<unknown>, reload: () => void): Promise<void> {
+  try {
+    await saving
+  } catch (thrown) {
+    if (toStatusError(thrown).reason !== 'stale-version') throw thrown
+    throw new Error(
+      'This was changed elsewhere, so nothing was saved. The form now includes that change. Review it, and save again.',
+      { cause: thrown },
+    )
+  } finally {
+    reload()
+  }
 }

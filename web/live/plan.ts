@@ -27,7 +27,7 @@ export function usePlan<T extends { readonly planToken?: string | undefined }>(
     send(plan?.planToken ?? '').catch((thrown: unknown) => {
       if (!isStalePlan(thrown)) throw thrown
       query.run()
-      throw new Error(STALE_PLAN, { cause: thrown })
+      throw toStatusError(thrown).withMessage(STALE_PLAN)
     })
   return { ...query, plan, confirm }
 }

@@ -4,7 +4,7 @@ import type { LucideIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { capitalize } from '../../services/model/enum-names.ts'
-import { STALE_PLAN } from '../live/plan.ts'
+import { isStalePlan } from '../live/plan.ts'
 import { useCall } from '../live/query.ts'
 import { clearWarnings } from '../live/warnings.ts'
 import { Alert } from './alert.tsx'
@@ -87,15 +87,19 @@ export function ConfirmDialog({
   readonly isIncomplete?: boolean
   readonly close: () => void
 }) {
+  // This error is shown above the new plan, which may be longer than the dialog.
+  const [isStale, setStale] = useState(false)
+  const failed = (thrown: unknown): never => {
+    setStale(isStalePlan(thrown))
+    throw thrown
+  }
   const submit = useCall(async () => {
     clearWarnings()
-    showToast(await run())
+    showToast(await run().catch(failed))
     close()
   })
   useLayoutEffect(() => resetDialogState, [])
   const error = submit.isBusy ? '' : capitalize(submit.error)
-  // The new plan is read from the top, and may be longer than the dialog.
-  const isStale = error === STALE_PLAN
   return (
     <Dialog title={title} close={close}>
       <form

@@ -1,6 +1,7 @@
 // Labelled inputs for the forms in dialogs.
 import type { ComponentChildren } from 'preact'
 import { useId, useState } from 'preact/hooks'
+import { type FieldEdit, merged, type Separator } from '../model/merge.ts'
 import type { Binding } from './binding.ts'
 import { useDialogReset } from './dialog-state.ts'
 import { Select, type SelectOptions } from './select.tsx'
@@ -22,15 +23,22 @@ interface InputProps<T> extends Binding<T> {
 
 /**
  * Holds a dialog's form until the dialog closes. Fields that the user has not edited follow
- * `initial`, so the form reflects changes that are made elsewhere.
+ * `initial`, so the form reflects changes that are made elsewhere. So do the items of edited lists.
+ * @param separators names the fields that hold the text of a list
  */
-export function useDraft<T extends object>(initial: T): Draft<T> {
-  const [edits, setEdits] = useState<Partial<T>>({})
+export function useDraft<T extends object>(
+  initial: T,
+  separators: { readonly [K in keyof T]?: Separator } = {},
+): Draft<T> {
+  const [edits, setEdits] = useState<{ readonly [K in keyof T]?: FieldEdit<T[K]> }>({})
   useDialogReset(() => setEdits({}))
-  const form = { ...initial, ...edits }
-  const bindings = Object.entries(form).map(([name, value]) => {
-    const change = (next: unknown): void => setEdits(before => ({ ...before, [name]: next }))
-    return [name, { value, change }]
+  const form = { ...initial }
+  const bindings = (Object.keys(initial) as (keyof T)[]).map(name => {
+    const [base, edit] = [initial[name], edits[name]]
+    if (edit) form[name] = merged(base, edit, separators[name])
+    const change = (value: unknown): void =>
+      setEdits(before => ({ ...before, [name]: { base, value } }))
+    return [name, { value: form[name], change }]
   })
   return { form, fields: Object.fromEntries(bindings), reset: () => setEdits({}) }
 }

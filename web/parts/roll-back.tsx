@@ -111,10 +111,15 @@ export function RolloutRollbackDialog({ service, name, close }: RollbackDialogPr
   const { id, meta } = service
   const stack = stackOf(service)
   const { data, error } = useQuery(
-    () => Promise.all([get(`/api/history/service/${id}`), atomicRollbackTarget(stack, name)]),
+    () =>
+      Promise.all([
+        get(`/api/history/service/${id}`),
+        atomicRollbackTarget(stack, name),
+        Promise.resolve(meta?.specVersion),
+      ]),
     [meta?.version],
   )
-  const [revisions, stackTarget] = data ?? []
+  const [revisions, stackTarget, specVersion = 0] = data ?? []
   const target = revisions?.[0]?.backFromRollout
   const to = target?.number ? ` to revision ${target.number}` : ''
   return (
@@ -125,7 +130,7 @@ export function RolloutRollbackDialog({ service, name, close }: RollbackDialogPr
       isIncomplete={!data}
       close={close}
       run={async () => {
-        await control.decideRollout({ id, promote: false })
+        await control.decideRollout({ id, promote: false, specVersion })
         return `${name}: rolling back${to}`
       }}
     >

@@ -61,10 +61,12 @@ export const UNCACHED = {
 /** Creates an error response in the format that the console expects. */
 export function errorWithCode(thrown: unknown): HttpResponse {
   const { code, message, reason } = toStatusError(thrown)
+  const isHandled =
+    reason === 'needs-force' || reason === 'stale-plan' || reason === 'stale-version'
   const json = {
     code,
     message,
-    ...((reason === 'needs-force' || reason === 'stale-plan') && { reason }),
+    ...(isHandled && { reason }),
   } satisfies ConsoleErrorResponse
   return { status: httpStatus(code), json, headers: UNCACHED }
 }

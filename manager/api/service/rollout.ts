@@ -1,6 +1,12 @@
 // Handlers for user actions on a service's rollout.
 import { make } from '../../../proto/codec.ts'
-import { RolloutCode, RolloutStage, type Service, v1 } from '../../../proto/index.ts'
+import {
+  type DecideRolloutRequest,
+  RolloutCode,
+  RolloutStage,
+  type Service,
+  v1,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { writerName } from '../../../services/format/writer.ts'
 import { redact } from '../../../services/kinds/redact.ts'
@@ -18,7 +24,7 @@ import { renewPause } from '../../git/stack-changes.ts'
 import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
-import { readCommitted, failedPrecondition } from '../sequence.ts'
+import { checkSequence, readCommitted, failedPrecondition } from '../sequence.ts'
 import { restoreFilesOf, requireResumableFiles } from '../../workloads/rollout/returning-files.ts'
 
 /**
@@ -27,11 +33,12 @@ import { restoreFilesOf, requireResumableFiles } from '../../workloads/rollout/r
  */
 export function decideRollout(
   deps: ControlDeps,
-  request: { readonly id: string; readonly promote: boolean },
+  request: DecideRolloutRequest,
   caller: Caller,
 ): Promise<{ service: Service }> {
   const author = authorOf(caller)
   return changeService(deps, request.id, (tx, service, nowMs) => {
+    checkSequence('service', service, request.specVersion ?? 0)
     if (rolloutOf(service).stage >= RolloutStage.STAGE_IDLE)
       reject(service, 'no revision is waiting to be promoted or rolled back')
     const ready = isPaused(service) ? transition(service, { kind: 'resume' }, nowMs) : service

@@ -3,6 +3,8 @@ export interface UnusedImages {
   readonly images: readonly UnusedImage[]
   /** Why some nodes are missing from the list. */
   readonly warnings: readonly string[]
+  /** Confirms a prune that has the same filters as this request, in its `planToken` parameter. */
+  readonly planToken: string
 }
 
 /** One node's copy of an image that a prune would remove. */

@@ -6,6 +6,7 @@ import { isLinkRole } from '../../../services/git/role.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { PERMISSIONS } from '../../../services/model/permissions.ts'
 import { access } from '../../live/call.ts'
+import { reloading } from '../../live/edit.ts'
 import {
   type RoleDraft,
   draftOfRole,
@@ -42,7 +43,7 @@ export function Roles({ roles, done }: RoleDialogProps) {
             role.id === '' || isLinkRole(nameOf(role)) ? (
               <span class="soft">{role.id === '' ? 'built in' : 'Git link'}</span>
             ) : (
-              <RoleActions key={role.meta?.specVersion} role={role} done={done} />
+              <RoleActions role={role} done={done} />
             ),
           ),
         ]}
@@ -77,7 +78,7 @@ function CreateRole({ done }: Done) {
 
 function RoleActions({ role, done }: Done & { readonly role: Role }) {
   const name = nameOf(role)
-  const { form, fields } = useDraft(draftOfRole(role))
+  const { form, fields } = useDraft(draftOfRole(role), { stacks: ', ', domains: ', ' })
   return (
     <div class="actions">
       <Action
@@ -87,8 +88,8 @@ function RoleActions({ role, done }: Done & { readonly role: Role }) {
         command={roleCommand('update', name, form)}
         run={async () => {
           const specVersion = role.meta?.specVersion ?? 0
-          await access.updateRole({ id: role.id, specVersion, spec: grantOfDraft(form) })
-          done()
+          const request = { id: role.id, specVersion, spec: grantOfDraft(form) }
+          await reloading(access.updateRole(request), done)
           return `${name}: updated`
         }}
       >

@@ -4,6 +4,7 @@ import type { User } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { access } from '../../live/call.ts'
+import { reloading } from '../../live/edit.ts'
 import { repeatedFlag } from '../../model/roles.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
 import { useDialogState } from '../../parts/dialog-state.ts'
@@ -54,8 +55,10 @@ export function UserActions({ user, roles, done }: RoleDialogProps & { readonly 
         title={`Roles for ${name}`}
         command={`skein user update${repeatedFlag('--role', chosen)} ${shellQuote(name)}`}
         run={async () => {
-          await access.updateUser({ ...base, spec: { ...user.spec, roles: chosen } })
-          done()
+          await reloading(
+            access.updateUser({ ...base, spec: { ...user.spec, roles: chosen } }),
+            done,
+          )
           return `${name}: ${chosen.join(', ') || 'no roles'}`
         }}
       >

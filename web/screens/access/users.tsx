@@ -74,9 +74,7 @@ function UserTable({ users, ...props }: RoleDialogProps & { readonly users: read
       columns={[
         { head: 'Name', cell: nameOf, sort: nameOf },
         { head: 'Roles', cell: ({ spec }) => <Badges names={spec?.roles} />, className: 'words' },
-        actionsColumn<User>(user => (
-          <UserActions key={user.meta?.specVersion} user={user} {...props} />
-        )),
+        actionsColumn<User>(user => <UserActions user={user} {...props} />),
       ]}
       rows={users}
       empty={

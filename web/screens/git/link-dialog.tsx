@@ -8,7 +8,7 @@ import { Action, Dialog } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { Command } from '../../parts/command.tsx'
 import { useDraft } from '../../parts/inputs.tsx'
-import { formOfLink, linkRequest } from './link-form.ts'
+import { formOfLink, LINK_LISTS, linkRequest } from './link-form.ts'
 import { LinkInputs } from './link-inputs.tsx'
 
 export function DeployFromGit() {
@@ -27,7 +27,7 @@ export function SaveLink({
   readonly status?: GitLinkStatus
   readonly done: (stack: string) => void
 }) {
-  const { form, fields } = useDraft(formOfLink(status?.link?.spec))
+  const { form, fields } = useDraft(formOfLink(status?.link?.spec), LINK_LISTS)
   const [saved, setSaved] = useState<{ stack: string; response: LinkGitResponse }>()
   const stack = form.stack.trim()
   const save = async (): Promise<string> => {

@@ -18,6 +18,15 @@ export interface GitLinkForm extends Readonly<Record<TextField, string>> {
   readonly renewWebhookSecret: boolean
 }
 
+/** The fields that hold lists, and their separators. */
+export const LINK_LISTS = {
+  files: ', ',
+  roles: ', ',
+  profiles: ', ',
+  watch: ', ',
+  hostKeys: ', ',
+} as const
+
 /** Credentials and variables are never returned, so their fields start empty. */
 export function formOfLink(spec: GitLinkSpec | null | undefined): GitLinkForm {
   return {

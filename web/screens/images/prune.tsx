@@ -1,27 +1,44 @@
 import { Eraser } from 'lucide-preact'
+import { useState } from 'preact/hooks'
 import type { UnusedImages } from '../../../services/docker/images/unused.ts'
 import { apiRequest } from '../../live/call.ts'
-import { useQuery } from '../../live/query.ts'
+import { type PlanState, usePlan } from '../../live/plan.ts'
 import { count, size } from '../../model/text.ts'
-import { Action } from '../../parts/action.tsx'
-import { useDialogState } from '../../parts/dialog-state.ts'
+import { ConfirmDialog, DialogButton } from '../../parts/action.tsx'
 import { CheckInput } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { type PrunedImage, prunedImages } from './prune-preview.ts'
 
 export function PruneImages({ done }: { readonly done: () => void }) {
-  const [includesTagged, setIncludesTagged] = useDialogState(true)
   return (
-    <Action
+    <DialogButton
+      label="Prune…"
+      icon={Eraser}
+      dialog={close => <PruneDialog done={done} close={close} />}
+    />
+  )
+}
+
+function PruneDialog({ done, close }: { readonly done: () => void; readonly close: () => void }) {
+  const [includesTagged, setIncludesTagged] = useState(true)
+  const filters = encodeURIComponent(JSON.stringify({ dangling: [String(!includesTagged)] }))
+  const preview = usePlan(
+    () => apiRequest<UnusedImages>('GET', `/api/docker/_skein/images/unused?filters=${filters}`),
+    [filters],
+  )
+  return (
+    <ConfirmDialog
       label="Prune…"
       title="Prune unused images"
-      icon={Eraser}
       command={includesTagged ? 'docker image prune --all' : 'docker image prune'}
+      isIncomplete={!preview.plan && preview.error === ''}
+      close={close}
       run={async () => {
-        const filters = encodeURIComponent(JSON.stringify({ dangling: [String(!includesTagged)] }))
         const path = `/api/docker/images/prune?filters=${filters}`
-        const pruned = await apiRequest<{ readonly SpaceReclaimed: number }>('POST', path)
+        const pruned = await preview.confirm(token =>
+          apiRequest<{ readonly SpaceReclaimed: number }>('POST', `${path}&planToken=${token}`),
+        )
         done()
         return `${size(pruned.SpaceReclaimed)} reclaimed`
       }}
@@ -33,8 +50,8 @@ export function PruneImages({ done }: { readonly done: () => void }) {
         value={includesTagged}
         change={setIncludesTagged}
       />
-      <Preview includesTagged={includesTagged} />
-    </Action>
+      <Preview preview={preview} includesTagged={includesTagged} />
+    </ConfirmDialog>
   )
 }
 
@@ -47,11 +64,13 @@ const COLUMNS: readonly Column<PrunedImage>[] = [
   { head: 'Size', cell: ({ bytes }) => size(bytes), className: 'number' },
 ]
 
-function Preview({ includesTagged }: { readonly includesTagged: boolean }) {
-  const { data, error } = useQuery(
-    () => apiRequest<UnusedImages>('GET', '/api/docker/_skein/images/unused'),
-    [],
-  )
+function Preview({
+  preview: { plan: data, error },
+  includesTagged,
+}: {
+  readonly preview: PlanState<UnusedImages>
+  readonly includesTagged: boolean
+}) {
   if (error !== '') return <p class="error">Failed to list the unused images: {error}</p>
   if (!data) return <Loading what="unused images" />
   const images = prunedImages(data.images, includesTagged)

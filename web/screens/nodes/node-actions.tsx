@@ -83,7 +83,7 @@ export function NodeActions({ node, name }: { readonly node: Node; readonly name
 
 function Labels({ node, name }: { readonly node: Node; readonly name: string }) {
   const before = labelsOf(node)
-  const [text, setText] = useDialogState(before.join('\n'))
+  const [text, setText] = useDialogState(before.join('\n'), '\n')
   const after = text
     .split('\n')
     .map(line => line.trim())

@@ -40,7 +40,7 @@ export function AutomaticCertificates() {
         title="Automatic certificates"
         actions={
           <Allowed right="cluster">
-            <EnableAcme key={current.meta?.specVersion} cluster={current} acme={acme} />
+            <EnableAcme cluster={current} acme={acme} />
             {acme && <DisableAcme cluster={current} />}
           </Allowed>
         }

@@ -11,6 +11,7 @@ import {
 } from '../../../../services/docker/images/version.ts'
 import type { UnusedImages } from '../../../../services/docker/images/unused.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
+import { checkedPlanToken } from '../../../../services/model/plan-token.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
@@ -27,6 +28,8 @@ const MEASURE_LIMIT_MS = 30_000
 
 export async function pruneImages(backend: Backend, call: DockerApiCall): Promise<HttpResponse> {
   const pins = await pinsOfRevisions(backend)
+  // Engines have no transactions, so the plan can only be checked shortly before the prune.
+  if (call.text('planToken') !== '') await planPrune(backend, call, pins)
   return pruneEach(backend, 'ImagesDeleted', (node, limitMs) =>
     pruneOthers(backend, call, pins, node, limitMs),
   )
@@ -40,7 +43,15 @@ export async function listUnusedImages(
   backend: Backend,
   call: DockerApiCall,
 ): Promise<HttpResponse> {
-  const pins = await pinsOfRevisions(backend)
+  return { status: 200, json: await planPrune(backend, call, await pinsOfRevisions(backend)) }
+}
+
+/** @throws StatusError FailedPrecondition if the call has the token of another plan */
+async function planPrune(
+  backend: Backend,
+  call: DockerApiCall,
+  pins: readonly ImageVersion[],
+): Promise<UnusedImages> {
   const measured = await requestAllNodes(backend, call, '/system/df?type=image', {
     limitMs: MEASURE_LIMIT_MS,
   })
@@ -55,8 +66,14 @@ export async function listUnusedImages(
         bytes: image.Size - Math.max(0, image.SharedSize),
       })),
   )
-  const unused: UnusedImages = { images, warnings: silent.map(({ reason }) => reason) }
-  return { status: 200, json: unused }
+  const dangling = call.filters(['dangling', 'label', 'label!', 'until']).of('dangling')
+  const includesTagged = dangling.includes('false') || dangling.includes('0')
+  const facts = images
+    .filter(({ tags }) => includesTagged || tags.length === 0)
+    .map(({ id, node, tags }) => [id, node, ...tags.toSorted()].join(' '))
+  const request = { planToken: call.text('planToken') }
+  const planToken = checkedPlanToken(request, 'the prune', facts.toSorted())
+  return { images, warnings: silent.map(({ reason }) => reason), planToken }
 }
 
 async function pinsOfRevisions({ control }: Backend): Promise<readonly ImageVersion[]> {

@@ -35,6 +35,7 @@ export interface Reply {
 }
 
 export interface DockerApi extends Bench {
+  readonly routes: ReturnType<typeof dockerRoutes>
   readonly path: string
   readonly log: MemoryLog
   readonly registry: Registry
@@ -136,6 +137,7 @@ export async function dockerApi(
   })
   return {
     ...made,
+    routes,
     path,
     log,
     registry,

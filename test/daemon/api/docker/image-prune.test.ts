@@ -89,8 +89,26 @@ t.test('the preview omits images that a container or a revision uses', async t =
   t.matchOnly(json, {
     images: [{ id: 'sha256:old', node: 'host-m1', tags: [], bytes: 70 }],
     warnings: [/host-w1/, /host-w2 is down/],
+    planToken: String,
   })
   t.same(api.asked, ['m1 GET /system/df?type=image'])
+})
+
+t.test('a confirmed prune is rejected if it would remove other images', async t => {
+  const image = (Id: string, RepoTags: readonly string[], Size = 1) =>
+    ({ Id, RepoTags, Size, Containers: 0, SharedSize: 0 }) as const
+  let Images = [image('sha256:old', [])]
+  const api = await rig(t, { m1: () => ({ json: { Images } }) })
+  const confirmation = async (dangling: string): Promise<string> => {
+    const query = `filters=${encodeURIComponent(JSON.stringify({ dangling: [dangling] }))}`
+    const { json } = await api.ask('GET', `/_skein/images/unused?${query}`)
+    return `/images/prune?${query}&planToken=${(json as { planToken: string }).planToken}`
+  }
+  const [all, untagged] = [await confirmation('false'), await confirmation('true')]
+  Images = [image('sha256:old', [], 2), image('sha256:built', ['app:1'])]
+  t.match(await api.ask('POST', all), { status: 400, json: { message: /has changed since/ } })
+  t.notMatch(api.asked.join(), '/images/prune')
+  t.equal((await api.ask('POST', untagged)).status, 200)
 })
 
 t.test('keeps the build that a mount pins', async t => {

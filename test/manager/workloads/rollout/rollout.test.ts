@@ -280,7 +280,7 @@ t.test(
 t.test(
   'users can promote or revert a canary, and another update or a rollback ends it',
   async t => {
-    const { w, control, deploy, images } = await aCluster(t)
+    const { w, control, service, deploy, images } = await aCluster(t)
     const manual = { canary: { tasks: 2, manual: true } }
     const old = ['web:1', 'web:1', 'web:1']
     await deploy('web', 'web:1', null, THREE)
@@ -288,10 +288,18 @@ t.test(
       code: 'FailedPrecondition',
       message: 'service web: no revision is waiting to be promoted or rolled back',
     })
+    const revert = () => ({
+      id: 'web',
+      promote: false,
+      specVersion: service('web').meta?.specVersion ?? 0,
+    })
+    const outdated = revert()
     await deploy('web', 'web:2', manual, THREE)
+    const current = revert()
     await w.run(6 * MINUTE)
+    await t.rejects(control.decideRollout(outdated, caller), { code: 'Aborted' })
     t.same(images('web'), [...old, 'web:2', 'web:2'])
-    await control.decideRollout({ id: 'web', promote: false }, caller)
+    await control.decideRollout(current, caller)
     await w.run(10 * SECOND)
     t.same(images('web'), old)
 
