@@ -33,7 +33,7 @@ const SLICE = 200
 
 const ROW_KINDS = KINDS.filter(isRowKind)
 /** Empty filter, used for every list request. */
-const ALL = { serviceId: '', nodeId: '' }
+const ALL = { serviceId: '', nodeId: '', portsOf: [] }
 
 export interface ChangesDeps {
   readonly calls: UserCalls
