@@ -29,6 +29,7 @@ import {
 } from './specs.ts'
 import { MOUNT_FIELDS } from './container.ts'
 import { DRIVER_OPTIONS, LABEL_VALUES, SHELL_COMMAND } from './hidden-values.ts'
+import { ONE_OFF, ONE_OFF_SOURCE } from './one-off.ts'
 import { ROLLOUT, SERVICE_OUTCOME, ROLLOUT_TEXT, UPDATE_STATUS } from './rollout.ts'
 import { ROUTE } from './routes.ts'
 
@@ -152,11 +153,6 @@ export const NODE = message<P.Node>({
   }),
 })
 
-const ONE_OFF_SOURCE = message<P.OneOffSource>({
-  ...status('serviceId serviceName'),
-  serviceLabels: LABEL_VALUES,
-})
-
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint jobStatus blockedBy'),
   ...status('message runs images keptVolumes contentProblem referenceOwners confinedJoin'),
@@ -185,10 +181,7 @@ export const SERVICE = message<P.Service>({
   reservedNames: secret<readonly string[]>([]),
   // The digest covers the environment, and the victims may belong to other stacks.
   trials: secret<readonly P.RevisionTrial[]>([]),
-  oneOff: message<P.OneOff>({
-    ...status('slot nodeId anonymousVolumes detached released timeoutMs'),
-    source: ONE_OFF_SOURCE,
-  }),
+  oneOff: ONE_OFF,
   ...each('spec previousSpec workingSpec', SERVICE_SPEC),
 })
 

@@ -3,6 +3,7 @@ import type * as P from '../../proto/index.ts'
 import { withoutHookCommand } from '../model/released-messages.ts'
 import { each, type FieldPolicy, list, message, status } from './field.ts'
 import { COMMAND } from './hidden-values.ts'
+import { ONE_OFF } from './one-off.ts'
 
 export const ROLLOUT_TEXT: FieldPolicy<string> = { hide: withoutHookCommand }
 
@@ -16,7 +17,8 @@ const REASON = message<P.RolloutReason>({
 export const ROLLOUT = message<P.Rollout>({
   ...status('number stage open phase verdict startedAtMs sinceMs specVersion failed logLines'),
   ...status('canarySlot canarySlots runningAtMs hookOf updateStartedAtMs updateCompletedAtMs'),
-  ...status('restart hookIndex borrowed preparesOnly runsAlone'),
+  ...status('restart hookIndex preparesOnly runsAlone'),
+  borrowed: ONE_OFF,
   ...each('reason pause updateReason', REASON),
   reports: list(REASON),
   message: ROLLOUT_TEXT,

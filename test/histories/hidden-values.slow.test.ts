@@ -160,6 +160,7 @@ t.test('no output has a marker, whichever fields the old and the new file have',
     [ALL, ALL],
     [ALL, []],
     [[], ALL],
+    [['labels'], ['labels', 'pre_start']],
   ]
   await fc.assert(property, { numRuns: 4, examples })
 })
