@@ -23,6 +23,9 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'only chooses the lines that a message quotes': ['services/logs/crash-output.ts#errorIndex'],
   'expands the templates that the user wrote': ['services/template/expand.ts#expandContainer'],
   'compares two commands, to find services that are alike': ['services/model/group.ts#programOf'],
+  'compares two revisions, to keep a moving port from other data': [
+    'manager/nodes/routes/served-data.ts#keyOf',
+  ],
   "copies the user's variables and command to a step": [
     'manager/workloads/rollout/steps.ts#stepContainer',
   ],
