@@ -91,7 +91,10 @@ export async function whileSuspended<T>(
       mode === 'paused'
         ? withTimeout(clock, ENGINE_MS, 'pausing a container', volumes.pause(id))
         : withTimeout(clock, STOP_MS, 'stopping a container', volumes.stop(id))
-    await allFinished(own.map(suspend))
+    if (mode === 'stopped') await fs.write(stoppingFile(deps, volume), '')
+    await allFinished(own.map(suspend)).finally(
+      () => mode === 'stopped' && fs.remove(stoppingFile(deps, volume)),
+    )
     // If the daemon hung before this point, the watchdog may have acted before the pause began.
     isWatched = !hasLapsed()
     return await work(hasLapsed)
@@ -127,10 +130,39 @@ async function resumeUnclaimed(
     const ids = await recorded(deps, mode, volume)
     const release = claim(deps, ids)
     if (!release) throw new StatusError('Unavailable', 'the containers are in use by a backup')
-    await resume(deps, mode, volume, ids).finally(release)
+    try {
+      if (mode === 'stopped') await finishStops(deps, volume, ids)
+      await resume(deps, mode, volume, ids)
+    } finally {
+      release()
+    }
   } finally {
     releaseRecord()
   }
+}
+
+/** The file exists while the engine may be stopping the record's containers. */
+function stoppingFile({ stateDir }: SuspensionDeps, volume: string): string {
+  return `${stateDir}/stopping/${volume}`
+}
+
+/**
+ * Waits for the stops that an earlier agent requested. The engine completes them without their
+ * client, and ignores a start until then.
+ */
+async function finishStops(
+  deps: SuspensionDeps,
+  volume: string,
+  ids: readonly string[],
+): Promise<void> {
+  const { clock, fs, volumes } = deps
+  const file = stoppingFile(deps, volume)
+  if ((await fs.read(file)) === undefined) return
+  // A container may be gone. If the engine is down, the start fails too, and is retried.
+  await Promise.allSettled(
+    ids.map(id => withTimeout(clock, STOP_MS, 'stopping a container', volumes.stop(id))),
+  )
+  await fs.remove(file)
 }
 
 /**

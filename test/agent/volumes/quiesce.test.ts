@@ -106,6 +106,30 @@ t.test('only a restarted agent resumes the containers of an unfinished backup', 
   t.equal(all(), 'running,running')
 })
 
+t.test('a restarted agent starts a container that was still stopping', async t => {
+  const { still, all, deps, states, clock } = engine()
+  // The engine completes a stop without its client, and ignores a start until then.
+  const exit = sleep(clock, 10_000).then(() => void (states['b'] = 'exited'))
+  await new Promise(stopping => {
+    deps.volumes.stop = () => (stopping(0), never())
+    void still(never, { stop: ['files'] })
+  })
+  const volumes = { ...deps.volumes, stop: () => exit }
+  await Promise.all([resumeAll({ ...deps, volumes, claimed: new Set() }), advance(clock, 11_000)])
+  t.equal(all(), 'running,running')
+  t.same(await deps.fs.list('/s/stopped'), [])
+})
+
+t.test('a restarted agent does not stop a container that has been started again', async t => {
+  const { still, deps, states } = engine()
+  await new Promise(reading => void still(() => (reading(0), never()), { stop: ['files'] }))
+  states['b'] = 'running'
+  const stopped: string[] = []
+  const volumes = { ...deps.volumes, stop: async (id: string) => void stopped.push(id) }
+  await resumeAll({ ...deps, volumes, claimed: new Set() })
+  t.same(stopped, [])
+})
+
 t.test('a container that a user has paused stays paused', async t => {
   const { still, all, states } = engine()
   states['a'] = 'paused'
