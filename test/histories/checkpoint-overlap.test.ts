@@ -3,8 +3,8 @@
 import t, { type Test } from 'tap'
 import { aCluster, STACK } from './cluster.ts'
 
-async function aStack(t: Test, mounts: string, exclude = '') {
-  const cluster = await aCluster(t, { nodes: [{}] })
+async function aStack(t: Test, mounts: string, exclude = '', isRemote = false) {
+  const cluster = await aCluster(t, { nodes: [{}], isRemote })
   await cluster.deploy({
     'compose.yml': `x-skein: { checkpoint: { exclude: [${exclude}] } }
 services:
@@ -36,6 +36,14 @@ t.test('the project directory is never covered', async t => {
   const stack = await aStack(t, '".:/app"')
   t.match(await stack.take(), ". (the project's own files)")
   t.strictSame(stack.scopes(), [])
+})
+
+t.test('the volume of a remotely deployed project is covered only at data mounts', async t => {
+  const stack = await aStack(t, '".:/app", "./data:/data"', '', true)
+  t.match(await stack.take(), ". (the project's own files)")
+  t.strictSame(stack.scopes(), [['./data', ['data'], []]])
+  t.match(await stack.rollBack(), { exit: 0 })
+  t.strictSame(stack.scopes(), [['./data', ['data'], []]])
 })
 
 for (const [mounts, exclude, expected] of [

@@ -2,8 +2,10 @@
 // Method: deploy with the real CLI to simulated nodes, and call the control API.
 import t from 'tap'
 import { expiredCheckpoints, SPARED_MS } from '../../manager/workloads/checkpoints/retention.ts'
+import { make } from '../../proto/codec.ts'
 import { TaskState, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { isSetAside } from '../../services/model/checkpoint.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { aShop, type Shop, shopFile, WATCHED_MS } from './checkpoint-fixture.ts'
 import { aCluster, STACK } from './cluster.ts'
@@ -335,6 +337,56 @@ t.test('disk pressure deletes checkpoints, but spares a recent default one', asy
   t.same(
     expired.map(each => each.id),
     [id],
+  )
+})
+
+t.test('disk pressure and retention keep the data that a rollback replaced', async t => {
+  const shop = await aShop(t)
+  await shop.take()
+  shop.write('two')
+  await shop.rollBack()
+  const { id: checkpointId = '' } = (await shop.list()).checkpoints.find(isSetAside) ?? {}
+  for (let count = 0; count < 3; count++) await shop.take()
+  for (const id of ['n1', 'n2']) await describeNode(shop, id, { diskPressure: '96% full' })
+  const { store, clock } = shop.cluster
+  const expired = store.view(tx =>
+    expiredCheckpoints(tx, tx.resolve('stack', STACK), clock.now() + 30 * SPARED_MS),
+  )
+  t.same(expired.filter(isSetAside), [])
+  await shop.rollBack({ checkpointId })
+  t.same(shop.read(), ['two', 'two', 'two'])
+})
+
+t.test("disk pressure keeps a removed stack's checkpoint", async t => {
+  const shop = await aShop(t)
+  await shop.take()
+  const { cluster } = shop
+  await cluster.skein('stack', 'rm', STACK)
+  await describeNode(shop, 'n2', { diskPressure: '96% full' })
+  await cluster.run(600_000)
+  const disk = cluster.nodes[1]?.disk
+  const kept = [...(disk?.volumes.keys() ?? [])].filter(name => name.startsWith('app_db-before-'))
+  t.same(
+    kept.map(name => disk?.contents.get(name)),
+    ['one'],
+  )
+})
+
+t.test('no checkpoint expires while the data that it has is missing', async t => {
+  const shop = await aShop(t)
+  const ids = [(await shop.take()).id, (await shop.take()).id]
+  const { store, clock } = shop.cluster
+  await store.update(tx => {
+    const volume = tx.resolve('volume', 'app_db')
+    const marks = [make(v1.DataMark, { nodeId: 'n2', mark: 'gone', missing: 'it does not exist' })]
+    tx.update('volume', { ...volume, marks })
+  })
+  shop.cluster.nodes[1]?.disk.volumes.delete('app_db')
+  await describeNode(shop, 'n2', { diskPressure: '96% full' })
+  t.same((await shop.list()).checkpoints.map(({ id }) => id).toSorted(), ids.toSorted())
+  t.same(
+    store.view(tx => expiredCheckpoints(tx, tx.resolve('stack', STACK), clock.now() + SPARED_MS)),
+    [],
   )
 })
 

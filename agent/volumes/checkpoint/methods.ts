@@ -120,12 +120,14 @@ export function byCopying(
   }
   const fileIn = ({ original, path }: LocalEngineVolume): string =>
     original ?? `${path}/${fileName}`
+  // The seed record describes the project's files, so it stays with them if they are left out.
+  const hasRecord = !target.isHostPath && (scope?.only.includes('') ?? true)
   const mirror = async (from: LocalEngineVolume, to: LocalEngineVolume): Promise<void> => {
     if (target.original !== undefined) await script(OVERWRITE, fileIn(from), fileIn(to))
     else if (!scope) await script(MIRROR, from.path, to.path)
     else if (scope.only.length > 0)
       await script(MIRROR_PART, from.path, to.path, ...rsyncFilters(scope))
-    if (!target.isHostPath) await script(MIRROR_RECORD, recordPath(from.path), recordPath(to.path))
+    if (hasRecord) await script(MIRROR_RECORD, recordPath(from.path), recordPath(to.path))
     const nested = (await mountsWithin(deps, to.path)).map(({ point }) => point)
     await script('sync -f "$@"', to.original ?? to.path, ...nested)
   }

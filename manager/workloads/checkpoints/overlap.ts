@@ -63,7 +63,7 @@ export function overlapOf(tx: ReadTx, paths: StackPaths, volume: Volume): Overla
     return (inner && directory && pathBelow(inner, directory)) || []
   })
   const skipped = [...new Set([...excluded.map(({ below }) => below), ...nested])]
-  const isProject = directory !== undefined && CONTAINS_PROJECT.test(name ?? '')
+  const isProject = CONTAINS_PROJECT.test(name ?? '')
   const only = isProject ? mountedBelow(paths.services, volume, name ?? '', skipped) : ['']
   return {
     hasOutsideUser: outside.some(({ isInside }) => isInside),

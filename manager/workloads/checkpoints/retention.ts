@@ -8,6 +8,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { isSetAside, KEEP_DEFAULT, takenCheckpoints } from '../../../services/model/checkpoint.ts'
+import { findMark } from '../../data/volumes/marks.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { revisionId } from '../revisions/history.ts'
 import { revisionsOf } from '../revisions/stacks.ts'
@@ -44,9 +45,16 @@ export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): rea
       return each.data.every(({ copy, leftAt }) => !leftAt && !tx.byName('volume', copy)[0])
     // Its client has to be able to read the error, even if another request has superseded it.
     if (each.state === State.FAILED) return own.slice(0, -2).includes(each)
-    if (each.state !== State.READY) return false
+    if (each.state !== State.READY || hasMissingData(tx, each)) return false
     return !kept.has(each) || (isUnderDiskPressure(tx, each) && !isSpared(each))
   })
+}
+
+/** If live data has vanished, the checkpoint may be its only copy. */
+function hasMissingData(tx: ReadTx, { data }: Checkpoint): boolean {
+  return data.some(
+    ({ volume, nodeId }) => findMark(tx.byName('volume', volume)[0], nodeId)?.missing,
+  )
 }
 
 export function isUnderDiskPressure(tx: ReadTx, { data }: Checkpoint): boolean {

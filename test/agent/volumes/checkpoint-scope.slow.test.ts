@@ -3,6 +3,7 @@
 import t from 'tap'
 import { aNode, COPY, DB } from './checkpoint-fixture.ts'
 import { aDisk, describeTree, sh } from './disks.ts'
+import { recordPath } from '../../../agent/volumes/seed/record.ts'
 
 const FILES = ['.env', '.git/HEAD', 'var/db/cache[1]/f', 'var/db/f', 'var/other']
 const write = (text: string): string => FILES.map(file => `echo ${text} > '${file}'`).join('; ')
@@ -38,3 +39,17 @@ for (const [scope, copied, restored] of [
     await node.run('EXCHANGE', [{ ...source, copy: 'db-before', aside: 'db-undone' }])
     t.strictSame(describeTree(path), before, 'an undo returns the state before the rollback')
   })
+
+t.test("a rollback of a path in a project's volume keeps the record of deployed files", async t => {
+  const node = aNode(aDisk(t, 'ext4', '64M'))
+  const path = await node.fill('db', 'mkdir data')
+  const record = recordPath(path)
+  const store = (text: string) =>
+    sh(path, `mkdir -p ${record}; echo ${text} | tee app.js data/f ${record}/journal`)
+  const source = { ...DB, scope: { only: ['data'], skipped: [] } }
+  store('old')
+  await node.run('TAKE', [source])
+  store('new')
+  await node.run('EXCHANGE', [source])
+  t.equal(sh(path, `cat app.js data/f ${record}/journal | xargs`).trim(), 'new old new')
+})
