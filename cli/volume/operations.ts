@@ -134,8 +134,9 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
 }
 
 /** Says which directory is left behind, given the volume as it was before a move or restore. */
-function directoryNotes({ directory }: Volume, names: NodeNameLookup): readonly string[] {
-  return directory?.nodeId ? [leftDirectoryNote(directory.path, names.of(directory.nodeId))] : []
+function directoryNotes({ directory, move }: Volume, names: NodeNameLookup): readonly string[] {
+  if (!directory?.nodeId) return []
+  return [leftDirectoryNote(directory.path, names.of(directory.nodeId), Boolean(move?.restore))]
 }
 
 /** Fetches the volume's current state. @throws Failure if the volume has been removed */

@@ -15,7 +15,10 @@ import {
 /** Label on a volume that backs a project path. Its value is the path's name. */
 export const PATH_LABEL = 'io.skein.path'
 
-const EDITS_NOTE = 'if you edit or delete files there, the next deploy does the same in the volume'
+const EDITS_NOTE = 'a deploy from that directory applies your edits and deletions to the volume'
+/** A restore does not list its files, so a deploy cannot tell which ones the user has deleted. */
+const RESTORED_EDITS_NOTE =
+  'a deploy from that directory applies your edits to the volume, but not your deletions; to delete a file there too, run: skein deploy --sync FILE'
 
 /** Returns the named volume that a volume mount or a bind mount refers to. */
 export function volumeOfMount(
@@ -39,8 +42,9 @@ export function boundDirectory(volume: Volume | undefined): string | undefined {
 }
 
 /** Returns the note for a move or restore that takes the data out of the user's directory. */
-export function leftDirectoryNote(path: string, host: string): string {
-  return `${path} remains on ${host} and is no longer used by containers; ${EDITS_NOTE}`
+export function leftDirectoryNote(path: string, host: string, isRestored: boolean): string {
+  const edits = isRestored ? RESTORED_EDITS_NOTE : EDITS_NOTE
+  return `${path} remains on ${host} and is no longer used by containers; ${edits}`
 }
 
 /** Describes a planned move of a directory. */

@@ -389,7 +389,9 @@ function emitVolumeEvents(
   }
   if (!isEnded) return
   const left = boundDirectory(before)
-  const note = left ? leftDirectoryNote(left, nodeNameOf(facts, lastMove.fromNodeId)) : ''
+  const note = left
+    ? leftDirectoryNote(left, nodeNameOf(facts, lastMove.fromNodeId), lastMove.restored)
+    : ''
   if (lastMove.restored) {
     const { error, reason, snapshot } = lastMove
     const result = error || (reason || `snapshot ${snapshot.slice(0, 8)}`) + (note && `; ${note}`)
