@@ -39,7 +39,7 @@ const ENTRY_MS = 150_000
  * Read-only calls that access a backup repository. They use the longer timeout that normally
  * applies to writes.
  */
-const SLOW_READS: readonly string[] = ['listClusterBackups', 'listVolumeBackups']
+const SLOW_READS: readonly string[] = ['listClusterBackups', 'planDrain', 'listVolumeBackups']
 
 export type WatchRequest = Parameters<ClientOf<'Control'>['watch']>[0]
 export type AccessLogRequest = Parameters<ClientOf<'Control'>['readAccessLog']>[0]

@@ -1,4 +1,4 @@
-import { type AnonymousVolumes, type Task, TaskState } from '../../proto/index.ts'
+import { type AnonymousVolumes, RestartCondition, type Task, TaskState } from '../../proto/index.ts'
 import type { Observation } from '../executor/types.ts'
 import { isStepTask } from '../../services/model/pre-start.ts'
 import { isTerminal, observedState } from '../../services/model/task.ts'
@@ -12,15 +12,20 @@ export function volumeReport(task: Task, seen: Observation): AnonymousVolumes | 
   return names ? { names, ...(seen.areVolumesEmpty && { areEmpty: true }) } : null
 }
 
-function keptNames(
-  { status, storage, engine }: Task,
-  seen: Observation,
-): AnonymousVolumes['names'] | undefined {
+function keptNames(task: Task, seen: Observation): AnonymousVolumes['names'] | undefined {
+  const { status, storage, engine } = task
   if (status?.anonymousVolumes) return status.anonymousVolumes.names
   if (engine) return seen.anonymousVolumes
+  if (task.keepsOutput && isRetried(task, seen)) return undefined
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
   const isKept = storage?.keepsVolumes || seen.hasVolumeData
   return isKept && hasStarted ? (seen.anonymousVolumes ?? {}) : undefined
+}
+
+/** Whether a job's task has failed, and another follows. Such attempts may go on without end. */
+function isRetried(task: Task, { exitCode }: Observation): boolean {
+  if (exitCode === 0 || task.spec?.restart?.condition === RestartCondition.NONE) return false
+  return task.desiredState <= TaskState.COMPLETE || observedState(task) === TaskState.FAILED
 }
 
 /** Whether a report is due. A starting task without volumes reports with its next state. */

@@ -49,16 +49,17 @@ export async function restoreVolume(
   return { snapshot }
 }
 
-/** Reports the space that a restore needs and that this node has, without changing anything. */
+/** Reports this node's space and the size of the backup, if there is one. Changes nothing. */
 export async function measureRestore(
   deps: BackupDeps & SpaceDeps,
   { restore, environment }: RestoreOrder,
   signal: AbortSignal,
 ): Promise<RestoreSpace> {
-  if (!restore)
-    throw new StatusError('InvalidArgument', 'the restore request does not specify a backup')
-  const restic = new Restic(deps, { repository: restore.repository, environment }, signal)
-  const size = await restic.restoreSize(await restic.find(restore.snapshot))
+  let size = { bytes: 0, sparse: false }
+  if (restore) {
+    const restic = new Restic(deps, { repository: restore.repository, environment }, signal)
+    size = await restic.restoreSize(await restic.find(restore.snapshot))
+  }
   return { ...size, ...(await diskSpace(deps, await deps.volumes.directory())) }
 }
 

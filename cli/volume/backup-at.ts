@@ -15,16 +15,18 @@ export function restoreTime(text: string, nowMs: number): number {
  * Returns the last backup that was created at or before a time.
  * @param subject such as "volume db"
  * @param backups newest first
+ * @param commandFor see requireConsistent()
  * @throws Failure if there is none, or StatusError from requireConsistent()
  */
 export function backupAt(
   subject: string,
   backups: readonly VolumeSnapshot[],
   atMs: number,
+  commandFor: (id: string) => string,
 ): VolumeSnapshot {
   const found = backups.find(backup => backup.atMs <= atMs)
   if (found) {
-    requireConsistent(found, backups)
+    requireConsistent(found, backups, commandFor)
     return found
   }
   const oldest = backups.at(-1)

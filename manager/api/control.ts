@@ -1,3 +1,4 @@
+import type { MoveVolumeRequest, RestoreVolumeRequest } from '../../proto/index.ts'
 import type { Registry } from 'prom-client'
 import { ResourcePool } from '../../runtime/resources.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
@@ -78,6 +79,7 @@ import {
 } from './volume/backup/targets.ts'
 import { listVolumeBackups } from './volume/backup/list.ts'
 import { cancelVolumeMove, moveVolume } from './volume/move.ts'
+import { planVolumeChange } from './volume/plan.ts'
 import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
 import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
@@ -254,10 +256,15 @@ function stackHandlers({ call, serialized, read, dryRun, serialize }: Bindings) 
 }
 
 function volumeHandlers({ call, serialized, read, dryRun }: Bindings, shared: SharedDeps) {
+  const restore: typeof restoreVolume = (own, request, caller) =>
+    (request.setAside ? restoreSetAside : restoreVolume)(own, request, caller)
   return {
     createVolume: call(createVolume),
     listVolumes: read(listVolumes),
     moveVolume: call(moveVolume),
+    planVolumeMove: dryRun((own, request: MoveVolumeRequest) =>
+      planVolumeChange(own, deps => moveVolume(deps, request)),
+    ),
     setVolumeFailover: call(setVolumeFailover),
     failoverVolume: call(failoverVolume),
     backupVolume: call(backupVolume),
@@ -267,8 +274,9 @@ function volumeHandlers({ call, serialized, read, dryRun }: Bindings, shared: Sh
     createBackupTarget: call(createBackupTarget),
     listBackupTargets: read(listBackupTargets),
     removeBackupTarget: call(removeBackupTarget),
-    restoreVolume: call((own, request, caller) =>
-      (request.setAside ? restoreSetAside : restoreVolume)(own, request, caller),
+    restoreVolume: call(restore),
+    planVolumeRestore: dryRun((own, request: RestoreVolumeRequest, caller) =>
+      planVolumeChange(own, deps => restore(deps, request, caller)),
     ),
     prepareSeed: call(prepareSeed),
     readSeed: async (request, caller) => {

@@ -5,8 +5,9 @@ import { make } from '../../proto/codec.ts'
 import { type Service, type Task, v1 } from '../../proto/index.ts'
 import { fromBody, objectOf } from '../../services/docker/containers/run-body.ts'
 import { runVolumes } from '../../services/docker/containers/run-volumes.ts'
+import { namesText } from '../../services/format/counted.ts'
 import { isPreferredTarget, mountsByName } from '../../services/model/kept-volumes.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
 import { setAsideFrom } from '../../services/model/set-aside.ts'
 import {
   isSameSlot,
@@ -50,21 +51,45 @@ export function withKeptFiles(task: Task): Task {
 
 /** Call this before deleting the service. */
 export function setAsideServiceVolumes(tx: Tx, service: Service, nowMs: number): void {
-  const slots = service.keptVolumes?.slots ?? []
-  if (slots.length === 0) return
-  const services = tx.list('service')
-  const live = tx.tasksOfService(service.id).filter(task => !isTerminal(observedState(task)))
-  const names = { serviceId: service.id, serviceName: nameOf(service) }
-  for (const { slot, nodeId, volumes, areEmpty } of slots) {
-    const task = make(v1.Task, { ...names, slot, nodeId })
+  for (const { task, areEmpty, ...left } of volumesLeftBy(tx, service)) {
+    const isLive = (each: Task): boolean =>
+      isSameSlot(each, task) && !isTerminal(observedState(each))
     // A task may still save its data as it stops. If it does not, its last status unlists them.
-    if (areEmpty && !live.some(each => isSameSlot(each, task))) continue
+    if (!areEmpty || tx.tasksOfService(service.id).some(isLive))
+      setAsideLeftVolumes(tx, task, left, nowMs, 'left by a removed service')
+  }
+}
+
+/** Returns a note about the data that removing the services sets aside, if there is any. */
+export function setAsideNotes(tx: ReadTx, services: readonly Service[]): readonly string[] {
+  const names = services
+    .flatMap(service => volumesLeftBy(tx, service))
+    .filter(({ areEmpty }) => !areEmpty)
+    .flatMap(({ task, nodeId, volumes }) =>
+      Object.keys(volumes).map(target => `${originOf(task, target)} on ${nodeNameOf(tx, nodeId)}`),
+    )
+  if (names.length === 0) return []
+  return [
+    `anonymous volumes that have data are set aside until you remove them (${namesText(names)}); to list them, run: skein volume ls --set-aside`,
+  ]
+}
+
+/** Returns each slot's volumes, except those that a service mounts by name. */
+function volumesLeftBy(
+  tx: ReadTx,
+  service: Service,
+): readonly (LeftVolumes & { readonly task: Task; readonly areEmpty: boolean })[] {
+  const slots = service.keptVolumes?.slots ?? []
+  if (slots.length === 0) return []
+  const services = tx.list('service')
+  const names = { serviceId: service.id, serviceName: nameOf(service) }
+  return slots.map(({ slot, nodeId, volumes, areEmpty }) => {
     const unused = Object.entries(volumes).filter(
       ([, name]) => !services.some(({ spec }) => mountsByName(spec?.task, name)),
     )
-    const left = { nodeId, volumes: Object.fromEntries(unused) }
-    setAsideLeftVolumes(tx, task, left, nowMs, 'left by a removed service')
-  }
+    const task = make(v1.Task, { ...names, slot, nodeId })
+    return { task, nodeId, volumes: Object.fromEntries(unused), areEmpty: Boolean(areEmpty) }
+  })
 }
 
 /**
@@ -77,11 +102,12 @@ export function settleLeftVolumes(tx: Tx, before: Task, task: Task, nowMs: numbe
   if (isTerminal(observedState(before)) && before.status?.anonymousVolumes) return
   for (const [target, name] of Object.entries(names)) {
     const [known] = tx.byName('volume', name)
+    const left = { nodeId: task.nodeId, volumes: { [target]: name } }
     if (areEmpty && !isPreferredTarget(task.spec, target)) {
       if (known && !known.backup && setAsideFrom(known) === originOf(task, target))
         tx.delete('volume', known.id)
-    } else if (isAbandoned(tx, task, name))
-      setAsideLeftVolumes(tx, task, { nodeId: task.nodeId, volumes: { [target]: name } }, nowMs)
+    } else if (task.keepsOutput) setAsideLeftVolumes(tx, task, left, nowMs, 'left by a job')
+    else if (isAbandoned(tx, task, name)) setAsideLeftVolumes(tx, task, left, nowMs)
   }
 }
 

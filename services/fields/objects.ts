@@ -188,6 +188,7 @@ export const SERVICE = message<P.Service>({
 export const TASK = message<P.Task>({
   ...status('healthOverdue'),
   ...status('wait groupWait routeHold ignoresFailure spared priority stackCreatedAtMs displaced'),
+  ...status('keepsOutput'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move awaitsMove'),

@@ -1,11 +1,12 @@
-// Only `--snapshot` selects a backup that may be inconsistent in place of a good one. `--force`
-// must not, because every restore of a lost node's data needs that flag.
+// Only `--snapshot` selects a backup that may be inconsistent, unless the mode `live` has declared
+// that risk. `--force` must not, because every restore of a lost node's data needs that flag.
 import type { VolumeSnapshot } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 
 export const MAY_BE_INCONSISTENT = 'may be inconsistent, because files changed while it was read'
+export const ACCEPTED_AS_LIVE = 'which is accepted because the backup mode is live'
 
-type Listed = Pick<VolumeSnapshot, 'id' | 'atMs' | 'torn' | 'dataId'>
+type Listed = Pick<VolumeSnapshot, 'id' | 'atMs' | 'torn' | 'tornAccepted' | 'dataId'>
 
 /**
  * Describes a backup that may be inconsistent, and names the last good one if there is one.
@@ -13,18 +14,23 @@ type Listed = Pick<VolumeSnapshot, 'id' | 'atMs' | 'torn' | 'dataId'>
  */
 export function inconsistencyText(backup: Listed, backups: readonly Listed[]): string {
   const good = goodAlternative(backup, backups)
-  const problem = `the backup ${MAY_BE_INCONSISTENT}`
+  const problem = `the backup ${MAY_BE_INCONSISTENT}${backup.tornAccepted ? `, ${ACCEPTED_AS_LIVE}` : ''}`
   return good ? `${problem}; the last backup without this warning is ${flagFor(good)}` : problem
 }
 
 /**
  * Checks a backup that the user has not selected by its ID.
  * @param backups newest first
- * @throws StatusError FailedPrecondition if it may be inconsistent although another one is not
+ * @param commandFor returns the command that restores the backup with an ID
+ * @throws StatusError FailedPrecondition if it may be inconsistent, and its mode is not `live`
  */
-export function requireConsistent(backup: Listed, backups: readonly Listed[]): void {
-  if (!backup.torn || !goodAlternative(backup, backups)) return
-  const message = `${inconsistencyText(backup, backups)}; this one is ${flagFor(backup)}`
+export function requireConsistent(
+  backup: Listed,
+  backups: readonly Listed[],
+  commandFor: (id: string) => string,
+): void {
+  if (!backup.torn || backup.tornAccepted) return
+  const message = `${inconsistencyText(backup, backups)}; to restore this one anyway, run: ${commandFor(backup.id)}`
   throw new StatusError('FailedPrecondition', message)
 }
 

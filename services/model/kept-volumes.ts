@@ -10,7 +10,9 @@ import {
   type TaskSpec,
   VolumeLocality,
 } from '../../proto/index.ts'
+import { STACK_LABEL } from './compose-project.ts'
 import { normalPath } from './host-path.ts'
+import { isJob } from './service.ts'
 import { isSameSlot, isTerminal, observedState } from './task.ts'
 
 const SCRATCH = /^\/(?:(?:var\/)?(?:tmp|run(?:\/.*)?)|var\/cache\/nginx)$/
@@ -112,6 +114,15 @@ export function unusedVolumesOf(
 
 export function hasKeptVolumes(service: Service): boolean {
   return service.keptVolumes?.slots.some(slot => keptVolumesOf(service, slot)) ?? false
+}
+
+/**
+ * Whether the service is a Compose file's job whose anonymous volumes are set aside. Only users
+ * start its runs, whereas those of a schedule would fill the disk.
+ */
+export function keepsJobOutput({ spec, oneOff, rollout }: Service): boolean {
+  if (!spec || !isJob(spec) || spec.schedule || oneOff || rollout?.hookOf) return false
+  return STACK_LABEL in (spec.annotations?.labels ?? {})
 }
 
 export function inheritsVolumes({ storage }: Task): boolean {

@@ -44,6 +44,7 @@ export const TASK_FIELDS = {
   routeHold: 841,
   ignoresFailure: 1110,
   displaced: 1331,
+  keepsOutput: 3282,
   priority: 782,
   stackCreatedAtMs: 783,
   eviction: 561,
@@ -144,6 +145,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     ignoresFailure: task.ignoresFailure,
     wait: task.wait,
     displaced: task.displaced,
+    keepsOutput: task.keepsOutput,
   }
 }
 

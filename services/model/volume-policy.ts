@@ -13,6 +13,7 @@ import { backupMode } from './backup-mode.ts'
 import { specName } from './object-names.ts'
 import { describeRetention } from './retention.ts'
 import { backupsOf } from './backup-destinations.ts'
+import { ACCEPTED_AS_LIVE, MAY_BE_INCONSISTENT } from './inconsistent-backup.ts'
 
 export type VolumePolicy = Pick<DeclaredVolume, 'backup' | 'otherBackups' | 'failover'>
 
@@ -68,7 +69,8 @@ function describeBackup(backup: VolumeBackup): string {
   return parts.filter(part => part !== false).join(', ')
 }
 
-export function describeLoss({ capturedAtMs, lostMs }: VolumeFailover): string {
+export function describeLoss({ capturedAtMs, lostMs, torn }: VolumeFailover): string {
+  const risk = torn ? `; the backup ${MAY_BE_INCONSISTENT}, ${ACCEPTED_AS_LIVE}` : ''
   const lost = formatDuration(Math.ceil(lostMs / 1_000) * 1_000)
-  return `restored the backup from ${new Date(capturedAtMs).toISOString()}; up to ${lost} of writes were lost, plus any that the old node accepted while it was down`
+  return `restored the backup from ${new Date(capturedAtMs).toISOString()}; up to ${lost} of writes were lost, plus any that the old node accepted while it was down${risk}`
 }

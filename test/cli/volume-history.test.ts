@@ -80,10 +80,10 @@ t.test('accepted data and another copy are backed up under a new identity', asyn
 t.test('--at selects the last backup up to that time', async t => {
   const backups = [30, 20, 10].map(atMs => ({ id: `a${atMs}`, atMs, setId: '' }))
   t.same(
-    [29, 20, 99].map(atMs => backupAt('data', backups, atMs).id),
+    [29, 20, 99].map(atMs => backupAt('data', backups, atMs, String).id),
     ['a20', 'a20', 'a30'],
   )
-  t.throws(() => backupAt('data', backups, 9), /no backup that old/)
+  t.throws(() => backupAt('data', backups, 9, String), /no backup that old/)
   const { run } = await setUp(t)
   for (const flags of ['--at 1h --snapshot a1', '--at noon', '--at=', '--at=-2h', '--at 2026'])
     t.match(await run(`volume restore data ${flags}`), { code: Exit.USAGE, stderr: /--at/ }, flags)

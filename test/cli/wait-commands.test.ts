@@ -105,7 +105,11 @@ const web = aService()
 const removalOf = (leaving: object) => {
   const old = aTask(web, { desired: TaskState.REMOVE })
   const task = make(v1.Task, { ...old, leaving: { sinceMs: NOW_MS, waitMs: 60_000, ...leaving } })
-  return { getService: { service: web }, removeService: {}, listTasks: { tasks: [task] } }
+  return {
+    getService: { service: web },
+    removeService: { warnings: [] },
+    listTasks: { tasks: [task] },
+  }
 }
 
 t.test('service rm reports a task that is slow to stop', async t => {

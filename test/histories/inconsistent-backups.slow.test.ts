@@ -1,4 +1,4 @@
-// Goal: only --snapshot restores a backup that may be inconsistent in place of a good one.
+// Goal: only --snapshot restores a backup that may be inconsistent, unless the user declared it.
 // Method: run the real CLI against simulated nodes, mark the latest backup, and lose the node.
 import t, { type Test } from 'tap'
 import { addBackupSecret, BACKUP_SECRET } from '../support/backup-secret.ts'
@@ -9,7 +9,11 @@ const MINUTE = 60_000
 const BUCKET = ['--to', 's3://backups/app', '--secret', BACKUP_SECRET]
 
 /** Backs up the values "good" and then "torn", and powers off the node that has the data. */
-async function aLostNode(t: Test, backUp: readonly string[], isTorn = (_key: string) => true) {
+async function aLostNode(
+  t: Test,
+  backUp: readonly string[],
+  { isTorn = (_key: string): boolean => true, values = ['good', 'torn'] } = {},
+) {
   const cluster = await aCluster(t, { nodes: [{}, { isWorker: true }] })
   const repositories: Repositories = new Map()
   for (const node of cluster.nodes) node.backups.repositories = repositories
@@ -22,7 +26,7 @@ async function aLostNode(t: Test, backUp: readonly string[], isTorn = (_key: str
   await cluster.skein('node', 'update', '--availability', 'active', 'n1')
   await cluster.run(MINUTE)
   const [spare, home] = cluster.nodes
-  for (const value of ['good', 'torn']) {
+  for (const value of values) {
     for (const name of ['app_data', 'app_log']) home?.disk.contents.set(name, value)
     for (const line of backUp)
       t.match(await cluster.skein(...line.split(' '), ...BUCKET), { exit: 0 })
@@ -56,9 +60,53 @@ for (const [backUp, restore] of [
 
 t.test("a restore does not bring along another volume's inconsistent backup", async t => {
   const lines = ['volume backup app_data --every 24h', 'volume backup app_log --every 48h']
-  const { cluster, restored } = await aLostNode(t, lines, key => key.endsWith('app_log'))
+  const { cluster, restored } = await aLostNode(t, lines, {
+    isTorn: key => key.endsWith('app_log'),
+  })
   const result = await cluster.skein('volume', 'restore', 'app_data', '--force', '--detach')
   t.match(result, { exit: 0, output: /app_log .* is not being restored/ })
   await cluster.run(MINUTE)
   t.strictSame([restored(), restored('app_log')], ['torn', undefined])
 })
+
+for (const [backUp, restore] of [
+  ['volume backup app_data', 'volume restore app_data --force'],
+  ['stack backup app', 'stack restore app --force --yes'],
+] as const)
+  for (const selection of [[], ['--at', '1s']]) {
+    const argv = [...restore.split(' '), ...selection, '--detach']
+
+    t.test(`${argv.join(' ')} prints the command for the only, inconsistent backup`, async t => {
+      const { cluster, restored } = await aLostNode(t, [backUp], { values: ['torn'] })
+      const { exit, output } = await cluster.skein(...argv)
+      t.equal(exit, 1)
+      t.equal(restored(), undefined)
+      const command = /anyway, run: skein (.*)/.exec(output)?.[1]?.split(' ') ?? []
+      const rest = argv.filter(word => ['--yes', '--detach'].includes(word))
+      t.match(await cluster.skein(...command, ...rest), { exit: 0 })
+      await cluster.run(MINUTE)
+      t.equal(restored(), 'torn')
+    })
+
+    t.test(`${argv.join(' ')} uses a backup that was declared live, and says so`, async t => {
+      const { cluster, restored } = await aLostNode(t, [`${backUp} --live`], { values: ['torn'] })
+      t.match(await cluster.skein(...argv), { exit: 0, output: /inconsistent.*mode is live/ })
+      await cluster.run(MINUTE)
+      t.equal(restored(), 'torn')
+    })
+  }
+
+for (const [mode, exit, output, value] of [
+  ['', 1, /anyway, run: skein volume restore --snapshot \w{8} app_/, undefined],
+  [' --live', 0, /inconsistent.*mode is live/, 'torn'],
+] as const)
+  t.test(`a forced failover to an inconsistent backup${mode} exits with ${exit}`, async t => {
+    const { cluster, restored } = await aLostNode(t, [`stack backup app --every 24h${mode}`])
+    await cluster.store.update(tx => {
+      for (const volume of tx.list('volume'))
+        if (volume.backup)
+          tx.update('volume', { ...volume, backup: { ...volume.backup, torn: true } })
+    })
+    t.match(await cluster.skein('volume', 'failover', 'app_data', '--force'), { exit, output })
+    t.equal(restored(), value)
+  })

@@ -93,6 +93,7 @@ function volumeReport({ id, disk }: AskedNode, order: VolumeOrder): object | und
     return { checked: { mark: mark || (isPath ? '1:1:/' : 'mark') } }
   }
   if (order.kind === 'sizeOf') return { sizeBytes: 1e6 }
+  if (order.kind === 'measure') return { space: { freeBytes: 100e9, reserveBytes: 5e9 } }
   if (order.kind === 'probe') return { empty: !disk.hasData(order.probe.volume) }
   if (order.kind === 'offer') {
     // The token carries the data to the node that fetches it.

@@ -73,7 +73,8 @@ export class SimulatedNode extends FakeAgent {
     this.outcome = task => this.#start(task)
     this.details = (task, state) => ({
       // Like a real agent, it reports no volumes for a container that has never started.
-      ...((state === TaskState.RUNNING || this.#created.has(task.id)) &&
+      ...((state === (task.keepsOutput ? TaskState.COMPLETE : TaskState.RUNNING) ||
+        this.#created.has(task.id)) &&
         this.#anonymousVolumes(task)),
       ...(state === TaskState.COMPLETE &&
         task.spec?.restart?.unlessCompleted && { container: { finishedWork: true } }),
@@ -151,7 +152,8 @@ export class SimulatedNode extends FakeAgent {
       names[target] = name
     }
     this.#created.add(task.id)
-    return task.storage?.keepsVolumes ? { anonymousVolumes: { names } } : {}
+    const isKept = task.storage?.keepsVolumes || (task.keepsOutput && Object.keys(names).length > 0)
+    return isKept ? { anonymousVolumes: { names } } : {}
   }
 
   #answer(request: StreamRequest): void {

@@ -25,6 +25,8 @@ export class VolumeWriteWatch {
   readonly #deps: VolumeWriteDeps
   readonly #spec: Task['spec']
   readonly #isWatched: boolean
+  /** A job's volumes are searched once, when its container has exited. */
+  readonly #awaitsExit: boolean
   /** A kept volume may be older than its container, so every file in it counts as data. */
   #isKept: boolean
   #hasData: boolean
@@ -40,10 +42,12 @@ export class VolumeWriteWatch {
     this.#deps = deps
     this.#spec = task.spec
     this.#isKept = Boolean(task.storage?.keepsVolumes) || isStandalone(task)
+    this.#awaitsExit = task.keepsOutput
     // A task that ended under an earlier agent may have older data than its successor.
-    this.#isWatched = (this.#isKept || !isJobTask(task)) && !isTerminal(observedState(task))
+    this.#isWatched =
+      (this.#isKept || this.#awaitsExit || !isJobTask(task)) && !isTerminal(observedState(task))
     // Redis, for example, may write its first file only when it stops.
-    this.#hasData = runsDatabase(task)
+    this.#hasData = !this.#awaitsExit && runsDatabase(task)
   }
 
   inspected(inspect: ContainerInspectData): void {
@@ -63,6 +67,7 @@ export class VolumeWriteWatch {
     if (phase === 'exited' && this.#isKept && !this.#wasLeftEmpty) this.#dueMs = -Infinity
     if (phase === 'absent' && this.#wasLeftEmpty) return { ...seen, areVolumesEmpty: true }
     if (!this.#isWatched || !this.#inspect || !anonymousVolumes || phase === 'created') return seen
+    if (this.#awaitsExit && phase !== 'exited') return seen
     const { clock } = this.#deps
     if (!this.#hasData && clock.monotonic() >= this.#nextSearchMs()) {
       this.#unwatch()

@@ -3,6 +3,7 @@ import type { Service } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
 import { toFailure } from '../../failure.ts'
 import { addWaitOptions } from '../../spec/options.ts'
+import { printWarnings } from '../../stack/warnings.ts'
 import { forEach } from '../each.ts'
 import { getService } from '../get.ts'
 import { type WaitFlags, waitUntilAllGone } from '../wait.ts'
@@ -17,7 +18,8 @@ export function command(context: CommandContext): Command {
       const removed: Service[] = []
       const failure = await forEach(context, names, async name => {
         const service = await getService(api, name)
-        await api.control.removeService({ id: service.id })
+        const { warnings } = await api.control.removeService({ id: service.id })
+        printWarnings(context, warnings)
         removed.push(service)
         return name
       }).catch(toFailure)

@@ -2,7 +2,6 @@ import { Command } from 'commander'
 import type { RestoreStackResponse } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { backupRestoreSummary } from '../../../services/format/checkpoint.ts'
-import { SHORT_SNAPSHOT_ID } from '../../backup/snapshot-list.ts'
 import { printWarnings } from '../../backup/settings.ts'
 import { addSourceOptions, sourceOf, type StackSourceFlags } from '../../backup/stack-source.ts'
 import type { Api } from '../../connection.ts'
@@ -18,6 +17,7 @@ import { startedTasks } from '../../volume/started-tasks.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
+import { stackRestoreCommand } from '../../../services/model/restore-command.ts'
 
 interface RestoreFlags extends StackSourceFlags, WaitFlags {
   readonly snapshot?: string
@@ -70,10 +70,16 @@ async function restoreStack(
 ): Promise<void> {
   const { atMs, force = false, discardReplaced: discard = false } = flags
   const source = sourceOf(name, flags)
+  const commandFor = (id: string): string => stackRestoreCommand({ ...source, force, discard }, id)
   const snapshot =
     atMs === undefined
       ? (flags.snapshot ?? '')
-      : backupAt(`stack ${name}`, (await api.control.listStackBackups(source)).backups, atMs).id
+      : backupAt(
+          `stack ${name}`,
+          (await api.control.listStackBackups(source)).backups,
+          atMs,
+          commandFor,
+        ).id
   const preview = await api.control.restoreStack({
     ...source,
     snapshot,
@@ -86,7 +92,7 @@ async function restoreStack(
   context.stdout.write(summaryText(backupRestoreSummary(name, preview, plan, context.clock.now())))
   printWarnings(context, preview.warnings)
   if (flags.dryRun) return
-  if (!flags.yes) await confirm(context, commandFor(name, backup.id, flags))
+  if (!flags.yes) await confirm(context, commandFor(backup.id))
   // A newer backup may have been made since the plan was shown.
   const begun = await api.control.restoreStack({
     ...source,
@@ -102,16 +108,6 @@ async function restoreStack(
   if (!flags.detach) return followRestore(context, api, name, begun, flags)
   const hint = ` To find the replaced data afterwards, run: skein stack checkpoints ${shellQuote(name)}`
   context.stdout.write(`${name} is being restored.${discard ? '' : hint}\n`)
-}
-
-/** Returns the command line that restores the same backup. */
-function commandFor(name: string, id: string, flags: RestoreFlags): string {
-  const source = (['from', 'secret', 'node'] as const).flatMap(flag =>
-    flags[flag] ? [`--${flag}`, flags[flag]] : [],
-  )
-  const switches = [flags.force && '--force', flags.discardReplaced && '--discard-replaced']
-  const words = [...source, ...switches.filter(each => typeof each === 'string'), name]
-  return `skein stack restore --snapshot ${id.slice(0, SHORT_SNAPSHOT_ID)} ${words.map(each => shellQuote(each)).join(' ')}`
 }
 
 async function followRestore(

@@ -6,6 +6,7 @@ import { withDisplay } from '../../output/progress.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { waitAfterMove } from '../../volume/after-move.ts'
 import { volumeMove } from '../../volume/operations.ts'
+import { DRY_RUN_HELP, printVolumePlan } from '../../volume/plan.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 
@@ -15,6 +16,7 @@ interface MoveFlags extends WaitFlags {
   readonly keep?: boolean
   readonly force?: boolean
   readonly cancel?: boolean
+  readonly dryRun?: boolean
 }
 
 /**
@@ -37,12 +39,14 @@ export function command(context: CommandContext): Command {
       '--force',
       'move even if a container loses files in its writable layer or an anonymous volume',
     )
+    .option('--dry-run', DRY_RUN_HELP)
     .option('--cancel', 'cancel a move that is in progress, and leave the volume unchanged')
     .action(async (id: string, flags: MoveFlags) => {
       if (flags.cancel === true && flags.to !== undefined)
         throw usage('--cancel cannot be combined with --to')
       if (flags.cancel !== true && flags.to === undefined)
         throw usage('specify the destination node with --to <node>')
+      if (flags.cancel && flags.dryRun) throw usage('use only one of --cancel and --dry-run')
       const api = await context.connect()
       if (flags.cancel === true) {
         await api.control.cancelVolumeMove({ id })
@@ -50,13 +54,10 @@ export function command(context: CommandContext): Command {
         return
       }
       const { to: toNode = '', from: fromNode = '', keep: keepSource = false } = flags
-      const { volume, warnings } = await api.control.moveVolume({
-        id,
-        toNode,
-        fromNode,
-        keepSource,
-        ...(flags.force && { force: true }),
-      })
+      const request = { id, toNode, fromNode, keepSource, ...(flags.force && { force: true }) }
+      if (flags.dryRun)
+        return printVolumePlan(context, api, await api.control.planVolumeMove(request))
+      const { volume, warnings } = await api.control.moveVolume(request)
       for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
       if (flags.detach === true || !volume) {
         context.stdout.write(`${id}\n`)

@@ -3,6 +3,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
 import { volumeReplacement, volumeRestore } from '../../volume/operations.ts'
+import { DRY_RUN_HELP, printVolumePlan } from '../../volume/plan.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
 import { startedTasks } from '../../volume/started-tasks.ts'
@@ -16,6 +17,7 @@ import { copyAdvice } from '../../volume/copy-advice.ts'
 import { discardOption } from '../../volume/discard-option.ts'
 import { restoreFailure } from '../../volume/restore-failure.ts'
 import { getVolume } from '../get.ts'
+import { volumeRestoreCommand } from '../../../services/model/restore-command.ts'
 
 interface RestoreFlags extends WaitFlags {
   readonly as?: string
@@ -30,6 +32,7 @@ interface RestoreFlags extends WaitFlags {
   readonly discardReplaced?: boolean
   readonly force?: boolean
   readonly cancel?: boolean
+  readonly dryRun?: boolean
 }
 
 /**
@@ -66,6 +69,7 @@ export function command(context: CommandContext): Command {
       '--force',
       "restore even though a container loses files, user ID ranges differ, or the volume's node is down (make sure that it is powered off)",
     )
+    .option('--dry-run', DRY_RUN_HELP)
     .option('--cancel', 'cancel a restore that is in progress; removes an incomplete new volume')
     .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')
     .addOption(timeoutOption('no limit for the data, then 10m when not run in a terminal'))
@@ -81,6 +85,7 @@ export function command(context: CommandContext): Command {
       if (flags.as !== undefined && flags.into !== undefined)
         throw usage('use only one of --as and --into')
       checkReplacement(flags)
+      if (flags.cancel && flags.dryRun) throw usage('use only one of --cancel and --dry-run')
       if (flags.cancel === true) return cancelRestore(context, flags.into ?? flags.as ?? id)
       if (flags.at !== undefined && flags.snapshot !== undefined)
         throw usage('use only one of --at and --snapshot')
@@ -99,11 +104,19 @@ export function command(context: CommandContext): Command {
       }
       if (atMs !== undefined) {
         const { backups } = await api.control.listVolumeBackups({ id, repository, secret, node })
-        const backup = backupAt(`volume ${id}`, backups, atMs)
+        const backup = backupAt(`volume ${id}`, backups, atMs, each =>
+          volumeRestoreCommand(request, each),
+        )
         request.snapshot = backup.id
         const note = hasMixedData(backups) ? '; the repository also has backups of other data' : ''
         context.stderr.write(`selected the backup from ${timestamp(backup.atMs)}${note}\n`)
       }
+      if (flags.dryRun)
+        return printVolumePlan(
+          context,
+          api,
+          await api.control.planVolumeRestore(request).catch(explain),
+        )
       const { volume, warnings } = await api.control.restoreVolume(request).catch(explain)
       if (!volume) return
       const report = (lines: readonly string[]): void => {

@@ -1,10 +1,12 @@
-import type {
-  DrainNodeRequest,
-  DrainNodeResponse,
-  Node,
-  PlanDrainRequest,
-  PlanDrainResponse,
-  VolumeMove,
+import { make } from '../../../proto/codec.ts'
+import {
+  type DrainNodeRequest,
+  type DrainNodeResponse,
+  type Node,
+  type PlanDrainRequest,
+  type PlanDrainResponse,
+  type VolumeMove,
+  v1,
 } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
@@ -20,6 +22,10 @@ import { permissionObstacle, isMovingElsewhere } from '../../workloads/drain/vol
 import type { ControlDeps } from '../deps.ts'
 import { checkedPlanToken, digestOf, type PlanFacts } from '../../../services/model/plan-token.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { spaceProblems } from '../volume/space.ts'
+
+/** How long a plan waits for the sizes of the volumes. */
+const MEASURE_MS = 10_000
 
 /** Reports what draining a node would do, without changing anything. */
 export async function planDrain(
@@ -27,11 +33,20 @@ export async function planDrain(
   request: PlanDrainRequest,
 ): Promise<PlanDrainResponse> {
   const outside = await outsideUsersFor(deps, request)
-  return deps.store.view(tx => {
+  const { plan, moving } = deps.store.view(tx => {
     const node = tx.resolve('node', request.id)
     const { response } = planFor(deps, tx, node, request, outside)
-    return { ...response, planToken: digestOf(drainFacts(node, response)) }
+    const plan = { ...response, planToken: digestOf(drainFacts(node, response)) }
+    const moving = plan.volumes.flatMap(({ volumeId, toNodeId }) => {
+      const volume = tx.get('volume', volumeId)
+      // A move that is under way has been checked, and has taken some of its space.
+      if (!volume || toNodeId === '' || volume.move?.fromNodeId === node.id) return []
+      return { ...volume, move: make(v1.VolumeMove, { fromNodeId: node.id, toNodeId }) }
+    })
+    return { plan, moving }
   })
+  const problems = await spaceProblems(deps, moving, MEASURE_MS)
+  return { ...plan, warnings: [...plan.warnings, ...problems.map(({ text }) => text)] }
 }
 
 /**

@@ -25,6 +25,7 @@ import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
 import { deleteKeepingData } from '../../state/delete-service.ts'
+import { setAsideNotes } from '../../state/left-volumes.ts'
 import {
   requireValidMessage,
   rollbackSpec,
@@ -252,14 +253,15 @@ async function imagesFor(
 export async function removeService(
   deps: ControlDeps,
   request: { readonly id: string },
-): Promise<object> {
-  await deps.store.update(tx => {
+): Promise<{ warnings: readonly string[] }> {
+  return deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
+    const warnings = setAsideNotes(tx, [service])
     deleteKeepingData(tx, [service], deps.clock.now())
     reserveNamesAfter(tx, service)
     if (!service.oneOff) renewPause(tx, stackOf(service), deps.clock.now())
+    return { warnings }
   })
-  return {}
 }
 
 async function serviceResponse(

@@ -26,6 +26,7 @@ import { findPreviousDeployment } from '../../workloads/stack/data/previous-depl
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/model/declared.ts'
 import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy.ts'
+import { setAsideNotes } from '../../state/left-volumes.ts'
 import { setCheckpointsAside } from '../../workloads/checkpoints/removed-stack.ts'
 import { requireNoRollback } from '../../workloads/checkpoints/records.ts'
 import { declaredAt, revisionAt } from '../../workloads/stack/history/revisions.ts'
@@ -333,6 +334,7 @@ export async function removeStack(
   const removed = await deps.store.update(tx => {
     const warnings = [
       ...pauseLink(tx, request.name, 'the stack was removed', deps.clock.now()),
+      ...setAsideNotes(tx, partsOf(tx, 'service', request.name)),
       ...setCheckpointsAside(tx, request.name, {
         nowMs: deps.clock.now(),
         newId: () => newId(deps.random),

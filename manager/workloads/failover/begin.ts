@@ -95,11 +95,13 @@ export function beginFailover(
       return source ? [[volume.id, source] as const] : []
     }),
   )
+  const torn = [...snapshots.values()].some(source => source.torn)
   const automatic = mode === 'automatic'
   const volumes = members.map(({ volume }) => volume)
   const plan = { id, nowMs, toNodeId, snapshots, reason: 'failover', automatic }
   return beginRestore(tx, volumes, plan).map(volume => {
-    const lastFailover = { moveId: volume.move?.id ?? '', capturedAtMs, lostMs, automatic }
+    const moveId = volume.move?.id ?? ''
+    const lastFailover = { moveId, capturedAtMs, lostMs, automatic, ...(torn && { torn }) }
     const after = { ...volume, lastFailover, failoverObstacle: '' }
     tx.update('volume', after)
     return after

@@ -23,6 +23,7 @@ import {
 } from '../../../services/model/task.ts'
 import { backupMode } from '../../../services/model/backup-mode.ts'
 import { MAY_BE_INCONSISTENT } from '../../../services/model/inconsistent-backup.ts'
+import { volumeRestoreCommand } from '../../../services/model/restore-command.ts'
 
 /** Delay before retrying a failover whose restore failed. */
 export const RETRY_MS = 30_000
@@ -200,9 +201,10 @@ function tornObstacle(members: readonly FailoverMember[]): string {
   const torn = members.find(
     ({ volume, sources }) => sources[0]?.torn && backupMode(volume.backup ?? {}) !== 'live',
   )
-  return torn
-    ? `the latest backup of volume ${nameIn(torn)} ${MAY_BE_INCONSISTENT}; to choose a backup, run: skein volume restore ${nameIn(torn)}`
-    : ''
+  if (!torn) return ''
+  const name = nameIn(torn)
+  const command = volumeRestoreCommand({ id: name }, torn.sources[0]?.snapshot || 'ID')
+  return `the latest backup of volume ${name} ${MAY_BE_INCONSISTENT}; to list the others, run: skein volume backups ${name}; to restore this one anyway, run: ${command}`
 }
 
 function ageRisk({ members, mode }: FailoverInput, lostMs: number): string {

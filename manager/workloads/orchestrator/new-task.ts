@@ -17,6 +17,7 @@ import {
 } from './port-wait.ts'
 import { withLastNode } from '../../data/slot-data.ts'
 import type { ReconcileInput } from './plan.ts'
+import { keepsJobOutput } from '../../../services/model/kept-volumes.ts'
 
 export interface NewTask {
   readonly slot: number
@@ -68,6 +69,7 @@ export class TaskBuilder {
       spec: this.withLogDriver(spec),
       oneOffSource: (service.oneOff ?? service.rollout?.borrowed)?.source ?? null,
       serviceLabels: labelsForTask(service),
+      keepsOutput: keepsJobOutput(service),
       routePorts: routePortsOf(taskRoutes(service)),
       endpoint: {
         spec: service.spec?.endpoint ?? null,

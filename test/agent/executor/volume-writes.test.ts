@@ -12,7 +12,7 @@ import {
   volumeReport,
 } from '../../../agent/task/volume-report.ts'
 import { make } from '../../../proto/codec.ts'
-import { TaskState, v1 } from '../../../proto/index.ts'
+import { RestartCondition, TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
@@ -39,7 +39,11 @@ function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
   const deps = {
     changed: () => events.emit('changed'),
     clock,
-    adapter: { inspect: async () => inspect, inspectVolume: async () => undefined },
+    adapter: {
+      inspect: async () => inspect,
+      inspectVolume: async () => undefined,
+      lastLines: async () => [],
+    },
     processes: { hasExited: () => false, isRunning: () => true },
     hostPaths: systemHostPaths(),
     pinDirectory: systemPinDirectory,
@@ -117,4 +121,27 @@ t.test('a kept volume is reported as empty only while it has no file', async t =
   t.notOk(volumeReport(task, seen)?.areEmpty)
   const inherited = await rig(t, { storage }).controller.observe()
   t.notOk(inherited.areVolumesEmpty, 'a file that is older than the container is data')
+})
+
+t.test("a job's marked task keeps written volumes, unless it fails and is retried", async t => {
+  const spec = { container: { image: 'redis:7' } }
+  const isKeptAfter = async (
+    ExitCode: number,
+    init: Parameters<typeof aTask>[0] = {},
+    writes = true,
+  ) => {
+    const job = { spec, jobIteration: 1, desiredState: TaskState.COMPLETE, keepsOutput: true }
+    const { dir, inspect, controller } = rig(t, { ...job, ...init })
+    const isKept = async () => leavesVolumes(aTask({ ...job, ...init }), await controller.observe())
+    if (writes) writeFileSync(`${dir}/sub/table`, 'row')
+    t.notOk(await isKept(), 'nothing is decided while it runs')
+    Object.assign(inspect.State, { Status: 'exited', Running: false, ExitCode })
+    return isKept()
+  }
+  t.ok(await isKeptAfter(0))
+  t.notOk(await isKeptAfter(0, {}, false))
+  t.notOk(await isKeptAfter(0, { keepsOutput: false }))
+  t.notOk(await isKeptAfter(1))
+  t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { condition: RestartCondition.NONE } } }))
+  t.ok(await isKeptAfter(143, { desiredState: TaskState.REMOVE }))
 })

@@ -151,6 +151,8 @@ export const RPC_CALLS: readonly Drill[] = [
     .map(name => rejected(`Control.${name}`, 'NotFound', unknown)),
   rejected('Control.connectContainer', 'NotFound', { ...unknown, network: { target: BASE } }),
   rejected('Control.restoreVolume', 'NotFound', { ...unknown, name: 'restored' }),
+  rejected('Control.planVolumeRestore', 'NotFound', { ...unknown, name: 'restored' }),
+  rejected('Control.planVolumeMove', 'NotFound', unknown),
   ...['backupStack', 'listStackBackups', 'restoreStack'].map(name =>
     rejected(`Control.${name}`, 'NotFound', { name: 'unknown' }),
   ),

@@ -114,8 +114,8 @@ export function Remove({
     >
       <p>
         All tasks will be stopped. Named volumes, networks, secrets and configs are not removed.
-        Anonymous volumes with data stay on their nodes until you prune volumes, but a new service
-        does not use them. Those of jobs are deleted.
+        Anonymous volumes with data are set aside, and a new service does not use them. Those of
+        scheduled jobs, and of jobs outside a stack, are deleted.
       </p>
       <DeployNotice objects={views.map(({ service }) => service)} />
     </RemoveAction>

@@ -2,6 +2,7 @@
 import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
 import { backupMode } from '../../../../services/model/backup-mode.ts'
 import {
+  ACCEPTED_AS_LIVE,
   inconsistencyText,
   MAY_BE_INCONSISTENT,
   requireConsistent,
@@ -14,6 +15,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { restoreSettingsWarnings } from '../../../data/volumes/used-with.ts'
 import { failedPrecondition } from '../../sequence.ts'
 import { isLatest, type ListedBackup } from './choose-data.ts'
+import { volumeRestoreCommand } from '../../../../services/model/restore-command.ts'
 
 interface RestoreSelection {
   readonly request: RestoreVolumeRequest
@@ -78,17 +80,16 @@ function inconsistency(
   { request, source, backups }: RestoreSelection,
 ): readonly string[] {
   const isDefault = isLatest(request)
-  // The mode `live` declares that such backups are acceptable.
-  const isAccepted = !isDefault || (source?.backup && backupMode(source.backup) === 'live')
+  const commandFor = (id: string): string => volumeRestoreCommand(request, id)
   if (backup) {
-    if (!isAccepted) requireConsistent(backup, backups)
+    if (isDefault) requireConsistent(backup, backups, commandFor)
     return backup.torn ? [inconsistencyText(backup, backups)] : []
   }
   if (!isDefault || !source?.backup?.torn) return []
   const problem = `the latest backup ${MAY_BE_INCONSISTENT}`
-  if (isAccepted) return [problem]
+  if (backupMode(source.backup) === 'live') return [`${problem}, ${ACCEPTED_AS_LIVE}`]
   // The repository could not be listed, so it may have a good backup.
   throw failedPrecondition(
-    `${problem}; this one is --snapshot ${source.backup.snapshot.slice(0, 8)}, and to list the others, run: skein volume backups ${nameOf(source)}`,
+    `${problem}; to list the others, run: skein volume backups ${nameOf(source)}; to restore this one anyway, run: ${commandFor(source.backup.snapshot)}`,
   )
 }

@@ -24,6 +24,7 @@ import { restoreOf } from './reference.ts'
 import { removedSource } from './removed.ts'
 import { sourceVolume } from './source.ts'
 import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
+import { backupMode } from '../../../../services/model/backup-mode.ts'
 
 /**
  * Lists the backups of a volume, newest first.
@@ -82,8 +83,12 @@ export async function listVolumeBackups(
     ...backupGapWarnings(tx, source),
     ...failoverWarnings(tx, sourceVolume(tx, request), listed.backups),
   ])
+  const isLive = source?.backup && backupMode(source.backup) === 'live'
+  const backups = listed.backups.map(each =>
+    each.torn && isLive ? { ...each, tornAccepted: true } : each,
+  )
   return {
-    backups: withOwnData(listed.backups, source),
+    backups: withOwnData(backups, source),
     warnings: [...warnings, ...listed.warnings],
   }
 }

@@ -13,6 +13,10 @@ import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository
 import { volumeTitle } from '../../../../services/model/volume-title.ts'
 import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
 import type { RestorePlan } from '../../../data/volumes/restore/begin.ts'
+import {
+  ACCEPTED_AS_LIVE,
+  MAY_BE_INCONSISTENT,
+} from '../../../../services/model/inconsistent-backup.ts'
 
 type BackupRef = Pick<BackupSource, 'snapshot' | 'holderId' | 'setId' | 'torn'>
 
@@ -114,6 +118,12 @@ export function selectBackups(
           ? `volume ${titleOf(volume)} is also being restored because it was backed up together with ${name}`
           : `volume ${titleOf(volume)} is also being restored, but its backup was taken at a different time than the backup of ${name}`,
       ),
+      ...members
+        .filter(({ known, isInSet }) => !isInSet && known[0]?.torn)
+        .map(
+          ({ volume }) =>
+            `the backup of volume ${nameOf('volume', volume)} ${MAY_BE_INCONSISTENT}, ${ACCEPTED_AS_LIVE}`,
+        ),
       ...left.map(
         volume =>
           `volume ${titleOf(volume)} is mounted together with ${name} but is not being restored; ${consequence}`,

@@ -1,15 +1,12 @@
-import assert from 'node:assert'
 import { make } from '../../../../proto/codec.ts'
 import {
   type RestoreOrder,
-  type RestoreSpace,
   v1,
   type Volume,
   type VolumeMove,
   type VolumeReport,
   type VolumeRestore,
 } from '../../../../proto/index.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { resolveRepository, restoresOf } from '../backup/repository.ts'
@@ -19,7 +16,7 @@ import { nodeLister } from '../backup/node-lister.ts'
 import { locateSnapshot } from './locate.ts'
 import { isDrill } from '../../../../services/model/drill.ts'
 
-type RestoreOrderDeps = Pick<NodeLoopDeps, 'clock' | 'random' | 'store' | 'openStream'>
+export type RestoreOrderDeps = Pick<NodeLoopDeps, 'clock' | 'random' | 'store' | 'openStream'>
 
 /**
  * Instructs the destination node to execute one step of a restore.
@@ -42,38 +39,19 @@ export async function orderRestore(
     })
   }
   if (!restore || step === v1.RestoreOrder.Step.SWAP) await send({ spec: volume.spec }, signal)
-  else if (restore.setAside) {
-    const [source] = deps.store.view(tx => tx.byName('volume', restore.setAside ?? ''))
-    await send({ setAside: source?.setAside?.path || restore.setAside }, signal)
-  } else await withBackup(deps, volume, { toNodeId, restore }, signal, send)
+  else if (restore.setAside)
+    await send({ setAside: setAsideSource(deps, restore.setAside) }, signal)
+  else await withBackup(deps, volume, { toNodeId, restore }, signal, send)
   return result
 }
 
-/**
- * Asks the destination node how much space the volume's restore needs.
- * @throws StatusError see orderNode()
- */
-export async function measureRestore(
-  deps: RestoreOrderDeps,
-  volume: Volume,
-  signal: AbortSignal,
-): Promise<RestoreSpace> {
-  const { toNodeId = '', restore } = volume.move ?? {}
-  assert(restore, 'the volume is not being restored')
-  let space: RestoreSpace | undefined
-  await withBackup(deps, volume, { toNodeId, restore }, signal, (details, until) => {
-    const measure = { ...make(v1.RestoreOrder, {}), ...details }
-    const order = { moveId: '', volume: '', kind: 'measure', measure } as const
-    return orderNode(deps, toNodeId, order, until, report => {
-      space ??= report.space
-    })
-  })
-  if (space) return space
-  throw new StatusError('Internal', 'the node did not report its disk space')
+/** Returns the engine volume or host path that has a set-aside volume's data. */
+export function setAsideSource({ store }: RestoreOrderDeps, name: string): string {
+  return store.view(tx => tx.byName('volume', name))[0]?.setAside?.path || name
 }
 
 /** Calls `send` with the details that let the node read the backup. */
-async function withBackup(
+export async function withBackup(
   deps: RestoreOrderDeps,
   volume: Volume,
   { toNodeId, restore }: { readonly toNodeId: string; readonly restore: VolumeRestore },

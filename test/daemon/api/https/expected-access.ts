@@ -74,6 +74,7 @@ export const METHOD_ACCESS = byEntry({
     Control.cancelVolumeBackup
     Control.removeBackupDestination
     Control.cancelVolumeMove, Control.backupVolume, Control.listVolumeBackups, Control.restoreVolume,
+    Control.planVolumeMove, Control.planVolumeRestore,
     Control.setVolumeFailover, Control.failoverVolume
     Control.prepareSeed, Control.readSeed, Control.writeSeed
     Control.createSecret, Control.updateSecret, Control.removeSecret

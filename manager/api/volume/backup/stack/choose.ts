@@ -1,16 +1,18 @@
 // Selects the set that a stack's restore brings back.
-import type { VolumeSnapshot } from '../../../../../proto/index.ts'
+import type { RestoreStackRequest, VolumeSnapshot } from '../../../../../proto/index.ts'
 import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
 import { requireConsistent } from '../../../../../services/model/inconsistent-backup.ts'
 import { dataIdOf } from '../../../../data/volumes/identity.ts'
 import { failedPrecondition } from '../../../sequence.ts'
 import { defaultBackups, isLatest } from '../choose-data.ts'
 import { missingFrom, type StackListing } from './list.ts'
+import { stackRestoreCommand } from '../../../../../services/model/restore-command.ts'
 
 const CHOICES_MAX = 5
 
 /** @throws StatusError NotFound, or FailedPrecondition if the user must choose */
-export function chooseSet(stack: string, listing: StackListing, snapshot: string): VolumeSnapshot {
+export function chooseSet(request: RestoreStackRequest, listing: StackListing): VolumeSnapshot {
+  const { name: stack, snapshot } = request
   const { sets, warnings } = listing
   const isDefault = isLatest({ snapshot })
   const matching = isDefault
@@ -25,7 +27,7 @@ export function chooseSet(stack: string, listing: StackListing, snapshot: string
         ...warnings,
       ].join('\n'),
     )
-  if (set && isDefault) requireConsistent(set, matching)
+  if (set && isDefault) requireConsistent(set, matching, id => stackRestoreCommand(request, id))
   if (set && (isDefault || !other)) return set
   const problem = isDefault
     ? 'has no complete backup in this destination'

@@ -142,12 +142,16 @@ function completeSets(members: StackListing['members']): readonly VolumeSnapshot
   ])
   return [...Map.groupBy(all, each => each.setId)]
     .filter(([setId, { length }]) => length >= Math.min(stackSetSize(setId), members.length))
-    .map(([setId, backups]) => ({
-      id: setId,
-      setId,
-      atMs: Math.max(...backups.map(({ atMs }) => atMs)),
-      ...(backups.some(({ torn }) => torn) && { torn: true }),
-    }))
+    .map(([setId, backups]) => {
+      const torn = backups.filter(each => each.torn)
+      const isAccepted = torn.every(each => each.tornAccepted)
+      return {
+        id: setId,
+        setId,
+        atMs: Math.max(...backups.map(({ atMs }) => atMs)),
+        ...(torn.length > 0 && { torn: true, ...(isAccepted && { tornAccepted: true }) }),
+      }
+    })
     .toSorted((a, b) => b.atMs - a.atMs)
 }
 

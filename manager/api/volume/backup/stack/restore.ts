@@ -31,7 +31,7 @@ import { otherNode, requireCapable, requireStopped } from '../restore-in-place.t
 import { chooseSet } from './choose.ts'
 import { listStack, requireStack, type SourcedBackup } from './list.ts'
 import { describeRestore } from './plan.ts'
-import { checkSpace } from './space.ts'
+import { checkSpace } from '../../space.ts'
 
 /** @throws StatusError NotFound, or FailedPrecondition if the restore is unsafe or cannot succeed */
 export async function restoreStack(
@@ -42,7 +42,7 @@ export async function restoreStack(
   const { name, force, discard = false } = request
   const deadlineMs = deps.clock.monotonic() + REPOSITORY_TIMEOUT_MS
   const listing = await listStack(deps, request, caller)
-  const set = chooseSet(name, listing, request.snapshot)
+  const set = chooseSet(request, listing)
   const backups = new Map<string, SourcedBackup>()
   const notes = [...listing.warnings, ...(set.torn ? [inconsistencyText(set, listing.sets)] : [])]
   for (const member of listing.members) {
