@@ -1,4 +1,4 @@
-// Goal: the dry run of a restore, move or drain says whether the volumes fit on their node together.
+// Goal: the dry run of a restore, move or drain says whether the volumes fit on their node.
 // Method: run the real CLI against a simulated node that reports sizes.
 import t from 'tap'
 import { aCluster } from './cluster.ts'
