@@ -148,6 +148,8 @@ export interface LogBatch {
   readonly lines?: readonly LogLine[]
   /** Explains why some lines are missing. */
   readonly warning?: string
+  /** No existing line matches. Lines that are written later may follow. */
+  readonly isEmpty?: true
   /** Marks the end of the stream. If some lines were not sent, this field contains the reason. */
   readonly end?: string
 }

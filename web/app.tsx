@@ -4,7 +4,7 @@ import { usePath } from './live/location.ts'
 import { loadProblems } from './live/problems.ts'
 import { repeat } from './live/repeat.ts'
 import { useRoutedPath } from './live/routed-path.ts'
-import { currentUser } from './live/session.ts'
+import { currentUser, refreshUser } from './live/session.ts'
 import { isLoaded, connection, tables } from './live/store.ts'
 import { Frame } from './parts/frame.tsx'
 import { LOADING_PAGE, lazy } from './parts/lazy.tsx'
@@ -95,6 +95,7 @@ function Pages() {
   const [place] = usePath()
   const routed = useRoutedPath(place)
   useEffect(() => repeat(loadProblems), [])
+  useEffect(() => repeat(refreshUser), [])
   useEffect(() => scrollTo(0, 0), [place])
   if (!isLoaded.value)
     return (

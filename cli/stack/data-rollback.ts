@@ -14,6 +14,7 @@ import {
   restoreProgress,
   type RestoreSummary,
   restoreSummary,
+  setAsideNotice,
 } from '../../services/format/checkpoint.ts'
 import { shortCheckpointId } from '../../services/model/checkpoint.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
@@ -99,7 +100,7 @@ export function setAsideText(name: string, id: string, action: 'rollback' | 'res
   const [aside, stack] = [shortCheckpointId(id), shellQuote(name)]
   const undo = `To undo this ${action}:`
   return linesText([
-    `The replaced data is set aside as checkpoint ${aside}, and uses disk space until you delete it.`,
+    setAsideNotice(id),
     `  ${undo} skein stack rollback --checkpoint ${aside} ${stack}`,
     `  ${'To delete that data:'.padEnd(undo.length)} skein stack checkpoint --remove ${aside} ${stack}`,
   ])

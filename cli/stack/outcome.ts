@@ -2,6 +2,7 @@
 // atomic deploy, even if no client is connected.
 import { type DeployOutcome, DeployState, ServiceResult, WaitReason } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
+import { outcomeReport } from '../../services/format/deploy-verdict.ts'
 import {
   isFailure,
   isProvisional,
@@ -58,11 +59,8 @@ export async function outcomeFailures(
     outcome = (await outcomeWithin(context, api, awaited, limitMs - waitMs)) ?? outcome
   if (outcome?.awaitedMigration) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : Exit.TIMEOUT
-    const [summary, ...why] = outcomeLines(outcome)
-    return [
-      ...all,
-      new Failure(`deploy of ${name} has failed and is still ${summary}`, { exit, why, next }),
-    ]
+    const { summary, reasons: why } = outcomeReport(name, outcome)
+    return [...all, new Failure(summary, { exit, why, next })]
   }
   if (!outcome) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : (all.at(-1)?.exit ?? Exit.TIMEOUT)
@@ -77,8 +75,8 @@ export async function outcomeFailures(
     .map(service => failures.get(service.name))
     .filter(failure => !(failure instanceof RevisionWaitFailure))
   if (failed.length === 0) return all.filter(failure => !recovered.includes(failure))
-  const [summary, ...why] = outcomeLines(outcome)
-  const message = `deploy of ${name} ${summary}`
+  const { summary: message, reasons } = outcomeReport(name, outcome)
+  const why = [...reasons]
   if (outcome.state !== DeployState.DEPLOY_ROLLED_BACK)
     return [...all, new Failure(message, { why, next })]
   const rollback = await outcomeWithin(context, api, { name, number: revision + 1, waits }, limitMs)

@@ -1,5 +1,6 @@
 import { type DeployStackResponse, type Service, StackChange, v1 } from '../../proto/index.ts'
 import { checkpointLines } from '../../services/format/checkpoint.ts'
+import { STACK_STATES, supersededText } from '../../services/format/deploy-verdict.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
 import { countdown, failuresOfAll, type WaitFlags } from '../commands/wait.ts'
@@ -30,8 +31,6 @@ import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
 import { printDataLeftBehind, printPlanWarnings } from './warnings.ts'
 import { shownStep } from '../../services/format/masking.ts'
 import { checkNodes } from '../wait/unapplied.ts'
-
-const IS_UP = 'is up'
 
 export interface ApplyFlags extends FailOnFlags, ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
@@ -148,7 +147,8 @@ export async function awaitDeploy(
     )
     if (!hasChanges || down.length === 0 || down.length < all.length) return all
     const isHeld = services.some(service => isPausedManually(service) || service.stopped)
-    if (isHeld || (await stateOf(api, name, revision ?? 0, services)) !== IS_UP) return all
+    if (isHeld || (await stateOf(api, name, revision ?? 0, services)) !== STACK_STATES.up)
+      return all
     // A service may have recovered while the leader was deciding the outcome.
     const lasting = isAtomic ? await failuresOfAll(context, api, down, left(), 'keep') : seen
     return withChangesInEffect(name, lasting)
@@ -159,7 +159,9 @@ export async function awaitDeploy(
   const late = await failuresOfAll(context, api, relapsed, left(), 'keep')
   if (late.size > 0) throwLast(context, await conclude(late))
   const state =
-    flags.detach === true ? 'is being deployed' : await stateOf(api, name, revision ?? 0, services)
+    flags.detach === true
+      ? STACK_STATES.deploying
+      : await stateOf(api, name, revision ?? 0, services)
   const unapplied = [
     ...(flags.detach === true ? [] : await checkNodes(context, api, services)),
     ...(skipped?.failure ? [skipped.failure] : []),
@@ -186,11 +188,10 @@ async function stateOf(
   deployed: readonly Service[],
 ): Promise<string> {
   const newest = revision > 0 && (await api.control.listStackRevisions({ name })).revisions.at(-1)
-  if (newest && newest.number > revision)
-    return `has changed again: revision ${newest.number} superseded this deploy`
+  if (newest && newest.number > revision) return supersededText(newest.number)
   const ids = deployed.filter(({ spec }) => spec?.rollout?.canary?.manual).map(({ id }) => id)
   const current = await Promise.all(ids.map(id => api.control.getService({ id })))
   return current.some(({ service }) => service && isRolloutHeld(service))
-    ? 'is awaiting promotion'
-    : IS_UP
+    ? STACK_STATES.held
+    : STACK_STATES.up
 }

@@ -181,3 +181,7 @@ export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number
     ],
   }
 }
+
+export function setAsideNotice(id: string): string {
+  return `The replaced data is set aside as checkpoint ${shortCheckpointId(id)}, and uses disk space until you delete it.`
+}

@@ -1,8 +1,10 @@
 // Short descriptions of the parts of a route's status.
 import {
   CertificateIssuer,
+  type ListRoutesResponse,
   type RouteCertificateStatus,
   type RouteNodeStatus,
+  type RouteProblem,
   type RouteStatus,
 } from '../../proto/index.ts'
 import { humanDuration } from './duration.ts'
@@ -19,6 +21,11 @@ export function routeTargetText({ redirectHost, ownerName, peerNames, port }: Ro
   if (redirectHost !== '') return `redirect to ${redirectHost}`
   const peers = peerNames.length === 0 ? '' : ` and ${peerNames.length} more`
   return `${ownerName}${port === 0 ? '' : `:${port}`}${peers}`
+}
+
+/** Formats a route such as `https://example.com -> shop_web:8080`. */
+export function routeText(route: RouteStatus): string {
+  return `${route.url} -> ${routeTargetText(route)}`
 }
 
 /** Formats the ready tasks, such as `2/3`. A redirect needs none. */
@@ -48,4 +55,21 @@ export function routeCertificateText(status: RouteCertificateStatus | null, nowM
 /** Formats a future time, such as `in 5 minutes`. */
 export function dueText(atMs: number, nowMs: number): string {
   return atMs > nowMs ? `in ${humanDuration(atMs - nowMs).toLowerCase()}` : 'now'
+}
+
+/** Describes the problems that keep routes from working until something else is changed. */
+export function routeWarnings({ routes, nodes }: ListRoutesResponse): readonly string[] {
+  // The cluster's first route starts the proxies, which takes a moment.
+  const isStarting = nodes.some(({ state }) => state === 'starting')
+  const textOf = ({ reason, next }: RouteProblem): string =>
+    next ? `${reason}; next: ${next}` : reason
+  return routes.flatMap(({ id, state, problems }) =>
+    problems.flatMap(problem => {
+      if (problem.part === 'nodes') return isStarting ? [] : [textOf(problem)]
+      const isLasting =
+        ['route', 'successor'].includes(problem.part) ||
+        (problem.part === 'tasks' && ['no port', 'not listening'].includes(state))
+      return isLasting ? [`${id}: ${textOf(problem)}`] : []
+    }),
+  )
 }

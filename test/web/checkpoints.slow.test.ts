@@ -68,6 +68,7 @@ t.test('the rollback shows what it discards, and can be cancelled while it waits
     t.ok(await dialog.getByLabel('With data').isChecked())
     await dialog.getByLabel('Discarded writes').getByText('app_db on n1').waitFor()
     await dialog.getByText('Not restored:').waitFor()
+    t.match(await dialog.textContent(), /It discards everything.*Planned changes/s)
     await press('Roll back with data', dialog)
   }
   node.checkpoints.onStep = step => {
@@ -86,5 +87,15 @@ t.test('the rollback shows what it discards, and can be cancelled while it waits
   await table('Checkpoints').getByText('set aside').waitFor()
   await advice.waitFor({ state: 'detached' })
   t.equal(node.disk.contents.get('app_db'), 'one')
+  t.same(faults, [])
+})
+
+t.test('a rollback with data can be undone', async t => {
+  await page.getByText('The replaced data is set aside as checkpoint').waitFor()
+  node.onReport = () => undefined
+  await press('Undo…')
+  await press('Roll back with data', dialog)
+  await table('Revisions').getByRole('cell', { name: '4', exact: true }).waitFor()
+  t.equal(node.disk.contents.get('app_db'), 'two')
   t.same(faults, [])
 })

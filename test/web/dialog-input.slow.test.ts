@@ -1,4 +1,4 @@
-// Goal: no dialog keeps its input after it has been cancelled.
+// Goal: no dialog keeps its input after it has been cancelled, and destructive buttons are red.
 // Method: in Chromium, change every field of every dialog, cancel, and open the dialog again.
 import type { Locator } from 'playwright-core'
 import t from 'tap'
@@ -15,6 +15,8 @@ await addDialogObjects(harbour)
 const host = await servedHost(t, harbour)
 const { page, faults } = await watchedPage(await browserFor(t), [host])
 const { dialog } = new ConsoleUser(page)
+
+const DESTRUCTIVE = /^(Remove|Prune|Revoke|Rotate|Kill|Restore…|Fail over|Roll back with data)/
 
 interface Field {
   type: string
@@ -55,6 +57,8 @@ t.test('every dialog opens with its initial values after it was cancelled', asyn
     await page.goto(`http://${host}/#${path}`)
     await page.reload()
     await page.locator('main:has(h1):not(:has(.loading))').waitFor()
+    const plain = page.locator('main button:not(.risky)').filter({ hasText: DESTRUCTIVE })
+    t.same(await plain.allTextContents(), [], `${path}: destructive buttons`)
     for (const opener of await openersOn(page)) {
       const name = `${path.split('/')[1]}-${opener.name}`
       if (seen.has(name)) continue

@@ -1,10 +1,5 @@
 // Goal: a browser logs in through an identity provider without a cookie from the manager.
 // Method: drive Chromium against the HTTPS API, the built console and a real provider.
-import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
-import { type AddressInfo, connect } from 'node:net'
-import { pipeline } from 'node:stream'
-import { createServer } from 'node:tls'
 import { Registry } from 'prom-client'
 import t from 'tap'
 import { consoleSite } from '../../daemon/api/console/site.ts'
@@ -13,8 +8,7 @@ import { silentLog } from '../../runtime/log.ts'
 import { managerWithProvider } from '../daemon/api/https/oidc-provider.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'
-
-const SELF_SIGNED = 'req -x509 -newkey rsa:2048 -nodes -subj /CN=console -keyout -'
+import { serveTls } from './served-tls.ts'
 
 t.test('single sign-on opens a session, and rejects a login that began elsewhere', async t => {
   const profile = { idToken: { groups: ['ops'] }, groupsScope: 'unassigned' } as const
@@ -33,15 +27,7 @@ t.test('single sign-on opens a session, and rejects a login that began elsewhere
         t.teardown(() => site.close())
         return site
       },
-      async serveTls(port) {
-        const pem = execFileSync('openssl', SELF_SIGNED.split(' '), { stdio: 'pipe' })
-        const server = createServer({ key: pem, cert: pem }, socket =>
-          pipeline(socket, connect(port, '127.0.0.1'), socket, () => undefined),
-        )
-        await once(server.listen(0, '127.0.0.1'), 'listening')
-        t.teardown(() => void server.close())
-        return (server.address() as AddressInfo).port
-      },
+      serveTls: port => serveTls(t, port),
     },
   )
   // The provider's pages refer to a web font, which must not be fetched.

@@ -27,6 +27,17 @@ export interface FeedListener {
   sessionToken(): string
 }
 
+/** The open stream. A page or worker follows only one. */
+let reading: AbortController | undefined
+let needsSnapshot = false
+const RELOAD = new Error('the stream is being reloaded')
+
+/** Replaces all objects. The stream has no changes for those that a role change hides or shows. */
+export function reloadFeed(): void {
+  needsSnapshot = true
+  reading?.abort(RELOAD)
+}
+
 export async function follow(listener: FeedListener): Promise<void> {
   let waitMs = RETRY_MS
   let sinceMs = 0
@@ -38,6 +49,7 @@ export async function follow(listener: FeedListener): Promise<void> {
         sinceMs = 0
       })
     } catch (error) {
+      if (error === RELOAD) continue
       if (error instanceof AccessDeniedError)
         return listener.line({ state: 'closed', reason: error.message })
       reason = messageOf(error)
@@ -53,20 +65,22 @@ export async function follow(listener: FeedListener): Promise<void> {
 class AccessDeniedError extends Error {}
 
 async function read(listener: FeedListener, opened: () => void): Promise<void> {
-  const silence = new AbortController()
+  const stream = new AbortController()
+  reading = stream
   let timer: ReturnType<typeof setTimeout> | undefined
   const resetIdleTimer = (): void => {
     clearTimeout(timer)
     timer = setTimeout(
-      () => silence.abort(new Error('the manager stopped responding')),
+      () => stream.abort(new Error('the manager stopped responding')),
       IDLE_TIMEOUT_MS,
     )
   }
   resetIdleTimer()
   try {
-    const response = await fetch(`/api/stream?since=${listener.version()}`, {
+    const since = needsSnapshot ? 0 : listener.version()
+    const response = await fetch(`/api/stream?since=${since}`, {
       headers: { [SESSION_HEADER]: listener.sessionToken() },
-      signal: silence.signal,
+      signal: stream.signal,
     })
     if (!response.ok || !response.body) throw await responseError(response)
     let text = ''
@@ -84,6 +98,7 @@ async function read(listener: FeedListener, opened: () => void): Promise<void> {
         listener.update(update)
         if (isLive || update.version === undefined) continue
         isLive = true
+        needsSnapshot = false
         opened()
         listener.line({ state: 'live' })
       }

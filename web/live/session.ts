@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals'
 import type { ConsoleLogin } from '../../proto/console.ts'
 import type { WhoAmIResponse } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
 import { hasCode, messageOf } from '../../runtime/errors.ts'
 import { SSO_FRAGMENT } from '../../services/model/console-session.ts'
 import { apiRequest, get } from './call.ts'
@@ -54,6 +55,21 @@ async function loadUser(): Promise<WhoAmIResponse> {
     if (hasCode(error, 'Unauthenticated') && token === sessionToken()) setSessionToken('')
     throw error
   }
+}
+
+const REFRESH_MS = 3_000
+
+/**
+ * Picks up a change to the user's roles. The change stream reports a lost manager or session.
+ * @returns the pause until the next call
+ */
+export async function refreshUser(): Promise<number> {
+  const user = await get('/api/session').catch(() => undefined)
+  const before = currentUser.peek()
+  const isSameUser = user && before && identityOf(user) === identityOf(before)
+  if (isSameUser && !equal([user.roles, user.grants], [before.roles, before.grants]))
+    currentUser.value = user
+  return REFRESH_MS
 }
 
 const PAUSE_MS = 300

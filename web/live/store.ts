@@ -12,9 +12,10 @@ import { Cadence } from '../../runtime/cadence.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { nameOf, nodeName } from '../../services/model/object-names.ts'
 import { type ServiceView, serviceView } from '../model/service.ts'
-import { follow, type ConnectionState } from './feed.ts'
+import { follow, reloadFeed, type ConnectionState } from './feed.ts'
 import { ManagerFailover } from './failover.ts'
 import { KINDS, ClusterMirror } from './replica.ts'
+import { currentUser } from './session.ts'
 import { sessionToken } from './session-token.ts'
 import type { FromWorker, ToWorker } from './worker.ts'
 import { problemLines } from '../../services/status/lines.ts'
@@ -136,6 +137,9 @@ function draw(): void {
   })
 }
 
+/** The grants determine which objects the stream contains. */
+const grants = computed(() => JSON.stringify(currentUser.value?.grants))
+
 let subscribe: (() => void) | undefined
 
 /** Reopens the stream that was closed when the session expired. */
@@ -163,6 +167,7 @@ export function openFeed(identity: string): void {
         version: () => replica.version,
         sessionToken,
       })
+    grants.subscribe(reloadFeed)
     return subscribe()
   }
   const worker = new SharedWorker(new URL('./worker.ts', import.meta.url), {
@@ -176,6 +181,7 @@ export function openFeed(identity: string): void {
   }
   const postToken = (): void => post({ token: sessionToken() })
   addEventListener('storage', postToken)
+  grants.subscribe(value => post({ grants: value }))
   subscribe = () => {
     postToken()
     post('open')

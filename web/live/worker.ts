@@ -1,21 +1,22 @@
 // Shares one change stream among all tabs, because browsers allow only six connections per host.
 import type { ConsoleUpdate } from '../../proto/console.ts'
-import { follow, type ConnectionState } from './feed.ts'
+import { follow, reloadFeed, type ConnectionState } from './feed.ts'
 import { ClusterMirror } from './replica.ts'
 
 /** A message from the worker to a tab. */
 export type FromWorker = { readonly update: ConsoleUpdate } | { readonly line: ConnectionState }
 /**
- * A message from a tab to the worker: the tab has logged in, is closing, or passes on the session
- * token, because a worker cannot read local storage.
+ * A message from a tab to the worker: the tab has logged in, is closing, has loaded the user's
+ * grants, or passes on the session token, because a worker cannot read local storage.
  */
-export type ToWorker = 'open' | 'bye' | { readonly token: string }
+export type ToWorker = 'open' | 'bye' | { readonly grants: string } | { readonly token: string }
 
 const replica = new ClusterMirror()
 const pages = new Set<MessagePort>()
 let line: ConnectionState = { state: 'opening' }
 let isFollowing = false
 let token = ''
+let grants = ''
 
 const broadcast = (message: FromWorker): void => {
   for (const page of pages) page.postMessage(message)
@@ -44,7 +45,11 @@ addEventListener('connect', event => {
   port.onmessage = ({ data }: MessageEvent<ToWorker>) => {
     if (data === 'bye') pages.delete(port)
     else if (data === 'open') open()
-    else token = data.token
+    else if ('token' in data) token = data.token
+    else if (data.grants !== grants) {
+      grants = data.grants
+      reloadFeed()
+    }
   }
   pages.add(port)
   if (replica.version > 0) port.postMessage({ update: replica.whole() } satisfies FromWorker)

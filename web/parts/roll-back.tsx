@@ -65,7 +65,7 @@ export function ServiceRollbackDialog({ service, name, revision, close }: Rollba
       label="Roll back"
       title={`Roll back ${name}${to}`}
       command={`skein service rollback ${revision ? `--to ${revision} ` : ''}${shellQuote(name)}`}
-      isIncomplete={!history.data}
+      isIncomplete={!changes}
       close={close}
       run={async () => {
         const specVersion = history.data?.specVersion ?? 0

@@ -27,6 +27,7 @@ export function StackRollback(props: StackRollbackProps) {
   return (
     <DialogButton
       label={props.label}
+      isDangerous={props.revision === undefined || props.isAdvised === true}
       dialog={close => <RollbackDialog {...props} close={close} />}
     />
   )
@@ -57,8 +58,9 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
       close={close}
       run={async () => {
         await confirm(planToken => control.rollBackStack({ ...request, planToken }))
-        // The stack's page follows the rollback.
+        // The top of the stack's page follows the rollback, and then offers to undo it.
         location.hash = `/stacks/${name}`
+        scrollTo(0, 0)
         return `${name}: rolling back${withData ? ' with data' : ` to revision ${revision}`}`
       }}
     >
@@ -68,10 +70,10 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
           With data, from checkpoint {shortCheckpointId(checkpointId)}
         </label>
       )}
-      {plan && <Plan plan={plan} />}
       {withData && plan?.checkpoint && (
         <RestorePlan summary={restoreSummary(name, plan.checkpoint, Date.now())} />
       )}
+      {plan && <Plan plan={plan} />}
       {isBusy ? <Loading what="the plan" /> : error && <Alert text={capitalize(error)} />}
     </ConfirmDialog>
   )

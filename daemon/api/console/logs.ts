@@ -50,10 +50,13 @@ export async function showLogs(
   const request = parseLogsQuery(query)
   let end = ''
   try {
-    for await (const { entries, warning } of read(calls, request, client.signal, caller)) {
-      const lines = entries.map(lineOf)
-      const batch = { ...(lines.length > 0 && { lines }), ...(warning !== '' && { warning }) }
-      if (Object.keys(batch).length > 0) await client.send(batch satisfies LogBatch)
+    for await (const message of read(calls, request, client.signal, caller)) {
+      const { entries, warning, emptyHistory } = message
+      await client.send({
+        ...(entries.length > 0 && { lines: entries.map(lineOf) }),
+        ...(warning !== '' && { warning }),
+        ...(emptyHistory && { isEmpty: true }),
+      } satisfies LogBatch)
     }
   } catch (error) {
     if (client.signal.aborted) return
@@ -104,7 +107,8 @@ async function* read(
     for await (const message of queue) {
       requireFiltered(query.grep, message)
       const warning = message.warning || (isResumed ? '' : message.notice) || ''
-      if (message.entries.length > 0 || warning !== '') yield { ...message, warning }
+      if (message.entries.length > 0 || warning !== '' || message.emptyHistory)
+        yield { ...message, warning }
     }
   } finally {
     queue.end()

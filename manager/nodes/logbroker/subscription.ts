@@ -123,7 +123,9 @@ export class LogSubscription {
     })
     const isNew = this.#positions.filter()
     const pace = new TimeSlicer(clock)
+    let isEmpty = true
     for await (const entry of this.#history.lines()) {
+      isEmpty = false
       if (!this.#query.follow || isNew(entry)) this.#entry(entry)
       if (pace.isDue()) await pace.pause()
       while (this.#paused) await sleep(clock, FLUSH_MS, signal)
@@ -132,6 +134,7 @@ export class LogSubscription {
     this.#awaiting = undefined
     this.#planned = true
     if (!this.#query.follow || this.#stopped) return this.#endIfDone()
+    if (isEmpty) this.#outlet.send({ ...EMPTY, emptyHistory: true })
     for (const { id, nodeId, spec } of awaiting.values()) {
       // An unreadable log has been reported, and would break the stream of the node's other tasks.
       if (spec?.logDriver?.name === 'none') this.#covered.add(id)

@@ -59,6 +59,7 @@ export function Restore({
   return (
     <DialogButton
       label="Restore…"
+      isDangerous
       dialog={close => <RestoreDialog {...{ volume, backup, selected, close }} />}
     />
   )

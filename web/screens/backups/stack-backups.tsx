@@ -129,6 +129,7 @@ function AvailableSets({ at, ...source }: Readonly<Record<'name' | 'repository' 
       action={({ id }) => (
         <DialogButton
           label="Restore…"
+          isDangerous
           dialog={close => <StackRestoreDialog {...source} snapshot={id} close={close} />}
         />
       )}

@@ -14,6 +14,7 @@ export function PruneImages({ done }: { readonly done: () => void }) {
   return (
     <DialogButton
       label="Prune…"
+      isDangerous
       icon={Eraser}
       dialog={close => <PruneDialog done={done} close={close} />}
     />
@@ -30,6 +31,7 @@ function PruneDialog({ done, close }: { readonly done: () => void; readonly clos
   return (
     <ConfirmDialog
       label="Prune…"
+      isDangerous
       title="Prune unused images"
       command={includesTagged ? 'docker image prune --all' : 'docker image prune'}
       isIncomplete={!preview.plan && preview.error === ''}

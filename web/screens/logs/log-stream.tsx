@@ -4,10 +4,21 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { openSocket } from '../../live/socket.ts'
 import { tables, taskTitle } from '../../live/store.ts'
 import { STACK_TARGET } from '../../model/moment.ts'
-import { LogView } from './log-view.ts'
+import { Loading } from '../../parts/loading.tsx'
+import { LINES_MAX, LogView } from './log-view.ts'
 import './logs.css'
 
 const RETRY_MS = 1_000
+
+interface LogStatus {
+  /** `unknown` if the stream has failed before its first line. */
+  readonly content: 'loading' | 'lines' | 'none' | 'unknown'
+  readonly isTruncated: boolean
+  /** Why the stream has ended, or '' while it is open. */
+  readonly end: string
+}
+
+const LOADING: LogStatus = { content: 'loading', isTruncated: false, end: '' }
 
 /** Shows the log lines that match a query of `/api/logs`. */
 export function LogStream({
@@ -19,7 +30,7 @@ export function LogStream({
   readonly isLive: boolean
 }) {
   const list = useRef<HTMLDivElement>(null)
-  const [end, setEnd] = useState('')
+  const [status, setStatus] = useState(LOADING)
   // A container's stream ends when its process exits, so reload the lines when its state changes.
   const states = new URLSearchParams(query)
     .getAll('of')
@@ -30,12 +41,36 @@ export function LogStream({
     if (!list.current) return undefined
     const view = new LogView(list.current, targetName)
     view.clear()
-    return follow(view, query, isLive, setEnd)
+    return follow(view, query, isLive, setStatus)
   }, [query, states])
   return (
     <>
-      <div ref={list} class="log" role="log" aria-live="off" aria-label="Log lines" tabIndex={0} />
-      {end !== '' && <p role="status">{end}</p>}
+      {status.isTruncated && (
+        <p class="notice wait" role="status">
+          Only the latest {LINES_MAX.toLocaleString('en')} lines are shown. To see earlier lines,
+          filter or download the logs.
+        </p>
+      )}
+      <div class="log-frame">
+        <div
+          ref={list}
+          class="log"
+          role="log"
+          aria-live="off"
+          aria-label="Log lines"
+          tabIndex={0}
+        />
+        {status.content === 'loading' && <Loading what="the logs" />}
+        {status.content === 'none' && (
+          <p role="status">
+            {new URLSearchParams(query).has('find')
+              ? 'No lines match the filter.'
+              : 'No log lines.'}
+            {status.end === '' && ' New lines appear as they are written.'}
+          </p>
+        )}
+      </div>
+      {status.end !== '' && <p role="status">{status.end}</p>}
     </>
   )
 }
@@ -67,12 +102,13 @@ function follow(
   view: LogView,
   query: string,
   isLive: boolean,
-  setStatus: (text: string) => void,
+  setStatus: (status: LogStatus) => void,
 ): () => void {
   let isOver = false
   let timer: ReturnType<typeof setTimeout> | undefined
   let socket: WebSocket
   let lastMs = 0
+  let { content } = LOADING
   /** The last line of each task's stdout and stderr. */
   const last = new Map<string, LogLine>()
   const open = (): void => {
@@ -82,21 +118,24 @@ function follow(
     const requested = lastMs === 0 ? query : query.replace(/&?(?:tail|since)=\d+/, '')
     socket = openSocket(`/api/logs?${requested}${since}${isLive ? '&follow' : ''}`)
     socket.onmessage = ({ data }: MessageEvent<string>) => {
-      const { lines = [], warning, end } = JSON.parse(data) as LogBatch
+      const { lines = [], warning, isEmpty, end } = JSON.parse(data) as LogBatch
       view.add(lines.filter(line => isAfter(line, before.get(outputOf(line)))))
       for (const line of lines)
         if (isAfter(line, last.get(outputOf(line)))) last.set(outputOf(line), line)
       lastMs = Math.max(lastMs, ...lines.map(([timeMs]) => timeMs))
       if (warning !== undefined) view.remark(warning)
-      if (end === undefined) return
-      isOver = true
-      setStatus(end === '' ? 'End of logs.' : end)
+      if (lines.length > 0) content = 'lines'
+      else if (content === 'loading' && (isEmpty || end === '')) content = 'none'
+      else if (content === 'loading' && end) content = 'unknown'
+      if (end !== undefined) isOver = true
+      const { isTruncated } = view
+      setStatus({ content, isTruncated, end: end === '' ? 'End of logs.' : (end ?? '') })
     }
     socket.onclose = () => {
       if (!isOver) timer = setTimeout(open, RETRY_MS)
     }
   }
-  setStatus('')
+  setStatus(LOADING)
   open()
   return () => {
     isOver = true

@@ -6,7 +6,7 @@ import { fieldsOf } from '../../model/log-fields.ts'
 import { foldedFields } from './log-fields.ts'
 
 /** Maximum number of lines on the page. The oldest are dropped first. */
-const LINES_MAX = 5_000
+export const LINES_MAX = 5_000
 /** The view auto-scrolls while the scroll position is within this distance of the bottom. */
 const NEAR_PX = 40
 /** The number of frames without movement after which the rows' heights are final. */
@@ -15,6 +15,8 @@ const SETTLE_FRAMES = 3
 const HUES = 7
 
 export class LogView {
+  /** Whether lines have been dropped because of LINES_MAX. */
+  isTruncated = false
   readonly #list: HTMLElement
   readonly #nameOf: (taskId: string) => string
   /** The timestamp of each row, in display order. */
@@ -60,6 +62,7 @@ export class LogView {
     for (const line of lines) this.#insert(line[0] + line[1] / 1e6, this.#row(line))
     const excess = this.#times.length - LINES_MAX
     if (excess > 0) {
+      this.isTruncated = true
       this.#times.splice(0, excess)
       for (let n = 0; n < excess; n++) this.#list.firstElementChild?.remove()
     }

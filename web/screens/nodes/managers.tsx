@@ -127,6 +127,7 @@ function Join() {
           <div class="buttons">
             <Action
               label="Rotate tokens…"
+              isDangerous
               icon={RefreshCw}
               title="Rotate the join tokens"
               verb="Rotate"

@@ -2,13 +2,17 @@
 import { Plus } from 'lucide-preact'
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import { PortProtocol, type RouteStatus } from '../../../proto/index.ts'
+import { messageOf } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { routeText, routeWarnings } from '../../../services/format/route-status.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { routeId } from '../../../services/routes/identity.ts'
+import { control } from '../../live/call.ts'
 import { setRoutes } from '../../live/edit.ts'
 import { may } from '../../live/permissions.ts'
 import { services, tables } from '../../live/store.ts'
+import { addWarnings } from '../../live/warnings.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
 import { useDialogState } from '../../parts/dialog-state.ts'
@@ -40,7 +44,7 @@ export function AddRoute({ isPrimary = false }: { readonly isPrimary?: boolean }
       run={async () => {
         if (!service?.spec) throw new Error('select a service')
         await setRoutes(service, [...service.spec.routes, { host, port }])
-        return `${host}: routed to ${name}`
+        return announceRoute(service, host)
       }}
     >
       <label>
@@ -81,6 +85,24 @@ export function AddRoute({ isPrimary = false }: { readonly isPrimary?: boolean }
       {service && <DeployNotice objects={[service]} />}
     </Action>
   )
+}
+
+/**
+ * Reports the state of a route that has just been added. The change has succeeded, so a failure
+ * here is only a warning.
+ * @param before the service without the route
+ */
+async function announceRoute(before: ConsoleServiceRow, host: string): Promise<string> {
+  const known = new Set(before.spec?.routes.map(routeId))
+  try {
+    const found = await control.listRoutes({ ownerIds: [before.id] })
+    addWarnings({ warnings: routeWarnings(found) })
+    const added = found.routes.find(({ id }) => !known.has(id))
+    if (added) return `Added ${routeText(added)} (state: ${added.state})`
+  } catch (error) {
+    addWarnings({ warning: `cannot list the routes: ${messageOf(error)}` })
+  }
+  return `Added ${host} to ${nameOf(before)}`
 }
 
 /** Returns the only TCP port that the service publishes or routes, or 0. */

@@ -14,17 +14,21 @@ import {
   coveredText,
   DELETES_SET_ASIDE,
   restoreProgress,
+  setAsideNotice,
   uncoveredText,
 } from '../../../services/format/checkpoint.ts'
 import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
+import { usePoll } from '../../live/poll.ts'
 import { size } from '../../model/text.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
 import { Section } from '../../parts/section.tsx'
 import { StackRollback } from '../../parts/stack-rollback.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { Ago } from '../../parts/time.tsx'
+
+const REVISION_PAUSE_MS = 10_000
 
 export interface CheckpointsProps {
   readonly name: string
@@ -70,6 +74,30 @@ export function RunningRollback({ name, list, refresh }: CheckpointsProps) {
       <p role="status">
         Checkpoint {shortCheckpointId(id)}: {restoreProgress(restore)}
       </p>
+    </Section>
+  )
+}
+
+/** Offers the data that the last restore has replaced, until the stack is deployed again. */
+export function UndoRollback({ name, list }: CheckpointsProps) {
+  const aside = list.checkpoints.findLast(isSetAside)
+  if (aside?.state !== CheckpointState.READY || !may('deploy', name)) return null
+  if (list.checkpoints.some(({ restore }) => restore)) return null
+  return <UndoOffer key={aside.id} name={name} aside={aside} />
+}
+
+function UndoOffer({ name, aside }: { readonly name: string; readonly aside: Checkpoint }) {
+  const { data: revision } = usePoll(
+    async () => (await control.listStackRevisions({ name })).revisions.at(-1)?.number ?? 0,
+    () => REVISION_PAUSE_MS,
+  )
+  if (revision === undefined || revision > (aside.nextRevision || aside.revision)) return null
+  return (
+    <Section
+      title="Data restored"
+      actions={<StackRollback label="Undo…" name={name} checkpoint={aside} />}
+    >
+      <p>{setAsideNotice(aside.id)}</p>
     </Section>
   )
 }

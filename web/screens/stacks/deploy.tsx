@@ -3,6 +3,7 @@ import { ListChecks, Rocket } from 'lucide-preact'
 import { useState } from 'preact/hooks'
 import type { DeployStackResponse } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
+import { STACK_STATES } from '../../../services/format/deploy-verdict.ts'
 import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { deploy } from '../../live/call.ts'
 import { isStalePlan, STALE_PLAN } from '../../live/plan.ts'
@@ -56,8 +57,9 @@ export function Deploy({
       if (takesCheckpoint(response.checkpoint)) setMaySkip(true)
       if (dryRun) return setPlanned({ edit, plan: response })
       const name = response.services[0]?.spec?.annotations?.labels[STACK_LABEL] ?? edit.name
-      showToast(`${name}: deployed`)
-      leave(`/stacks/${name}`)
+      const revision = response.revision || response.unsettledRevision
+      showToast(`${name} ${STACK_STATES.deploying}`)
+      leave(`/stacks/${name}${revision ? `?deploy=${revision}` : ''}`)
     } catch (thrown) {
       setPlanned(undefined)
       if (isStalePlan(thrown)) await submit(true, true)

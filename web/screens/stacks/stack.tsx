@@ -1,6 +1,7 @@
 // The home of an application: its problems, services, deploys, routes, data and history.
 import { Layers } from 'lucide-preact'
 import { useGitLinks } from '../../live/git-links.ts'
+import { useQueryParameters } from '../../live/location.ts'
 import { problems, services } from '../../live/store.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { shortImage } from '../../model/text.ts'
@@ -19,9 +20,15 @@ import { TaskCount } from '../../parts/strip.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { LinkSection } from '../git/link-section.tsx'
 import { StackVolumes } from '../volumes/volumes.tsx'
+import { DeployVerdict } from './deploy-verdict.tsx'
 import { StackActions } from './stack-actions.tsx'
 import { StackState, type StackView } from './stack-state.tsx'
-import { Checkpoints, type CheckpointsProps, RunningRollback } from './checkpoints.tsx'
+import {
+  Checkpoints,
+  type CheckpointsProps,
+  RunningRollback,
+  UndoRollback,
+} from './checkpoints.tsx'
 import { useCheckpoints } from '../../live/checkpoints.ts'
 
 /** The list of deploys already shows most of a linked stack's history. */
@@ -51,6 +58,7 @@ export function StackPage({ name }: { readonly name: string }) {
   const own = services.value.filter(({ stack }) => stack === name)
   const found = problems.value.filter(({ stack }) => stack === name)
   const git = useGitLinks(name)
+  const deployed = Number(useQueryParameters().get('deploy'))
   const hasServices = own.length > 0
   const { data: list, run: refresh } = useCheckpoints(
     hasServices ? name : '',
@@ -68,8 +76,10 @@ export function StackPage({ name }: { readonly name: string }) {
         hasServices && <StackActions name={name} services={own} isRollingBack={isRollingBack} />
       }
     >
+      {deployed > 0 && <DeployVerdict key={deployed} name={name} revision={deployed} />}
       {found.length > 0 && <ProblemList all={found} />}
       {checkpoints && <RunningRollback {...checkpoints} />}
+      {checkpoints && <UndoRollback {...checkpoints} />}
       {hasServices && (
         <Section title="Services">
           <Table label="Services" columns={SERVICES} rows={own} />

@@ -81,7 +81,8 @@ async function setup(t: Test, skeinVersion = '0.5.0') {
     handlers.subscribe(make(v1.LogsRequest, { history: true, ...request, query }), out, caller)
     const seen = { lines: [] as string[], warnings: [] as string[], notices: [] as string[] }
     const collect = async () => {
-      for await (const { entries, warning, notice } of out) {
+      for await (const { entries, warning, notice, emptyHistory } of out) {
+        if (emptyHistory) seen.notices.push('empty history')
         seen.lines.push(...entries.map(({ data }) => Buffer.from(data).toString()))
         if (warning) seen.warnings.push(warning)
         if (notice) seen.notices.push(notice)
@@ -166,6 +167,15 @@ t.test('follows after the history, and filters both', async t => {
   await untilLines(6)
   t.strictSame(seen.lines.slice(0, 3), ['hit 2', 'hit 3', 'hit 4'])
   t.strictSame(seen.lines.slice(3).toSorted(), ['hit 10', 'hit 8', 'hit 9'])
+  t.strictSame(seen.notices, [])
+})
+
+t.test('tells a follower that no existing line matches', async t => {
+  const { addTask, open } = await setup(t)
+  await addTask('t1', 'w1', [aLine(1, 'miss')])
+  const { seen } = open({ stacks: ['shop'], query: { follow: true, grep: 'hit' } })
+  for (let waits = 0; seen.notices.length === 0 && waits < 2_000; waits++) await sleep(5)
+  t.strictSame(seen.notices, ['empty history'])
 })
 
 t.test('the tail ends at the end of the time range', async t => {
