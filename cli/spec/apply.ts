@@ -138,11 +138,13 @@ function applyRestart(task: TaskDraft, flags: Flags): void {
   const restart = (task.restart ??=
     draftOf(taskWithDefaults({}).restart) ?? draftOf(make(v1.RestartPolicy, {})))
   const condition = flags.choice('restartCondition', RESTART_CONDITIONS)
+  const maxAttempts = flags.number('restartMaxAttempts')
   if (condition !== undefined) delete restart.unlessCompleted
+  if (condition !== undefined || maxAttempts !== undefined) delete restart.unlessFailed
   restart.condition = condition ?? restart.condition
   restart.delayMs = flags.durationMs('restartDelay') ?? restart.delayMs
   restart.windowMs = flags.durationMs('restartWindow') ?? restart.windowMs
-  restart.maxAttempts = flags.number('restartMaxAttempts') ?? restart.maxAttempts
+  restart.maxAttempts = maxAttempts ?? restart.maxAttempts
 }
 
 function applyPlacement(task: TaskDraft, flags: Flags): void {

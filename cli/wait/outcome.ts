@@ -314,7 +314,8 @@ function ofFailures(
       }
     }
     const reasons = new Set(failures.map(failureReason))
-    if (failures.length >= SAME_FAILURES && reasons.size === 1) {
+    // A migration has failed only once it is no longer retried.
+    if (failures.length >= SAME_FAILURES && reasons.size === 1 && !last?.isMigration) {
       return {
         kind: 'failed',
         exit: Exit.FAILED,

@@ -144,7 +144,7 @@ function slotView(
   const isDone = current.some(task => {
     const state = observedState(task)
     if (isFinite) return hasCompleted(task)
-    if (!isDesired(task) || failsHealthCheck(task)) return false
+    if (task.isMigration || !isDesired(task) || failsHealthCheck(task)) return false
     return state === TaskState.RUNNING && !names.isLost(task.nodeId)
   })
   const name = specName(spec) || service.id

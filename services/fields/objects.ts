@@ -186,7 +186,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('healthOverdue'),
+  ...status('healthOverdue isMigration'),
   ...status('wait groupWait routeHold ignoresFailure spared priority stackCreatedAtMs displaced'),
   ...status('keepsOutput'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),

@@ -46,7 +46,7 @@ export const TASK_SPEC = message<P.TaskSpec>({
     ...plain('swapBytes swappiness'),
   }),
   restart: message<P.RestartPolicy>(
-    plain('condition delayMs delayNs maxAttempts windowMs windowNs unlessCompleted'),
+    plain('condition delayMs delayNs maxAttempts windowMs windowNs unlessCompleted unlessFailed'),
   ),
   placement: message<P.Placement>({
     ...plain('constraints maxReplicasPerNode strategy'),

@@ -25,11 +25,11 @@ export function staysCompleted(task: Task, spec: ServiceSpec | null): boolean {
 }
 
 /**
- * Returns a spec for comparisons. The setting changes when a file gains a `deploy:` section, for
- * example, which is no reason to stop a container.
+ * Returns a spec for comparisons. These settings change when a file gains a `deploy:` section, for
+ * example, which is no reason to stop a container or to repeat a migration.
  */
 export function withoutCompletion(spec: TaskSpec): TaskSpec {
-  if (spec.restart?.unlessCompleted === undefined) return spec
-  const { unlessCompleted: _unlessCompleted, ...restart } = spec.restart
-  return { ...spec, restart }
+  if (!spec.restart) return spec
+  const { unlessCompleted, unlessFailed, ...restart } = spec.restart
+  return (unlessCompleted ?? unlessFailed) === undefined ? spec : { ...spec, restart }
 }

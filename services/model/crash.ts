@@ -31,14 +31,14 @@ export function isShortageVictim({ status }: Task): boolean {
 
 /**
  * Returns the number of consecutive failures that the replacement for `task` inherits, including
- * the failure of `task` itself. The count is reset if the task exited with code 0 or ran for
- * STABLE_RUN_MS. It is unchanged if the task was stopped or its node was lost.
+ * the failure of `task` itself. The count is reset if the task exited with code 0, or ran for
+ * STABLE_RUN_MS and is not a migration. It is unchanged if the task was stopped or its node was lost.
  */
 export function crashesAfter(task: Task, endedAtMs: number): number {
   if (hasCompleted(task)) return 0
   if (!hasCrashed(task) || lackedData(task)) return task.crashCount
   const ranAtMs = task.status?.runningAtMs ?? 0
-  const isCalm = ranAtMs > 0 && endedAtMs - ranAtMs >= STABLE_RUN_MS
+  const isCalm = !task.isMigration && ranAtMs > 0 && endedAtMs - ranAtMs >= STABLE_RUN_MS
   return (isCalm ? 0 : task.crashCount) + 1
 }
 

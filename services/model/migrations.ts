@@ -11,7 +11,11 @@ import {
 } from '../../proto/index.ts'
 import { HOOK_LIMIT_MS } from './rollout.ts'
 import { hasSameImage } from './same-tasks.ts'
-import { isIgnoredFailure, appliedAtMs, isRunnable, observedState } from './task.ts'
+import { isIgnoredFailure, appliedAtMs, isRunnable, observedState, byAge } from './task.ts'
+import { isJob } from './service.ts'
+import { hasCrashed } from './crash.ts'
+import { mayRestart } from './restart.ts'
+import { isDirty } from './outdated.ts'
 
 /** Release 0.5 stored an ignored error as a completion with this reason. */
 const LEGACY_IGNORED_REASON = 'overtaken'
@@ -50,6 +54,23 @@ export function migrationJobOf(
 ): string | undefined {
   if (!spec || hasSameImage(spec.task, workingSpec?.task)) return undefined
   return [...migrationNames([spec])].find(name => hasSameImage(find(name)?.spec?.task, spec.task))
+}
+
+/** Whether the tasks of a service whose completion others wait for are migrations. */
+export function runsOnce(spec: ServiceSpec | null): boolean {
+  return spec !== null && !spec.schedule && (isJob(spec) || Boolean(spec.task?.restart?.condition))
+}
+
+export const FAILED_MIGRATION_EFFECT =
+  'is not retried, and the services that wait for it are not started or updated'
+export const FAILED_MIGRATION_REMEDY = 'fix the cause, then deploy again'
+
+/** Returns the last attempt of a migration that has failed, and only runs again if a user asks. */
+export function failedMigration(service: Service, tasks: readonly Task[]): Task | undefined {
+  const own = tasks.filter(task => task.serviceId === service.id && task.isMigration)
+  return [...Map.groupBy(own.toSorted(byAge), task => task.slot || task.nodeId).values()]
+    .flatMap(slot => slot.slice(-1).filter(last => hasCrashed(last) && !mayRestart(last, slot)))
+    .find(task => !isDirty(task, service))
 }
 
 /** Whether a service's part in a deploy has failed because of a migration or hook. */

@@ -12,6 +12,7 @@ import { hasMovedPort, taskRoutes } from '../routes/moving.ts'
 import { matchesEndpoint } from './moving-ports.ts'
 import { isGlobal, isJob } from './service.ts'
 import { withStepImages } from './pre-start.ts'
+import { hasCrashed } from './crash.ts'
 
 /**
  * Whether a task differs from its service's current spec and must be replaced. A placement change
@@ -24,7 +25,7 @@ import { withStepImages } from './pre-start.ts'
 export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (task.specVersion === (service.meta?.specVersion ?? 0)) return hasMovedPort(task, service)
   // A resumed update tries again, with its current limit and failure action.
-  if (hasFailedToListen(task)) return true
+  if (hasFailedToListen(task) || (task.isMigration && hasCrashed(task))) return true
   if (hasFormerMode(task, service)) return true
   const [have, want] = [task.spec, service.spec?.task]
   if (!have || !want) return false

@@ -103,6 +103,8 @@ function crashReason(
   const job = service.spec !== null && isJob(service.spec)
   if (job && slot.some(task => hasCompleted(task))) return undefined
 
+  // A migration has failed only once it is no longer retried.
+  if (newest.isMigration) return undefined
   const failed = slot.filter(hasCrashed)
   const last = failed.at(-1)
   if (!last || excuses?.isExcused(last)) return undefined

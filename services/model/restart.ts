@@ -16,6 +16,13 @@ import { hasCompleted, appliedAtMs, byAge, isDesired, isTerminal, observedState 
 import { isRollback } from './update.ts'
 import { wasStoppedFirst } from './stop-cause.ts'
 import { isDrainedFor } from './node.ts'
+import { hasCrashed, isShortageVictim } from './crash.ts'
+
+/**
+ * The attempts of a migration whose restart policy sets no limit. Its deploy must end, and a later
+ * success would release what that deploy has reported as failed.
+ */
+const MIGRATION_ATTEMPTS = 5
 
 /**
  * Whether the restart policy allows `task`, which has stopped, to be replaced. Attempts are counted
@@ -31,7 +38,10 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   if (condition === RestartCondition.NONE) return false
   const completed = hasCompleted(task)
   if (condition === RestartCondition.ON_FAILURE && completed) return false
+  if (task.status?.container?.failedByItself && !isShortageVictim(task)) return false
   const limit = policy?.maxAttempts ?? 0
+  if (limit === 0 && task.isMigration && hasCrashed(task))
+    return task.crashCount + 1 < MIGRATION_ATTEMPTS
   if (limit === 0 || !isFailure(task)) return true
   const failedAtMs = appliedAtMs(task)
   const windowMs = policy?.windowMs ?? 0
@@ -116,8 +126,8 @@ export function abandonedTask(
 }
 
 /**
- * Whether a rollback has nothing to run in the slot, because its program runs once, as a migration
- * does. The last task of the restored spec shows that, unless it has been pruned.
+ * Whether a rollback has nothing to run in the slot, because its program runs once. Unless it is a
+ * migration, the last task of the restored spec shows that, if that task has not been pruned.
  */
 export function isCompleteAfterRollback(
   service: Service,
@@ -125,12 +135,13 @@ export function isCompleteAfterRollback(
   nodes: ReadonlyMap<string, Node>,
 ): boolean {
   if (!isRollback(service) || !service.spec || !mayComplete(service.spec.task)) return false
+  if (isJob(service.spec) || slot.some(isDesired)) return false
+  const tasks = slot.toSorted(byAge)
+  const isRestored = (task: Task): boolean => !isDirty(task, service, nodes.get(task.nodeId))
+  const holder = lastHolder(tasks)
+  if (holder?.isMigration && !isRestored(holder)) return true
   const last = abandonedTask(service, slot, nodes)
-  if (!last || isJob(service.spec)) return false
-  const restored = slot
-    .toSorted(byAge)
-    .findLast(task => !isDirty(task, service, nodes.get(task.nodeId)))
-  return hasCompleted(restored ?? last)
+  return last !== undefined && hasCompleted(tasks.findLast(isRestored) ?? last)
 }
 
 /**

@@ -9,6 +9,7 @@ import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
 import { rollbackCommand } from './rollback-command.ts'
+import { FAILED_MIGRATION_EFFECT, FAILED_MIGRATION_REMEDY, failedMigration } from './migrations.ts'
 
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
@@ -18,6 +19,8 @@ import { rollbackCommand } from './rollback-command.ts'
 export function servingText(service: Service, tasks: readonly Task[], undo = ''): string {
   if (isStoppedOnData(service))
     return `no task is serving; ${dataObstacle(service, tasks)}; ${rollbackAdvice(service, undo)}`
+  if (failedMigration(service, tasks))
+    return `the migration ${FAILED_MIGRATION_EFFECT}; ${FAILED_MIGRATION_REMEDY}`
   if (!hasFailedRevision(service) || isLastResort(service)) return ''
   // Its tasks may run, but the route that they took over has returned to its previous service.
   if (service.watch && !service.workingSpec) return 'it has no working revision to return to'

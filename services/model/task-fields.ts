@@ -43,6 +43,7 @@ export const TASK_FIELDS = {
   healthOverdue: 732,
   routeHold: 841,
   ignoresFailure: 1110,
+  isMigration: 1871,
   displaced: 1331,
   keepsOutput: 3282,
   priority: 782,
@@ -146,6 +147,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     wait: task.wait,
     displaced: task.displaced,
     keepsOutput: task.keepsOutput,
+    ...(task.isMigration !== undefined && { isMigration: task.isMigration }),
   }
 }
 

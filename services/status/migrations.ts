@@ -1,10 +1,32 @@
 // The problems of migrations.
-import type { Task } from '../../proto/index.ts'
+import type { Service, Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
-import { ignoredErrorText } from '../model/migrations.ts'
-import { appliedAtMs, byAge } from '../model/task.ts'
+import {
+  ignoredErrorText,
+  FAILED_MIGRATION_EFFECT,
+  FAILED_MIGRATION_REMEDY,
+  failedMigration,
+} from '../model/migrations.ts'
+import { appliedAtMs, byAge, exitCodeOf } from '../model/task.ts'
 import type { Finding } from './problem.ts'
+
+export function failedMigrationFinding(
+  service: Service,
+  tasks: readonly Task[],
+): Finding | undefined {
+  const task = failedMigration(service, tasks)
+  if (!task) return undefined
+  const { container, error = '' } = task.status ?? {}
+  const exitCode = exitCodeOf(task)
+  return {
+    code: 'job-failed',
+    message: `has failed${exitCode ? ` (exit code ${exitCode})` : ''}; it ${FAILED_MIGRATION_EFFECT}`,
+    remedy: FAILED_MIGRATION_REMEDY,
+    output: container?.lastLogLines.length ? errorExcerpt(container.lastLogLines, 3) : [error],
+    sinceMs: appliedAtMs(task),
+  }
+}
 
 /** Reports an error that the deploy has ignored, until the migration runs again. */
 export function ignoredFailureFinding(tasks: readonly Task[]): Finding | undefined {

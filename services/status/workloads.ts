@@ -19,7 +19,7 @@ import { awaitsEligibleNode } from '../model/global.ts'
 import { joinedService } from '../model/joined.ts'
 import { acceptsTasks } from '../model/node.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
-import { abandonedTask } from '../model/restart.ts'
+import { abandonedTask, isCompleteAfterRollback } from '../model/restart.ts'
 import { effectiveService, WAIT_LIMIT_MS } from '../model/rollout.ts'
 import { isJob, desiredReplicas } from '../model/service.ts'
 import {
@@ -35,7 +35,7 @@ import {
 } from '../model/task.ts'
 import { runsWorking } from '../model/serving-text.ts'
 import { hasFailedRevision } from '../model/working-revision.ts'
-import { ignoredFailureFinding } from './migrations.ts'
+import { ignoredFailureFinding, failedMigrationFinding } from './migrations.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { reservationFinding, stalledReplacement } from './replacement.ts'
@@ -116,7 +116,9 @@ function specificFinding(
   const counts = { running, desired }
   const severity = running === 0 && !isJob(spec) ? 'critical' : undefined
   const reachable = tasks.filter(task => !isUnreachable(nodes.get(task.nodeId)))
-  const known = failureFinding(service, slots, reachable, nodes, nowMs)
+  const known =
+    failedMigrationFinding(service, tasks) ??
+    failureFinding(service, slots, reachable, nodes, nowMs)
   if (known) return { ...known, ...counts }
   const held = tasks.find(stopWait)
   const wait = held && stopWait(held)
@@ -299,8 +301,11 @@ function missingTasks(
   // A service that clients connect to is not meant to exit, even with code 0.
   const mayFinish = spec.routes.length === 0 && !spec.endpoint?.ports.length
   const hasFinished = (slot: Slot): boolean => {
-    const last = mayFinish ? abandonedTask(service, slot, nodes) : undefined
-    return last !== undefined && hasCompleted(last)
+    if (!mayFinish) return false
+    const last = abandonedTask(service, slot, nodes)
+    return (
+      (last !== undefined && hasCompleted(last)) || isCompleteAfterRollback(service, slot, nodes)
+    )
   }
   if (spec.mode !== 'replicated')
     return slots.filter(slot => {

@@ -173,7 +173,8 @@ that started as a server is restarted one last time.
 | service | after exiting with code 0 | \`skein deploy\` |
 |---|---|---|
 | has \`restart: "no"\` | stays stopped until its definition changes | succeeds; fails on any other exit code |
-| has \`restart: on-failure\`, or other services wait for it with \`condition: service_completed_successfully\` | stays stopped until its definition changes, but is restarted after a failure | succeeds once the service has exited with code 0 |
+| has \`restart: on-failure\` | stays stopped until its definition changes, but is restarted after a failure | succeeds once the service has exited with code 0 |
+| is awaited with \`condition: service_completed_successfully\` | stays stopped until its definition changes; after a failure, it [runs again with the next deploy](../workloads/failed-updates.md#failed-migrations) | succeeds once the service has exited with code 0 |
 | has no \`restart:\`, and is not a server | stays stopped until its definition changes | succeeds |
 | any other service | is restarted | fails if the service exits twice in a row within 10 s of starting, and suggests \`restart: "no"\` |
 

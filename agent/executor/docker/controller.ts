@@ -36,7 +36,7 @@ import { missingObjects, payloadFiles } from './payloads.ts'
 import { boundPorts, hasVisibleSockets, routablePorts } from './ports.ts'
 import { markDeps } from './task-mounts.ts'
 import type { TaskDeps } from './controller-deps.ts'
-import { hasFinishedWork } from './exit-witness.ts'
+import { hasFinishedWork, hasFailedByItself } from './exit-witness.ts'
 import { shutdownFailure } from './host-shutdown.ts'
 import { ContainerInspector } from './inspector.ts'
 import { markVolume } from '../../volumes/marks.ts'
@@ -161,6 +161,7 @@ export class DockerController implements Controller {
       if (phase !== 'running') throw error
     })
     const finishedWork = await hasFinishedWork(this.#deps.witness, this.#task, inspect)
+    const failedByItself = await hasFailedByItself(this.#deps.witness, this.#task, inspect)
     const observed: Observation = {
       phase,
       health: phase !== 'running' ? '' : this.#hooks.isStarting ? 'starting' : health,
@@ -175,6 +176,7 @@ export class DockerController implements Controller {
         health: confirmedHealth(inspect, health),
         ...(outdated && { outdated }),
         ...(finishedWork && { finishedWork }),
+        ...(failedByItself && { failedByItself }),
         macs: chosenMacs(this.#task, inspect),
         exposedPorts: routablePorts(this.#task, inspect),
         ...reportedHostname(this.#task, inspect.Id, inspect.Config.Hostname),

@@ -60,3 +60,14 @@ export async function hasFinishedWork(
   const [check = 'NONE'] = config.Healthcheck?.Test ?? []
   return check === 'NONE' && witness.exitedByItself(id)
 }
+
+/** See ContainerStatus.failedByItself. A reboot or `docker stop` also causes an error code. */
+export async function hasFailedByItself(
+  witness: ExitWitness,
+  { id, spec }: Task,
+  { State: state }: ContainerInspectData,
+): Promise<boolean> {
+  if (!spec?.restart?.unlessFailed || state.Status !== 'exited' || state.ExitCode === 0)
+    return false
+  return witness.exitedByItself(id)
+}

@@ -18,6 +18,7 @@ import {
 import { withLastNode } from '../../data/slot-data.ts'
 import type { ReconcileInput } from './plan.ts'
 import { keepsJobOutput } from '../../../services/model/kept-volumes.ts'
+import { runsOnce } from '../../../services/model/migrations.ts'
 
 export interface NewTask {
   readonly slot: number
@@ -64,6 +65,7 @@ export class TaskBuilder {
         awaitsMove: init.awaitsMove ?? '',
         monitorMs: monitorMs(service),
         ignoresFailure: service.ignoresFailure === true,
+        ...(input.isMigration && runsOnce(service.spec) && { isMigration: true }),
         createdOrder: input.nextOrder(),
       }),
       spec: this.withLogDriver(spec),

@@ -6,6 +6,7 @@ import {
   type Service,
   type Task,
   TaskState,
+  DependencyCondition,
 } from '../../../proto/index.ts'
 import {
   isRolloutInProgress,
@@ -145,12 +146,24 @@ function checkDependencies(input: RolloutInput, rollout: Rollout): RolloutStep {
   const names = unmet.map(each => each.service)
   if (waitLimitMs === 0 && isAnyBlocked(names, find)) return { kind: 'wait', reason }
   const durationMs = waitLimitMs || WAIT_LIMIT_MS
-  const dueAtMs = waitLimitMs ? rollout.sinceMs + waitLimitMs : defaultDeadlineMs(rollout, nowMs)
+  // A migration that a later deploy runs again gets the whole time.
+  const sinceMs = unmet
+    .filter(({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED)
+    .map(each => find(each.service)?.service)
+    .map(each => (each && !isRollback(each) ? lastStartMs(each) : 0))
+    .reduce((a, b) => Math.max(a, b), rollout.sinceMs)
+  const dueAtMs = waitLimitMs
+    ? sinceMs + waitLimitMs
+    : defaultDeadlineMs({ ...rollout, sinceMs }, nowMs)
   if (nowMs < dueAtMs) return { kind: 'wait', reason: { ...reason, deadlineMs: dueAtMs }, dueAtMs }
   return {
     kind: 'fail',
     reason: { ...reason, code: RolloutCode.DEPENDENCIES_TIMED_OUT, durationMs },
   }
+}
+
+function lastStartMs(service: Service): number {
+  return Math.max(rolloutOf(service).updateStartedAtMs, service.jobStatus?.lastExecutionMs ?? 0)
 }
 
 /** A wait has no deadline while a dependency is blocked, so its limit begins when that ends. */

@@ -21,6 +21,7 @@ import {
 } from '../../../services/model/working-revision.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
 
 const NOT_PROBED = "the engine's health check has not passed yet"
 
@@ -84,7 +85,8 @@ export function unmetCondition(
 
 /**
  * Returns the direct and indirect dependencies that the same deploy changed, and that have fallen
- * back since. The waiting revision may not work with their old revisions.
+ * back since, and migrations that were rolled back since. The waiting revision may not work with
+ * their old revisions.
  * @param startedAtMs when the waiting revision was accepted
  */
 export function failedDependencies(
@@ -98,7 +100,13 @@ export function failedDependencies(
     const service = find(name)?.service
     for (const each of service?.spec?.rollout?.dependsOn ?? [])
       conditions.set(each.service, each.condition)
-    if (!service || service.watch?.startedAtMs !== startedAtMs || !hasFallenBack(service)) continue
+    if (!service) continue
+    const isUndone =
+      condition === DependencyCondition.DEPENDENCY_COMPLETED &&
+      isRollback(service) &&
+      rolloutOf(service).updateStartedAtMs > startedAtMs
+    const hasReturned = service.watch?.startedAtMs === startedAtMs && hasFallenBack(service)
+    if (!isUndone && !hasReturned) continue
     fallen.push({
       service: name,
       condition,

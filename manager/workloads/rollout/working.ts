@@ -38,6 +38,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { historyOf } from '../revisions/history.ts'
 import { scaledAs } from './begin.ts'
 import { isBackAtWorking } from './machine.ts'
+import { staysCompleted } from '../../../services/model/completion.ts'
 
 /** @param next the service with a spec that a user has submitted or restored */
 export function withWorkingRevision(
@@ -66,7 +67,10 @@ export function withWorkingRevision(
     tasks.some(task => isRunningAsDesired(task) && isMigrated(before, task))
   const works =
     isSound &&
-    tasks.some(task => hasWorked(task, nowMs) || (!watch && runsAfterCrashes(before, task)))
+    tasks
+      // A return to a program that runs once would repeat its work.
+      .filter(task => !task.isMigration && !staysCompleted(task, before.spec))
+      .some(task => hasWorked(task, nowMs) || (!watch && runsAfterCrashes(before, task)))
   const keepsPrevious = next.previousSpecVersion !== meta?.specVersion
   const skipsTo = works ? 0 : watch?.workingVersion
   const result = {

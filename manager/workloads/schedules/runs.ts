@@ -3,6 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { JobResult, type JobRun, type Service, type ServiceSpec, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { isJob } from '../../../services/model/service.ts'
+import { withoutCompletion } from '../../../services/model/completion.ts'
 
 /** Number of finished runs retained per job. */
 const RUNS_KEPT = 20
@@ -28,15 +29,19 @@ export function runsWith(
   const { jobStatus: stored, runs: known } = before
   // The tasks of a service that becomes a job must not count for the job's first run.
   const status = stored ?? (was ? { iteration: 0, lastExecutionMs: 0 } : null)
-  const changesOnlyPriority =
-    was?.priority !== spec.priority && equal({ ...was, priority: 0 }, { ...spec, priority: 0 })
-  if (changesOnlyPriority) return { jobStatus: status, runs: known }
+  if (was && !equal(was, spec) && equal(workOf(was), workOf(spec)))
+    return { jobStatus: status, runs: known }
   if (!spec.schedule) return beginRun({ jobStatus: status, runs: known }, { dueAtMs: 0, nowMs })
   const jobStatus = before.jobStatus ?? { iteration: 0, lastExecutionMs: 0 }
   if (before.runs && equal(was?.schedule, spec.schedule)) return { jobStatus, runs: before.runs }
   // Start the new schedule from now, so that earlier times are not treated as missed.
   const runs = before.runs ?? make(v1.JobRuns, {})
   return { jobStatus, runs: { ...runs, tickedAtMs: nowMs, queued: [] } }
+}
+
+/** Returns the spec without the settings whose change is no reason for another run. */
+function workOf(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, priority: 0, task: spec.task && withoutCompletion(spec.task) }
 }
 
 /**

@@ -30,6 +30,12 @@ const MODES = {
   'global-job': 'globalJob',
 } as const
 
+const MIGRATION_RESTART = {
+  condition: RestartCondition.ON_FAILURE,
+  delayMs: RESTART_DELAY_MS,
+  unlessFailed: true,
+} as const
+
 export interface DeploySection extends Pick<ServiceResources, 'pidsLimit' | 'deviceRequests'> {
   /** The service's mode, policies and endpoint mode. */
   readonly spec: ServiceSpecInit
@@ -109,8 +115,8 @@ function readUpdate(reader: ComposeReader | undefined): ServiceSpecInit['update'
 
 /**
  * Reads the restart policy. Swarm treats `restart: "no"` as "any", but in Skein it disables
- * restarts. A one-off service is restarted until it succeeds, because it may start before the
- * services that it depends on.
+ * restarts. A service whose completion others wait for runs once, as in Compose, but is restarted
+ * if it could not start or was interrupted.
  */
 function readRestart(
   policy: ComposeReader | undefined,
@@ -128,21 +134,15 @@ function readRestart(
       windowMs: policy.get('window')?.durationMs() ?? 0,
     }
   }
-  const onFailure = { condition: RestartCondition.ON_FAILURE, delayMs: RESTART_DELAY_MS }
-  if (legacy === undefined) return isOneOff ? onFailure : undefined
+  if (legacy === undefined) return isOneOff ? MIGRATION_RESTART : undefined
   const [, word = '', attempts = '0'] = /^([a-z-]+)(?::(\d+))?$/.exec(legacy.text()) ?? []
   const delayMs = RESTART_DELAY_MS
   if (word === 'always' || word === 'unless-stopped')
     return { condition: RestartCondition.ANY, delayMs }
   if (word === 'on-failure')
     return { condition: RestartCondition.ON_FAILURE, maxAttempts: Number(attempts), delayMs }
-  if (word === 'no' || word === 'false') {
-    if (!isOneOff) return { condition: RestartCondition.NONE }
-    legacy.warn(
-      'using on-failure because other services wait for this service to complete successfully',
-    )
-    return onFailure
-  }
+  if (word === 'no' || word === 'false')
+    return isOneOff ? MIGRATION_RESTART : { condition: RestartCondition.NONE }
   return legacy.fail(`must be no, always, unless-stopped or on-failure[:N], got "${legacy.text()}"`)
 }
 

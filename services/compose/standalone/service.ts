@@ -120,8 +120,9 @@ function restartOf(spec: ServiceSpec): string {
     condition = RestartCondition.ANY,
     maxAttempts = 0,
     unlessCompleted,
+    unlessFailed,
   } = spec.task?.restart ?? {}
-  if (condition === RestartCondition.NONE || spec.schedule) return 'no'
+  if (condition === RestartCondition.NONE || unlessFailed || spec.schedule) return 'no'
   if (condition === RestartCondition.ANY && !isJob(spec) && !unlessCompleted)
     return 'unless-stopped'
   return maxAttempts > 0 ? `on-failure:${maxAttempts}` : 'on-failure'

@@ -26,8 +26,9 @@ export function deploySection(
   isOneOff: boolean,
 ): ComposeMapping {
   const { restart, placement } = withoutCompletion(task)
-  const isDefaultRestart =
-    !isOneOff && equal(restart, taskWithDefaults({}, spec.schedule !== null).restart)
+  const isDefaultRestart = isOneOff
+    ? task.restart?.unlessFailed
+    : equal(restart, taskWithDefaults({}, spec.schedule !== null).restart)
   return {
     mode: modeName(spec) === 'replicated' ? undefined : modeName(spec),
     replicas: replicasOf(spec),

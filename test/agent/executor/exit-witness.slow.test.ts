@@ -1,9 +1,13 @@
-// Goal: the agent confirms a completion only if the container certainly exited by itself.
+// Goal: the agent confirms a completion or failure only if the container certainly exited by itself.
 // Method: give the witness the engine's events, in virtual time.
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import type { ContainerInspectData } from '../../../agent/executor/docker/adapter.ts'
-import { ExitWitness, hasFinishedWork } from '../../../agent/executor/docker/exit-witness.ts'
+import {
+  ExitWitness,
+  hasFinishedWork,
+  hasFailedByItself,
+} from '../../../agent/executor/docker/exit-witness.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -12,7 +16,12 @@ import { SimClock } from '../../../runtime/clock.ts'
 async function verdict(
   early: string,
   late = '',
-  { unlessCompleted = true, ExitCode = 0, Test = undefined as string[] | undefined } = {},
+  {
+    check = hasFinishedWork,
+    unlessCompleted = true,
+    ExitCode = 0,
+    Test = undefined as string[] | undefined,
+  } = {},
 ): Promise<boolean> {
   const clock = new SimClock()
   const witness = new ExitWitness(clock)
@@ -22,9 +31,12 @@ async function verdict(
       else witness.observed('t1', action)
   }
   emit(early)
-  const task = make(v1.Task, { id: 't1', spec: { restart: { unlessCompleted } } })
+  const task = make(v1.Task, {
+    id: 't1',
+    spec: { restart: { unlessCompleted, unlessFailed: true } },
+  })
   const inspect = { State: { Status: 'exited', ExitCode }, Config: { Healthcheck: { Test } } }
-  const result = hasFinishedWork(witness, task, inspect as ContainerInspectData)
+  const result = check(witness, task, inspect as ContainerInspectData)
   for (let second = 0; second < 12; second++) {
     clock.advance(1_000)
     await setImmediate()
@@ -46,7 +58,11 @@ for (const [title, early, late, expected] of [
   ['events that the engine has discarded', 'start reconnect die', '', false],
   ['an exit whose event never arrives', 'start', '', false],
 ] as const)
-  t.test(title, async t => t.equal(await verdict(early, late), expected))
+  t.test(title, async t => {
+    t.equal(await verdict(early, late), expected)
+    t.equal(await verdict(early, late, { check: hasFailedByItself, ExitCode: 1 }), expected)
+    t.equal(await verdict(early, late, { check: hasFailedByItself }), false)
+  })
 
 t.test('only exit code 0 without a health check completes a task that may complete', async t => {
   t.equal(await verdict('start die', '', { Test: ['CMD', 'ping'] }), false)

@@ -163,7 +163,9 @@ services:
     network_mode: service:app.internal
     pid: service:app.internal
     ipc: service:app.internal
-    depends_on: { app.internal: { condition: service_completed_successfully } }
+    depends_on:
+      app.internal: { condition: service_completed_successfully }
+      each: { condition: service_completed_successfully }
   each:
     image: job:1
     deploy: { mode: global-job }

@@ -262,7 +262,8 @@ services:
     t.equal(condition('seed'), RestartCondition.ON_FAILURE)
     t.equal(condition('db'), undefined)
     t.equal(condition('test'), RestartCondition.NONE)
-    t.match(warnings, [/seed\.restart: using on-failure because other services wait/])
+    for (const name of ['migrate', 'seed']) t.ok(services.get(name)?.task?.restart?.unlessFailed)
+    t.same(warnings, [])
   },
 )
 

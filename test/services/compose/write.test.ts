@@ -41,7 +41,7 @@ const NOT_IN_COMPOSE = {
     UpdateConfig.monitorNs NetworkAttachmentSpec.gatewayPriority NetworkAttachmentSpec.links
     NetworkAttachmentSpec.mac GenericResource.names`,
   'stored as an absent field': `ServiceSpec.priority=0 UpdateConfig.monitorSet=0
-    UpdateConfig.orderSet=0 RestartPolicy.unlessCompleted=0
+    UpdateConfig.orderSet=0 RestartPolicy.unlessCompleted=0 RestartPolicy.unlessFailed=0
     Mount.imageId=0 Mount.imageContent=0 Mount.imageDigest=0 RolloutHook.force=0
     ContainerSpec.preStart=0 PreStart.serviceImage=0 PreStartStep.image=0 PreStartStep.overrides=0`,
   'derived from labels': `WebRoute.fromLabels WebRoute.middlewares WebRoute.closed ForwardAuth.inStack

@@ -22,7 +22,7 @@ import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
 import { isUnconfirmed, awaitsUnfencedWriter } from './lost-node.ts'
 import { migrationDeadlineMs } from '../../../../services/model/migrations.ts'
-import { isRunningMigration } from './migration.ts'
+import { isRunningMigration, isUndoneMigration } from './migration.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
@@ -43,6 +43,7 @@ export type Verdict = SlotStop | Wait | typeof KEEP
 type Row = (member: SlotMember, state: SlotState) => Verdict | undefined
 
 const ROWS: readonly Row[] = [
+  undoneMigration,
   backoff,
   ended,
   overtaken,
@@ -64,6 +65,13 @@ export function verdictOf(member: SlotMember, state: SlotState): Verdict {
     if (verdict) return verdict
   }
   return KEEP
+}
+
+function undoneMigration(member: SlotMember, state: SlotState): Verdict | undefined {
+  const { task, cause } = member
+  if (!cause || !isUndoneMigration(state.draft, task)) return undefined
+  if (!mayBeRunning(task)) return discard(member, state)
+  return state.hasTurn || cause === 'lost' ? { cause } : undefined
 }
 
 function backoff({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {

@@ -10,11 +10,14 @@ import { isRunning, mayBeRunning } from '../slots.ts'
 import { awaitsReturn } from './lost-node.ts'
 import { backoffMs, crashesSoFar, hasFinished, triesAgain } from './retry.ts'
 import type { SlotMember, SlotState } from './state.ts'
+import { isUndoneMigration } from './migration.ts'
 
 /** @param kept the members that the decision has not stopped */
 export function needsSuccessor(state: SlotState, kept: readonly SlotMember[]): boolean {
   const { draft, slot, members, predecessor } = state
   if (!state.acceptsTasks || kept.some(({ cause }) => !cause || cause === 'exit')) return false
+  const last = members.at(-1)?.task ?? lastHolder(slot.tasks)
+  if (last && isUndoneMigration(draft, last)) return false
   if (state.hasTurn) return true
   const stopped = members.filter(member => !kept.includes(member))
   const holder = kept.find(member => member === predecessor) ?? kept.at(-1)

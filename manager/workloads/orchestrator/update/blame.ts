@@ -1,7 +1,7 @@
 // Which failures of new tasks count against an update.
 import { type Task } from '../../../../proto/index.ts'
 import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
-import { hasCompleted, appliedAtMs, isDesired } from '../../../../services/model/task.ts'
+import { hasCompleted, appliedAtMs, isDesired, byAge } from '../../../../services/model/task.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
@@ -11,9 +11,14 @@ import { publishedTcpPorts } from '../../../../services/model/listening.ts'
 import { WATCH_MS } from '../../../../services/model/working-revision.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 
-/** Whether the task has failed, and its node or a dependency is, or may still be, the cause. */
+/**
+ * Whether the task has failed, and its node or a dependency is, or may still be, the cause. Only a
+ * migration's last attempt counts, because any success releases the services that wait for it.
+ */
 export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   const { watch } = draft.service
+  if (task.isMigration && hasCrashed(task))
+    return slot.tasks.some(next => byAge(task, next) < 0) || mayRestart(task, slot.tasks)
   // Without another attempt, only the working revision can fill the slot.
   if (!isFailure(task) || !mayRestart(task, slot.tasks)) return false
   const blame = blameFor(task, {

@@ -90,7 +90,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     live.length === 0 &&
     (!isRollback(draft.service) || draft.situation.generatesFiles) &&
     last !== undefined &&
-    !mayRestart(last, slot.tasks)
+    (last.isMigration === true || !mayRestart(last, slot.tasks))
   const dirty = live.length > 0 ? !current : ended && last !== undefined && draft.isDirty(last)
   const first = made.find(task => reachedAtMs(task) !== undefined) ?? made[0]
   const monitorMs = draft.updateConfig?.monitorMs ?? 0

@@ -34,6 +34,7 @@ import { modeChangeOrder, outdatedTasks, runningTasks, updateOrder } from './ord
 import { orderSource } from './order-source.ts'
 import { addYieldingEffects } from './yielding.ts'
 import { revisionsOf } from '../../revisions/stacks.ts'
+import { oneShotEffects } from './one-shot.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 const STEPS_INTERRUPTION =
@@ -77,6 +78,7 @@ export function addServiceEffects(
       !declared.declaresAtomic &&
       (own.onFailure === OnFailure.DATA_MAY_BE_MIGRATED ||
         own.onFailure === OnFailure.MIGRATION_RUNS)
+    const oneShot = old && oneShotEffects(tx, declared, old, service, own)
     const effects = {
       ...own,
       data: dataLocations(tx, service, imageTargets),
@@ -86,8 +88,9 @@ export function addServiceEffects(
           ? orderSource(requested, service.spec, declared.isRollback)
           : orderReason,
       interrupts: own.interrupts || isMarked,
-      ...(isRestored && { onFailure: OnFailure.NO_WORKING_REVISION }),
-      ...(isRestored && order === Order.NO_RESTART && { order: Order.START }),
+      ...oneShot?.effects,
+      ...(isRestored && !oneShot && { onFailure: OnFailure.NO_WORKING_REVISION }),
+      ...(isRestored && !oneShot && order === Order.NO_RESTART && { order: Order.START }),
       ...(isAtomic && !keepsData && { onFailure: OnFailure.STACK_ROLLS_BACK }),
       ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
     }
@@ -114,6 +117,7 @@ export function addServiceEffects(
     ]
     const routes = old ? [] : (staged.spec?.routes ?? [])
     const details = routes.map(route => `serves ${routeId(route)}`)
+    if (oneShot?.detail) details.push(oneShot.detail)
     if (stopsEarly)
       details.push('the old task stops before its pre_start steps, which can write to its data')
     // The running tasks may have the new spec already, as when a failed update is taken back.

@@ -291,7 +291,10 @@ function areAllSlotsUp(
     hasCompleted(task)
       ? (isJob(spec) || staysCompleted(task, spec)) &&
         task.jobIteration === (jobStatus?.iteration ?? 0)
-      : observedState(task) === TaskState.RUNNING && isDesired(task) && !isJob(spec)
+      : observedState(task) === TaskState.RUNNING &&
+        isDesired(task) &&
+        !isJob(spec) &&
+        !task.isMigration
   const slots = tasks
     .filter(task => isDone(task) && !isMonitored(task))
     .filter(task => hasCompleted(task) || !isLostNode(nodes.get(task.nodeId)))

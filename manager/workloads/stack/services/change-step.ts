@@ -48,7 +48,7 @@ export function changeStep(
   const content = stepContent(revealsValues => {
     const summary = summarizeSpecs(before, after, revealsValues).filter(
       ({ path }) =>
-        path !== 'task.restart.unlessCompleted' && !removed.some(id => path === `routes[${id}]`),
+        !path.startsWith('task.restart.unless') && !removed.some(id => path === `routes[${id}]`),
     )
     const more = summary.length - DETAILS_MAX
     return {
@@ -85,6 +85,10 @@ function completionTexts(before: ServiceSpec, after: ServiceSpec): readonly stri
     return [
       'no longer restarts after it exits with code 0 by itself; to keep that, set restart: always',
     ]
+  if (has?.unlessFailed && !had?.unlessFailed && had?.condition)
+    return ['is no longer retried after it fails by itself; to keep that, set restart: on-failure']
+  if (had?.unlessFailed && !has?.unlessFailed && has?.condition === had.condition)
+    return ['is retried after it fails']
   return had?.unlessCompleted && !mayComplete(after.task)
     ? ['restarts whenever it exits, even with code 0']
     : []

@@ -1,17 +1,25 @@
-// Applies a deploy's option to ignore the errors of migrations and hooks. A rollback implies it,
-// because an older migration may reject the newer schema.
+// Repeats a failed migration, and applies a deploy's option to ignore the errors of migrations and
+// hooks. A rollback implies that option, because an older migration may reject the newer schema.
 // @see docs/design/stacks.md
 import type { Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
-import { migrationNames, withoutIgnoredErrors } from '../../../../services/model/migrations.ts'
+import {
+  migrationNames,
+  withoutIgnoredErrors,
+  runsOnce,
+  isExecuting,
+} from '../../../../services/model/migrations.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { hasCompleted } from '../../../../services/model/task.ts'
+import { hasCompleted, byAge } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { hasHookBefore } from '../../../../services/model/pre-start.ts'
+import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { isRollback } from '../../../../services/model/update.ts'
+import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
+import { replacesTasks } from '../../../../services/spec/diff.ts'
 
 /**
  * Marks the services whose errors this deploy ignores, and clears the marks of earlier deploys.
@@ -43,21 +51,36 @@ export function deployIgnoredErrors(
   ]
 }
 
-/** The option must also work for a file that is deployed again, after its migration has failed. */
-export function repeatsFailedMigration(
+/**
+ * Whether a deploy runs a migration again although its tasks are unchanged, because it has not
+ * completed. A running attempt is interrupted only so that its error can be ignored.
+ */
+export function repeatsMigration(
   tx: ReadTx,
   declared: DeclaredStack,
-  service: Service,
+  stored: Service,
+  next: Service = stored,
 ): boolean {
-  if (declared.isRollback || !ignoresOwnErrors(declared, service)) return false
-  const current = tx.tasksOfService(service.id).filter(task => !isDirty(task, service))
-  return current.some(hasCrashed) && !current.some(hasCompleted)
+  if (declared.isRollback || !isMigration(declared, next) || isRolloutHeld(next)) return false
+  if (!stored.spec || !next.spec || replacesTasks(stored.spec, next.spec)) return false
+  const tasks = tx.tasksOfService(stored.id).toSorted(byAge)
+  if (tasks.some(isExecuting) && !declared.ignoresMigrationErrors) return false
+  if (hasFailedRevision(stored)) return true
+  const iteration = stored.jobStatus?.iteration ?? 0
+  return [...Map.groupBy(tasks, task => task.slot || task.nodeId).values()].some(slot => {
+    const last = slot.findLast(task => task.jobIteration === iteration && !isDirty(task, stored))
+    if (!last) return isRollback(stored)
+    return !hasCompleted(last) && (hasCrashed(last) || last.crashCount > 0)
+  })
 }
 
 function ignoresOwnErrors(declared: DeclaredStack, service: Service): boolean {
-  const { spec } = service
-  if (!declared.ignoresMigrationErrors && !declared.isRollback) return false
-  if (!spec || spec.schedule) return false
-  const runsOnce = isJob(spec) || Boolean(spec.task?.restart?.condition)
-  return runsOnce && migrationNames(declared.services.map(each => each.spec)).has(nameOf(service))
+  const isIgnoring = declared.ignoresMigrationErrors || declared.isRollback
+  return Boolean(isIgnoring) && isMigration(declared, service)
+}
+
+export function isMigration({ services }: DeclaredStack, service: Service): boolean {
+  return (
+    runsOnce(service.spec) && migrationNames(services.map(each => each.spec)).has(nameOf(service))
+  )
 }

@@ -23,7 +23,7 @@ import { nextForceUpdate } from './restarts.ts'
 import { changedFileTargets } from '../data/seeded-files.ts'
 import { withStoredOrder } from './stored-order.ts'
 import { withStoredIds } from './stored-references.ts'
-import { repeatsFailedMigration } from './migration-errors.ts'
+import { repeatsMigration } from './migration-errors.ts'
 
 type Versions = Readonly<Record<PayloadKind, ReadonlyMap<string, string>>>
 
@@ -68,7 +68,7 @@ export class StackServiceUpdates {
       return { ...next, filesChangedAtMs: this.#declared.isRollback ? 0 : this.#declared.nowMs }
     const runsAgain =
       (next && this.#repeatsUndoneRun(stored, next)) ||
-      repeatsFailedMigration(this.#tx, this.#declared, next ?? stored)
+      repeatsMigration(this.#tx, this.#declared, stored, next)
     if (!task || !runsAgain) return next
     const forceUpdate = nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
     return this.changed(

@@ -99,22 +99,17 @@ for (const [name, more] of [
     t.match(s.results()[1], /^rolled back/)
   })
 
-for (const result of [TaskState.COMPLETE, TaskState.FAILED])
-  t.test(`a migration that a user rolled back does not run again (state ${result})`, async t => {
-    const s = await deployed(t)
-    await s.start(release('v2'))
-    await s.run(90 * SECOND)
-    const started = new Set<string | undefined>()
-    s.w.agent('n1').outcome = task => {
-      if (task.serviceName !== 'migrate') return TaskState.RUNNING
-      started.add(task.spec?.container?.image)
-      return result
-    }
-    await s.back(1)
-    await s.run(60 * SECOND)
-    t.same([...started], ['v1'])
-    t.equal(isPaused(s.service('migrate')), result === TaskState.FAILED)
-  })
+t.test("a user's rollback stops the migration, and runs no other", async t => {
+  const s = await deployed(t)
+  await s.start(release('v2'))
+  await s.run(90 * SECOND)
+  const count = (): number => s.w.tasks(s.service('migrate').id).length
+  const before = count()
+  await s.back(1)
+  await s.run(60 * SECOND)
+  t.same([s.running()['migrate'], count()], ['', before])
+  t.notOk(isPaused(s.service('migrate')))
+})
 
 t.test('a corrected migration that ends quickly succeeds after one that hung', async t => {
   const s = await deployed(t)
