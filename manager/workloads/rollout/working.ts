@@ -39,6 +39,7 @@ import { historyOf } from '../revisions/history.ts'
 import { scaledAs } from './begin.ts'
 import { isBackAtWorking } from './machine.ts'
 import { staysCompleted } from '../../../services/model/completion.ts'
+import { blameFor } from '../../../services/model/excuses.ts'
 
 /** @param next the service with a spec that a user has submitted or restored */
 export function withWorkingRevision(
@@ -56,7 +57,15 @@ export function withWorkingRevision(
     .filter(task => !isDirty(task, before, tx.get('node', task.nodeId)))
   const { watch, meta } = before
   const sinceMs = watch ? Math.max(watch.startedAtMs, watch.excusedAtMs) : Infinity
-  const crashes = tasks.filter(task => isFailure(task) && appliedAtMs(task) > sinceMs).length
+  const isExcused = (task: Task): boolean =>
+    blameFor(task, {
+      watch,
+      node: tx.get('node', task.nodeId),
+      troubledUntilMs: () => undefined,
+    }) === 'excused'
+  const crashes = tasks.filter(
+    task => isFailure(task) && appliedAtMs(task) > sinceMs && !isExcused(task),
+  ).length
   const hasCrashed = crashes > 0 && crashes >= tasks.filter(isDesired).length / 2
   const isSound = !hasFailedRevision(before) && !hasCrashed && !watch?.doubtful
   // If this revision has migrated the data, no other is known to work on it. A rollback therefore
