@@ -6,7 +6,7 @@ import { brokenPaths, pathsToTasks, sortedNodeNames } from '../../services/model
 import { updateStateName } from '../../services/model/enum-names.ts'
 import { displayName, nodeName } from '../../services/model/object-names.ts'
 import { effectiveService, rolloutText } from '../../services/model/rollout.ts'
-import { failedTask, servingText } from '../../services/model/serving-text.ts'
+import { failedTask, servingText, failureCause } from '../../services/model/serving-text.ts'
 import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
 import { isTerminal, observedState, stateName, taskName } from '../../services/model/task.ts'
 import { pauseText } from '../../services/model/update.ts'
@@ -115,7 +115,7 @@ export async function whyServiceReport(
         .map(waitReport),
       ...(serving !== '' && {
         FailedUpdate: {
-          Cause: service.rollout?.pause?.failure ?? '',
+          Cause: failureCause(service, tasks),
           Serving: serving,
           Task: cause ? taskReport(cause, names) : null,
         },

@@ -4,12 +4,15 @@ import { pluralize } from '../format/counted.ts'
 import { hasCrashed } from './crash.ts'
 import { isDirty } from './outdated.ts'
 import { rolloutOf } from './rollout-record.ts'
-import { byAge, isDesired, isSameSlot, isServing, observedState } from './task.ts'
+import { byAge, isDesired, isSameSlot, isServing, observedState, appliedAtMs } from './task.ts'
 import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService, isLastResort } from './working-revision.ts'
 import { writesData } from './written-data.ts'
 import { rollbackCommand } from './rollback-command.ts'
 import { FAILED_MIGRATION_EFFECT, FAILED_MIGRATION_REMEDY, failedMigration } from './migrations.ts'
+import { failureText } from './failure-text.ts'
+
+const NEW_REVISION = 'the new revision'
 
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
@@ -41,6 +44,10 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
   const serving = tasks.filter(task => isDesired(task) && isServing(task))
   const groups = [...Map.groupBy(serving, task => revisionName(service, task))]
   const [first] = groups
+  const crashes = Math.min(...serving.map(task => task.crashCount))
+  // A task in a crash loop also runs for a moment after each restart.
+  if (groups.length === 1 && first?.[0] === NEW_REVISION && crashes > 0)
+    return `${NEW_REVISION} was restarted after ${crashes === 1 ? 'a crash' : `${crashes} crashes in a row`}`
   if (groups.length > 1) {
     const parts = groups.map(([name, own]) => `${name} (${pluralize(own.length, 'task')})`)
     return `${parts.toSorted().join(' and ')} are serving`
@@ -91,14 +98,21 @@ export function rollbackAdvice(service: Service, undo = ''): string {
   return `if ${workingName(service)} can use the data, run: ${rollbackCommand(service)}`
 }
 
-/** Returns the task that made the update fail or, once that is deleted, the latest like it. */
+/** Returns the task that made the update fail, or the latest that has crashed since. */
 export function failedTask(service: Service, tasks: readonly Task[]): Task | undefined {
   const { taskId = '' } = rolloutOf(service).pause ?? {}
   if (taskId === '') return undefined
-  return (
-    tasks.find(({ id }) => id === taskId) ??
-    tasks.toSorted(byAge).findLast(task => hasCrashed(task) && !isDirty(task, service))
-  )
+  const first = tasks.find(({ id }) => id === taskId)
+  const crashed = tasks.filter(task => hasCrashed(task) && !isDirty(task, service))
+  const latest = crashed.toSorted((a, b) => appliedAtMs(a) - appliedAtMs(b)).at(-1)
+  return latest && (!first || appliedAtMs(latest) > appliedAtMs(first)) ? latest : first
+}
+
+/** Describes the failure of failedTask(), which may differ from the one that paused the update. */
+export function failureCause(service: Service, tasks: readonly Task[]): string {
+  const { taskId, failure = '' } = rolloutOf(service).pause ?? {}
+  const task = failedTask(service, tasks)
+  return task && task.id !== taskId ? `a new task ${failureText(task)}` : failure
 }
 
 export function runsWorking(service: Service, task: Task): boolean {
@@ -110,5 +124,5 @@ export function runsWorking(service: Service, task: Task): boolean {
 
 function revisionName(service: Service, task: Task): string {
   if (runsWorking(service, task)) return workingName(service)
-  return isDirty(task, service) ? 'an earlier revision' : 'the new revision'
+  return isDirty(task, service) ? 'an earlier revision' : NEW_REVISION
 }

@@ -19,6 +19,7 @@ import {
   rollbackAdvice,
   rollbackRisk,
   servingText,
+  failureCause,
 } from '../../../services/model/serving-text.ts'
 import { isPaused, pauseText } from '../../../services/model/update.ts'
 import { watchText } from '../../../services/model/watch-text.ts'
@@ -205,7 +206,7 @@ function revisionLines(
   undo: string,
 ): readonly string[] {
   const [names, known] = [new NodeNameLookup(nodes), byId(nodes)]
-  const { taskId, failure = '' } = service.rollout?.pause ?? {}
+  const failure = failureCause(service, tasks)
   const failed = failedTask(service, tasks)
   const reachable = tasks.filter(task => !names.isLost(task.nodeId))
   const early = !isPaused(service) && dataFinding(service, reachable, id => known.get(id), nowMs)
@@ -215,7 +216,7 @@ function revisionLines(
   const isAdvised = serving !== '' && rollbackRisk(service, reachable) !== ''
   return [
     // Without a task, the pause's own text gives the cause.
-    taskId && failure ? `cause: ${failure}` : '',
+    service.rollout?.pause?.taskId && failure ? `cause: ${failure}` : '',
     ...(failed ? taskWhy(failed, names).map(line => `  ${line}`) : []),
     serving,
     undo && !isAdvised ? `if the release has damaged data, run: ${undo}` : '',

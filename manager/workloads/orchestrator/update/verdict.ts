@@ -1,13 +1,13 @@
 // Decides whether a new revision has failed or has worked.
 // @see docs/design/fallback.md#when-a-revision-fails
-import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/index.ts'
+import { type Task, UpdateFailureAction } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
 import { hasCrashed, isShortageVictim, LOOP_FROM } from '../../../../services/model/crash.ts'
 import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { isHealthOverdue } from '../../../../services/model/first-health.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../../../services/model/update.ts'
 import {
   NO_WATCH,
@@ -24,6 +24,7 @@ import { isRunning, type TaskSlot } from '../slots.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isCrash, isOfNewRevision, isUnproven } from './blame.ts'
 import type { SlotProgress } from './progress.ts'
+import { failureText } from '../../../../services/model/failure-text.ts'
 
 export interface RevisionFailure {
   /** Empty if the revision has failed for its responses, or on another service. */
@@ -109,18 +110,6 @@ function repeatedCrashes(
 
 function isTolerated({ updateConfig }: PlanDraft, failed: number, all: number): boolean {
   return failed / Math.max(1, all) <= (updateConfig?.maxFailureRatio ?? 0)
-}
-
-/** Leaves out the output of the task and of its health check, which not every user may read. */
-function failureText(task: Task): string {
-  const { container, error, reason } = task.status ?? {}
-  if (container?.oomKilled) return 'ran out of memory'
-  if (reason === 'unhealthy' || isHealthOverdue(task)) return 'failed its health check'
-  if (hasFailedToListen(task))
-    return `did not become ready: ${error} (to allow more time, raise deploy.update_config.monitor above 2m)`
-  if (observedState(task) === TaskState.REJECTED) return `could not start: ${error}`
-  const hasExited = container?.exitCode || observedState(task) === TaskState.COMPLETE
-  return hasExited ? `exited with code ${container?.exitCode ?? 0}` : 'failed'
 }
 
 function isWatched({ service }: PlanDraft): boolean {
