@@ -32,7 +32,8 @@ export function isShortageVictim({ status }: Task): boolean {
 /**
  * Returns the number of consecutive failures that the replacement for `task` inherits, including
  * the failure of `task` itself. The count is reset if the task exited with code 0, or ran for
- * STABLE_RUN_MS and is not a migration. It is unchanged if the task was stopped or its node was lost.
+ * STABLE_RUN_MS and is not a migration. It is unchanged if the task was stopped or its node was
+ * lost.
  */
 export function crashesAfter(task: Task, endedAtMs: number): number {
   if (hasCompleted(task)) return 0

@@ -1,4 +1,4 @@
-// Goal: a migration runs once per deploy, and the deploy's exit code agrees with what happens later.
+// Goal: a migration runs once per deploy, and the exit code agrees with what happens later.
 // Method: run the real CLI against simulated nodes, whose migrations end as the test has scripted.
 import t, { type Test } from 'tap'
 import { type Task, TaskState } from '../../proto/index.ts'

@@ -1,4 +1,4 @@
-// Goal: the agent confirms a completion or failure only if the container certainly exited by itself.
+// Goal: the agent confirms a result only if the container certainly exited by itself.
 // Method: give the witness the engine's events, in virtual time.
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'

@@ -8,7 +8,7 @@ import { byAge } from '../../../../services/model/task.ts'
 import { generatesFiles } from '../../../data/generated-files.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { isMigration } from '../services/migration-errors.ts'
+import { isMigration } from '../model/migrations.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 

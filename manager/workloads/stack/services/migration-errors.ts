@@ -4,12 +4,7 @@
 import type { Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
-import {
-  migrationNames,
-  withoutIgnoredErrors,
-  runsOnce,
-  isExecuting,
-} from '../../../../services/model/migrations.ts'
+import { isExecuting, withoutIgnoredErrors } from '../../../../services/model/migrations.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { hasCompleted, byAge } from '../../../../services/model/task.ts'
@@ -20,6 +15,7 @@ import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
+import { isMigration } from '../model/migrations.ts'
 
 /**
  * Marks the services whose errors this deploy ignores, and clears the marks of earlier deploys.
@@ -77,10 +73,4 @@ export function repeatsMigration(
 function ignoresOwnErrors(declared: DeclaredStack, service: Service): boolean {
   const isIgnoring = declared.ignoresMigrationErrors || declared.isRollback
   return Boolean(isIgnoring) && isMigration(declared, service)
-}
-
-export function isMigration({ services }: DeclaredStack, service: Service): boolean {
-  return (
-    runsOnce(service.spec) && migrationNames(services.map(each => each.spec)).has(nameOf(service))
-  )
 }
