@@ -30,12 +30,14 @@ export interface FeedListener {
 /** The open stream. A page or worker follows only one. */
 let reading: AbortController | undefined
 let needsSnapshot = false
-const RELOAD = new Error('the stream is being reloaded')
+
+/** Interrupts the stream, which is then reopened immediately. */
+class FeedReloadError extends Error {}
 
 /** Replaces all objects. The stream has no changes for those that a role change hides or shows. */
 export function reloadFeed(): void {
   needsSnapshot = true
-  reading?.abort(RELOAD)
+  reading?.abort(new FeedReloadError())
 }
 
 export async function follow(listener: FeedListener): Promise<void> {
@@ -49,7 +51,7 @@ export async function follow(listener: FeedListener): Promise<void> {
         sinceMs = 0
       })
     } catch (error) {
-      if (error === RELOAD) continue
+      if (error instanceof FeedReloadError) continue
       if (error instanceof AccessDeniedError)
         return listener.line({ state: 'closed', reason: error.message })
       reason = messageOf(error)
