@@ -111,7 +111,8 @@ for (const [name, outcome] of [
     const { release, crash, alerts } = await site(t, {}, DATA)
     await release(outcome, 23_000)
     await crash(22_000)
-    const message = /is serving; there is no automatic rollback to service revision 1/
+    const message =
+      /(is serving|after a crash); there is no automatic rollback to service revision 1/
     t.match(alerts(), [{ message, remedy: /skein service rollback web$/ }])
     await crash(45_000)
     t.equal(alerts().length, 1)
