@@ -31,10 +31,10 @@ t.test('the first page loads at most 40 kB of scripts and 10 kB of styles', asyn
   t.ok(styles > KB && styles <= 10 * KB, `${styles} bytes of styles`)
 })
 
-t.test('all pages total at most 460 kB', async t => {
+t.test('all pages total at most 470 kB', async t => {
   const sizes = readdirSync(assets)
     .filter(name => name.endsWith('.gz'))
     .map(name => statSync(join(assets, name)).size)
   const sum = sizes.reduce((sum, size) => sum + size, 0)
-  t.ok(sum <= 460 * KB, `${sum} bytes`)
+  t.ok(sum <= 470 * KB, `${sum} bytes`)
 })

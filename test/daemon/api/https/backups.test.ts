@@ -274,7 +274,7 @@ t.test('a role can store backups on other nodes, where they are tied to the volu
   t.match(volumeOf('shop_copy').move?.restore, { volumeId: volume.id, holderId: 'w1' })
   const crm = await userOf('crm', [], 'crm')
   await t.rejects(crm.restore({ name: 'crm_copy' }), { code: 'NotFound' })
-  await t.rejects(crm.restore({ name: 'crm_copy', ...cluster }), INVALID)
+  await t.rejects(crm.restore({ name: 'crm_copy', ...cluster }), { code: 'NotFound' })
 })
 
 t.test("backing up a node's directory requires the host permission", async t => {

@@ -53,7 +53,11 @@ t.test('decodes a response in slices with all of its fields', async t => {
   }
   const decode = ({ responseSerialize, responseDeserialize }: typeof listNodes, answer: object) =>
     decodeLongList(responseDeserialize, responseSerialize(answer), clock)
-  t.same(await decode(listNodes, { nodes, self: 'node-7' }), { nodes, self: 'node-7' })
+  t.same(await decode(listNodes, { nodes, self: 'node-7' }), {
+    nodes,
+    self: 'node-7',
+    pendingNodeIds: [],
+  })
   t.ok(turns > 20, `${turns}`)
 
   const labels = Object.fromEntries(nodes.map(({ id }) => [id, 'x'.repeat(200)]))
