@@ -3,7 +3,6 @@ import { Redirect, Route, Router, Switch } from 'wouter-preact'
 import { usePath } from './live/location.ts'
 import { loadProblems } from './live/problems.ts'
 import { repeat } from './live/repeat.ts'
-import { useRoutedPath } from './live/routed-path.ts'
 import { currentUser, refreshUser } from './live/session.ts'
 import { isLoaded, connection, tables } from './live/store.ts'
 import { Frame } from './parts/frame.tsx'
@@ -93,7 +92,6 @@ function TaskOrContainer({ id }: { readonly id: string }) {
 
 function Pages() {
   const [place] = usePath()
-  const routed = useRoutedPath(place)
   useEffect(() => repeat(loadProblems), [])
   useEffect(() => repeat(refreshUser), [])
   useEffect(() => scrollTo(0, 0), [place])
@@ -107,7 +105,7 @@ function Pages() {
     )
   // A fixed path must not be one that the name of an object can produce, such as `/stacks/new`.
   return (
-    <Switch location={routed}>
+    <Switch>
       <Route path="/" component={Overview} />
       <Route path="/map" component={MapPage} />
       <Route path="/new/services" component={NewService} />

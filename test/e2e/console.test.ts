@@ -52,7 +52,7 @@ t.test('a login link printed by a manager works only once', async () => {
 })
 
 t.test('deploys a stack from the editor and promotes a new revision', async t => {
-  await go('/stacks/new')
+  await go('/new/stacks')
   await deploy(FILE(1))
   await page.getByText('1/1').waitFor()
   await go('/stacks/demo/edit')
@@ -185,7 +185,7 @@ t.test('a deployer can change their own stack and cannot see other stacks', asyn
   await offers('/services', 'Services', ['Create service'])
   t.equal(await bobs.getByText('bank').count(), 0)
 
-  await bobs.evaluate("location.hash = '/stacks/new'")
+  await bobs.evaluate("location.hash = '/new/stacks'")
   await bobs.getByRole('textbox', { name: 'Compose file' }).focus()
   for (const key of ['Control+a', 'Delete']) await bobs.keyboard.press(key)
   await bobs.keyboard.insertText(FILE(1).replace('demo', 'bank'))

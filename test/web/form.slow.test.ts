@@ -13,7 +13,7 @@ const click = (name: string) => page.getByRole('button', { name, exact: true }).
 const stored = (name: string) => harbour.world.store.view(tx => tx.byName('service', name)[0])
 
 t.test('creates a service with a network and a volume that do not exist yet', async t => {
-  await page.goto(`http://${host}/#/services/new`)
+  await page.goto(`http://${host}/#/new/services`)
   await field('Name').fill('db')
   await field('Stack').fill('blog')
   await click('Create service')
@@ -70,7 +70,7 @@ t.test('sets a linked variable, despite a navigation and a concurrent change', a
 })
 
 t.test("shows the manager's error and keeps the form", async t => {
-  await page.goto(`http://${host}/#/services/new`)
+  await page.goto(`http://${host}/#/new/services`)
   await field('Name').fill('blog_db')
   await field('Image').fill('nginx')
   await click('Create service')

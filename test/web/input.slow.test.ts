@@ -142,8 +142,6 @@ t.test('the stack editor does not change the size of other fields', async t => {
 })
 
 t.test('a stack and a service that are named "new" have pages', async t => {
-  await open('/stacks/new')
-  await user.heading('Deploy a stack')
   await harbour.deploy('name: new\nservices:\n  web:\n    image: app:1\n')
   await store('new', {})
   for (const [list, link, form] of [

@@ -52,7 +52,7 @@ t.test('routes show their target, certificate problems and traffic', async t => 
 
 t.test('the editor shows errors and a plan, and deploys the stack', async t => {
   const { page, faults } = await newPage(t)
-  await page.goto(`http://${host}/#/stacks/new`)
+  await page.goto(`http://${host}/#/new/stacks`)
   const write = async (text: string): Promise<void> => {
     await page.getByRole('textbox', { name: 'Compose file' }).focus()
     for (const key of ['Control+a', 'Delete']) await page.keyboard.press(key)
@@ -295,7 +295,7 @@ t.test('the page fails over to another manager and preserves unsaved input', asy
   })
   const allowed = [1, 2, 3].map(host => `127.0.0.${host}:${portOf(dying)}`)
   const { page, faults } = await newPage(t, allowed)
-  await page.goto(`http://${allowed[0]}/#/stacks/new`)
+  await page.goto(`http://${allowed[0]}/#/new/stacks`)
   await page.getByRole('textbox', { name: 'Compose file' }).focus()
   await page.keyboard.insertText('# half a thought\n')
   await page.getByText('Live').waitFor()

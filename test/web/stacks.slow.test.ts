@@ -34,7 +34,7 @@ async function drop(files: Record<string, string>): Promise<void> {
 }
 
 t.test('an uploaded file comes back as it was written', async t => {
-  await page.goto(`http://${host}/#/stacks/new`)
+  await page.goto(`http://${host}/#/new/stacks`)
   await upload('Upload file', Buffer.from(`\ufeff${FILE.replaceAll('\n', '\r\n')}`, 'utf16le'))
   await upload('Upload .env', Buffer.from('\ufeffTAG=1\r\nKEY="hunter\r\nsecond="\r\n'))
   await page.getByText('KEY=••••••••').waitFor()
@@ -114,7 +114,7 @@ volumes:
     tx.create('network', make(v1.Network, { id: 'ingress', spec })),
   )
   await page.reload()
-  await page.goto(`http://${host}/#/stacks/new`)
+  await page.goto(`http://${host}/#/new/stacks`)
   await upload('Upload file', Buffer.from(file))
   await press('Plan')
   await press('Deploy')
@@ -142,7 +142,7 @@ volumes:
 })
 
 t.test('the plan for a new stack says if its name is in use', async t => {
-  await page.goto(`http://${host}/#/stacks/new`)
+  await page.goto(`http://${host}/#/new/stacks`)
   await upload('Upload file', Buffer.from('name: blog\nservices: { extra: { image: "pad:1" } }'))
   await press('Plan')
   await t.resolves(page.getByText('The stack blog already exists').waitFor())
