@@ -68,7 +68,7 @@ t.test('the previous release finishes a handover', async t => {
   define({
     site: web('site', { ports: ['8080:80'], ...HELD }),
     // The default order would interrupt this service's only replica, as the plan announces.
-    app: web('app', { command: ['web'], deploy: { update_config: { order: 'start-first' } } }),
+    app: web('app', { labels: { a: 'b' }, deploy: { update_config: { order: 'start-first' } } }),
     proxy: web('proxy', { ports: ['8081:80'], ...HELD }),
     store,
   })
