@@ -303,6 +303,6 @@ t.test('the page fails over to another manager and preserves unsaved input', asy
   dying.closeAllConnections()
   await page.waitForURL(url => url.host === allowed[1])
   await page.getByText('# half a thought').waitFor()
-  t.match(page.url(), /#\/stacks\/new$/)
+  t.match(page.url(), /#\/new\/stacks$/)
   t.same(faults, [])
 })
