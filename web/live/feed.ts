@@ -51,7 +51,8 @@ export async function follow(listener: FeedListener): Promise<void> {
         sinceMs = 0
       })
     } catch (error) {
-      if (error instanceof FeedReloadError) continue
+      // Reading an aborted body may fail with a generic error instead of the reason.
+      if (reading?.signal.reason instanceof FeedReloadError) continue
       if (error instanceof AccessDeniedError)
         return listener.line({ state: 'closed', reason: error.message })
       reason = messageOf(error)
